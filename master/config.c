@@ -153,8 +153,7 @@ static const struct option_spec specs[] = {
      "public URL of the S3 endpoint, for shared links and new access keys (default: this master's "
      "address, with the port of --s3)"},
     {"client-keys", 0, OPTION_FLAG, &parsed.client_keys, 0, 0, NULL, NULL,
-     "let S3 clients encrypt objects with their own keys (SSE-C); after the first such object, "
-     "release 1.4.0 refuses the store (default: off)"},
+     "let S3 clients encrypt objects with their own keys (SSE-C) (default: off)"},
     {"allow-unencrypted", 0, OPTION_FLAG, &parsed.allow_unencrypted, 0, 0, NULL, NULL,
      "store uploads that ask for AES256 as plain text if a volume lacks --encrypted-disks "
      "(default: refuse them)"},

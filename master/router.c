@@ -27,6 +27,7 @@
 #include "common/http/server/http_latency.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/routes.h"
+#include "common/protocol/store_backup.h"
 #include "master/admin/activity.h"
 #include "master/admin/admin.h"
 #include "master/admin/offsite_route.h"
@@ -164,11 +165,12 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, ROUTE_EVENTS, .start = watch_feed},
     {GET, PERMIT_ADMIN, ROUTE_SHARDS, .start = shards_show},
     /* api/permit.c also requires the keys permission for this path. */
-    {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show, ON_ADMIN("revision? export? sealed? "),
-     .reads_index = true},
+    {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show,
+     ON_ADMIN("revision? export? links? sealed? "), .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit,
-     ON_ADMIN("merge access? group? rotate? discard? import? force? sealed? ")},
-    /* api/permit.c has rules of its own for this path. */
+     ON_ADMIN("merge access? group? links? rotate? discard? import? force? tagged? sealed? ")},
+    /* api/permit.c has rules of its own for these two paths. */
+    {GET, PERMIT_ADMIN, ROUTE_STORE_BACKUP, store_backup_start, .reads_index = true},
     {GET, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start, .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start,
      ON_ADMIN("name schedule age failing? forget? ")},
@@ -277,13 +279,13 @@ static bool check_encryption(const struct worker *worker, struct http_request *r
     return !st;
 }
 
-static void dispatch_key(struct worker *worker, struct http_request *req, const struct route *route)
+/* Reads the key from the path. If that is invalid, this responds, and returns false. */
+static bool read_key(struct http_request *req, struct key *key)
 {
     const struct http_head *head = http_request_head(req);
-    struct key key;
-    enum status st = key_from_path(&key, head->path, head->path_len);
+    enum status st = key_from_path(key, head->path, head->path_len);
     /* "/%61dmin/x" is the same key as "/admin/x", so it is reserved as well. */
-    if (!st && key_is_admin(key.bytes, key.len) && !key_is_admin(head->path, head->path_len))
+    if (!st && key_is_admin(key->bytes, key->len) && !key_is_admin(head->path, head->path_len))
         st = ST_NOT_FOUND;
 
     if (st == ST_BAD_REQUEST && head->path_len == 1)
@@ -293,9 +295,21 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
                           "the keys; see larder-api(7)");
     else if (st)
         http_reply_status(req, st, st == ST_BAD_REQUEST ? INVALID_KEY : NULL);
-    else if (!supported_on_key(req, route->parameters) || !check_encryption(worker, req))
+    return !st;
+}
+
+static void dispatch_key(struct worker *worker, struct http_request *req, const struct route *route)
+{
+    /* Each of these steps responds if it refuses the request. */
+    struct key key;
+    if (!read_key(req, &key))
         return;
-    else if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
+    if (!supported_on_key(req, route->parameters))
+        return;
+    if (!check_encryption(worker, req))
+        return;
+
+    if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
         /* In a relayed read, the master sends the object itself, for a client that does not follow
          * redirects (relay.h). That client cannot be redirected to the key's shard either. */
         get_relayed(worker, req, &key);

@@ -49,7 +49,7 @@ unit-threads: unit-threads-build
 JUDGE := build/model/judge.so
 $(JUDGE): tests/model/judge.c master/volumes/owners/ownership.c common/format/owner.c common/base/buf.c $(filter %.h,$(call sources,common)) master/volumes/owners/ownership.h
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CPPFLAGS) -std=c11 -O2 $(WARN) -fPIC -shared -o $@ $(filter %.c,$^)
+	$(Q)$(CC) $(ALL_CPPFLAGS) $(STANDARD) -O2 $(WARN) -fPIC -shared -o $@ $(filter %.c,$^)
 model: $(JUDGE)
 	@python3 -B tests/model/run.py $(JUDGE)
 

@@ -61,7 +61,7 @@ if [ "$chosen" != " workflows " ] && run deps tools/deps.sh release; then
         step package python3 -B tests/release/run.py test_apt_upgrade test_offsite_drill test_manual_stores
     if { wanted image || wanted chart; } && run image-build tests/release/build-image.sh "$image"; then
         ! wanted image || step image env "LARDER_IMAGE=$image" "LARDER_MINIO_IMAGE=${image%.tar}-minio.tar" \
-            python3 -B tests/release/run.py test_image test_compose
+            python3 -B tests/release/run.py test_image test_image_emergencies test_compose
         ! wanted chart || step chart tests/release/chart.sh "$image"
     fi
 fi

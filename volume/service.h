@@ -1,7 +1,7 @@
 /*
  * The state that all requests of a volume server share. server.c creates it before the first event
- * loop runs, and it outlives every request. Of the struct's own members, only the atomic ones and
- * `fence` change afterwards. Request handlers use this struct instead of including server.h.
+ * loop runs, and it outlives every request. Of the struct's own members, only the atomic ones
+ * change afterwards. Request handlers use this struct instead of including server.h.
  */
 #ifndef LARDER_VOLUME_SERVICE_H
 #define LARDER_VOLUME_SERVICE_H
@@ -9,8 +9,6 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
-
-#include "volume/fence.h"
 
 /* Atomic counters for /admin/metrics. The scrub also reads them, and slows down while requests are
  * arriving. */
@@ -65,7 +63,6 @@ struct service {
     /* The loop_coarse_ms() of the last health check with HEADER_SPIN_UP, or 0. */
     atomic_uint_least64_t spin_up_noted_ms;
     atomic_bool has_given_notice; /* see stop_notice.h */
-    struct fence fence;           /* refuses changes from former leaders */
     uint64_t started_ms;          /* Unix time in milliseconds */
 };
 

@@ -84,10 +84,10 @@ jobs:
           sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
           # Debian 12's sanitizers and fuzzers can crash if addresses have more random bits than this.
           sysctl -w vm.mmap_rnd_bits=28
-      - name: Install Go for tools/internal/etcds.sh
+      - name: Install Go for tools/internal/etcds.sh and the tests' programs
         uses: actions/setup-go@v5
         with:
-          go-version: "1.26" # The newest etcd in that script requires this version.
+          go-version: "1.27"
           cache: false
       - name: Install micromamba for tools/internal/clients.sh
         uses: mamba-org/setup-micromamba@v2
@@ -98,12 +98,12 @@ jobs:
         uses: actions/setup-java@v4
         with:
           distribution: temurin
-          java-version: "21"
+          java-version: "25"
       - name: Install Node.js for tools/internal/clients.sh and tools/internal/sdks.sh
         if: matrix.steps == 'clients' || inputs.sdks
         uses: actions/setup-node@v4
         with:
-          node-version: lts/*
+          node-version: "26"
       - name: Install the newest release of each SDK
         if: matrix.steps == 'clients' || inputs.sdks
         run: |

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/compression.h"
 #include "common/base/hashes/crc.h"
 #include "common/base/text.h"
 #include "common/format/zip_stream.h"
@@ -228,7 +229,7 @@ void checksum_add_part(struct checksum *sum, enum checksum_type type,
 
     uint64_t crc = big_endian_decode(bytes, len > 0 ? (size_t)len : 0);
     if (sum->algorithm == CHECKSUM_CRC32)
-        sum->crc = zip_crc32_combine((uint32_t)sum->crc, (uint32_t)crc, size);
+        sum->crc = compression_crc32_combine((uint32_t)sum->crc, (uint32_t)crc, size);
     else if (sum->algorithm == CHECKSUM_CRC32C)
         sum->crc = crc32c_combine((uint32_t)sum->crc, (uint32_t)crc, size);
     else

@@ -41,7 +41,7 @@ struct oidc_options {
     ROW("oidc-client-id", OPTION_TEXT, &(to).client_id, "ID",                                      \
         "the console's client ID, which is also accepted as a token's audience"),                  \
     ROW("oidc-client-secret-file", OPTION_TEXT, &(to).client_secret_file, "FILE",                  \
-        HELP("file with the client secret", "the client is public")),                              \
+        HELP("file with the client secret, unless the client is public", "none")),                 \
     ROW("oidc-audience", OPTION_LIST, &(to).audiences, "AUDIENCE,...",                             \
         "further audiences to accept in the tokens of workloads"),                                 \
     ROW("oidc-party", OPTION_LIST, &(to).parties, "CLIENT,...",                                    \

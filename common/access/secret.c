@@ -33,7 +33,8 @@
 enum { LIFETIME_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX + 1 };
 
 static bool is_set, has_previous, follows_leak;
-static unsigned char key[SHA256_SIZE], previous_key[SHA256_SIZE];
+static struct cluster_secret own, previous;
+_Static_assert(sizeof own.key == SHA256_SIZE, "a secret's key is a SHA-256 digest");
 
 static const char *const ticket_kinds[] = {
     [TICKET_FOR_VOLUME] = "volume", [TICKET_FOR_MASTER] = "master"};
@@ -75,7 +76,8 @@ static bool is_covered(const char *name)
  * signed in decoded form, because clients re-encode a Location in different ways. A decoded path
  * may contain newlines, so it comes last in the text, where it cannot be mistaken for other
  * lines. */
-static bool prove(const struct subject *s, char proof[PROOF_SIZE])
+static bool prove(const struct cluster_secret *secret, const struct subject *s,
+                  char proof[PROOF_SIZE])
 {
     char path[HTTP_URI_MAX], hex[SHA256_HEX + 1];
     unsigned char mac[SHA256_SIZE];
@@ -94,7 +96,8 @@ static bool prove(const struct subject *s, char proof[PROOF_SIZE])
     buf_addc(&text, '\n');
     buf_add(&text, path, (size_t)path_len);
 
-    if (!buf_ok(&text) || !crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac))
+    if (!buf_ok(&text) ||
+        !crypto_hmac(CRYPTO_SHA256, secret->key, sizeof secret->key, text.data, text.len, mac))
         return false;
     crypto_hex(mac, hex);
     (void)snprintf(proof, PROOF_SIZE, "%" PRIu64 ".%s", s->until, hex);
@@ -118,34 +121,41 @@ static bool split_ticket(const char *query, size_t *len, char proof[PROOF_SIZE])
 
 /* Derives a key as the HMAC of "derive PURPOSE". No text that prove() signs begins with "derive",
  * so a proof can never reveal such a key. */
-static bool derive(const unsigned char from[SHA256_SIZE], const char *purpose,
-                   unsigned char derived[SECRET_DERIVED_SIZE])
+bool secret_derive_from(const struct cluster_secret *secret, const char *purpose,
+                        unsigned char derived[SECRET_DERIVED_SIZE])
 {
     char text[128];
     size_t len = (size_t)snprintf(text, sizeof text, "derive %s", purpose);
-    return len < sizeof text && crypto_hmac(CRYPTO_SHA256, from, SHA256_SIZE, text, len, derived);
+    return secret && len < sizeof text &&
+           crypto_hmac(CRYPTO_SHA256, secret->key, sizeof secret->key, text, len, derived);
 }
 
 bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE])
 {
-    return is_set && derive(key, purpose, derived);
+    return secret_derive_from(secret_of_process(), purpose, derived);
 }
 
 bool secret_derive_previous(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE])
 {
-    return has_previous && derive(previous_key, purpose, derived);
+    return has_previous && secret_derive_from(&previous, purpose, derived);
 }
 
 /* --- Signing --- */
 
-static void sign_request(struct buf *lines, const struct http_head *head)
+void secret_sign(const struct cluster_secret *secret, struct buf *lines,
+                 const struct http_head *head)
 {
     char proof[PROOF_SIZE];
     const struct subject subject = subject_of(head);
-    if (prove(&subject, proof))
+    if (prove(secret, &subject, proof))
         buf_addf(lines, HEADER_SIGNATURE ": %s\r\n", proof);
     else
         lines->failed = true;
+}
+
+static void sign_request(struct buf *lines, const struct http_head *head)
+{
+    secret_sign(&own, lines, head);
 }
 
 void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request)
@@ -171,7 +181,7 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
     s.query_len = strlen(s.query);
     (void)split_ticket(s.query, &s.query_len, proof);
 
-    if (!prove(&s, proof)) {
+    if (!prove(&own, &s, proof)) {
         url->failed = true;
         return;
     }
@@ -245,7 +255,7 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     }
 
     s.until = strtoull(given, NULL, 10);
-    if (!prove(&s, expected) || !crypto_equal(given, expected, PROOF_SIZE))
+    if (!prove(&own, &s, expected) || !crypto_equal(given, expected, PROOF_SIZE))
         return signature ? "this server has a different cluster secret, so it may belong to "
                            "another store, or a proxy modified the "
                            "request; give all programs of one store the same --secret FILE"
@@ -277,7 +287,7 @@ static bool prove_browser(struct subject s, const char *address, char proof[PROO
     s.kind = kind;
     s.headers = NULL;
     return (size_t)snprintf(kind, sizeof kind, "browser %s", address) < sizeof kind &&
-           prove(&s, proof);
+           prove(&own, &s, proof);
 }
 
 void secret_add_browser(struct buf *lines, const struct http_head *head, const char *address)
@@ -349,7 +359,7 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
 
     if (!crypto_digest(CRYPTO_SHA256, text.data, text.len, derived))
         return status_text(ST_NO_MEMORY);
-    if (derived == key)
+    if (derived == own.key)
         follows_leak = strncasecmp(text.data, NEW_CA_PREFIX, strlen(NEW_CA_PREFIX)) == 0;
     return NULL;
 }
@@ -371,7 +381,7 @@ static bool read_key(const char *option, const char *path, unsigned char derived
     if (!error)
         return true;
 
-    bool needs_advice = (!st || st == ST_NOT_FOUND) && derived != previous_key;
+    bool needs_advice = (!st || st == ST_NOT_FOUND) && derived != previous.key;
     (void)snprintf(why, SECRET_WHY, "%s: cannot use the file %s: %s%s", option,
                    file_advice_secret_name(path), error,
                    needs_advice
@@ -381,15 +391,25 @@ static bool read_key(const char *option, const char *path, unsigned char derived
     return false;
 }
 
+bool secret_read(struct cluster_secret *secret, const char *path, char why[SECRET_WHY])
+{
+    return read_key("--secret", path, secret->key, why);
+}
+
 bool secret_setup(const char *path, char why[SECRET_WHY])
 {
     static struct http_signer signer = {.sign = sign_request};
     if (!path)
         return true;
-    is_set = read_key("--secret", path, key, why);
+    is_set = secret_read(&own, path, why);
     if (is_set)
         http_signing_add(&signer);
     return is_set;
+}
+
+const struct cluster_secret *secret_of_process(void)
+{
+    return is_set ? &own : NULL;
 }
 
 bool secret_follows_leak(void)
@@ -404,7 +424,7 @@ bool secret_setup_previous(const char *path, char why[SECRET_WHY])
         return true;
     }
 
-    has_previous = read_key("--previous-secret", path, previous_key, why);
+    has_previous = read_key("--previous-secret", path, previous.key, why);
     return has_previous;
 }
 
@@ -418,7 +438,7 @@ void secret_check_file(const char *path, struct buf *failures)
         return;
 
     if (read_key("--secret", path, current, why)) {
-        if (memcmp(current, key, sizeof key) == 0)
+        if (memcmp(current, own.key, sizeof own.key) == 0)
             return;
         (void)snprintf(why, sizeof why,
                        "--secret: the file %s has changed, but a reload cannot change the secret. "

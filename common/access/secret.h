@@ -1,6 +1,6 @@
 /*
  * The cluster secret (--secret), with which the programs of a store authenticate each other. A
- * process has at most one.
+ * function uses the secret of the process, unless it takes a `struct cluster_secret`.
  *
  * The secret signs the requests that the programs send to each other. It also signs tickets. A
  * ticket is the last query parameter of a redirect URL, and authorizes anyone who has the URL to
@@ -22,6 +22,10 @@ struct http_head;
 
 enum { SECRET_WHY = 1024 };
 
+struct cluster_secret {
+    unsigned char key[32];
+};
+
 /* The kind of server that accepts a ticket. A path on a volume server could also be a key on a
  * master. A ticket is therefore limited to one kind, so that a ticket for a file cannot be used for
  * the key of the same name. */
@@ -32,6 +36,13 @@ enum ticket_for { TICKET_FOR_VOLUME, TICKET_FOR_MASTER };
  * `why`. */
 bool secret_setup(const char *path, char why[SECRET_WHY]) MUST_CHECK;
 bool secret_is_set(void) MUST_CHECK;
+/* Returns the secret of secret_setup(), or NULL. */
+const struct cluster_secret *secret_of_process(void);
+/* Reads a secret like secret_setup(), but does not make it the secret of the process. */
+bool secret_read(struct cluster_secret *secret, const char *path, char why[SECRET_WHY]) MUST_CHECK;
+/* Appends the signature to a request's header lines. On failure, marks `lines` as failed. */
+void secret_sign(const struct cluster_secret *secret, struct buf *lines,
+                 const struct http_head *head);
 /* A secret with this prefix replaces secrets that have leaked, including the store's CA. */
 #define NEW_CA_PREFIX "larder-new-ca:"
 /* Returns whether the secret of secret_setup() has that prefix. */
@@ -49,6 +60,8 @@ void secret_check_file(const char *path, struct buf *failures);
  * about other purposes. Returns false if there is no secret. */
 enum { SECRET_DERIVED_SIZE = 32 };
 bool secret_derive(const char *purpose, unsigned char derived[SECRET_DERIVED_SIZE]) MUST_CHECK;
+bool secret_derive_from(const struct cluster_secret *secret, const char *purpose,
+                        unsigned char derived[SECRET_DERIVED_SIZE]) MUST_CHECK;
 
 /* Reads the secret that the store had before. It serves only to derive the keys of what is still
  * encrypted with it, and authenticates nothing. The functions work like those above. */

@@ -38,7 +38,8 @@ static bool decrypt_box(const unsigned char *key, unsigned char *box, int len, v
     return ok;
 }
 
-bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text)
+bool secret_encrypt_with(const struct cluster_secret *secret, struct buf *out, const char *purpose,
+                         const struct buf *text)
 {
     if (text->len >= INT_MAX)
         return false;
@@ -47,7 +48,7 @@ bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text
         return false;
 
     unsigned char key[SECRET_DERIVED_SIZE];
-    bool ok = buf_ok(text) && secret_derive(purpose, key) &&
+    bool ok = buf_ok(text) && secret_derive_from(secret, purpose, key) &&
               encrypt_box(key, buf_text(text), (int)text->len, box);
     if (ok)
         base64_add(out, box, text->len + OVERHEAD);
@@ -55,8 +56,8 @@ bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text
     return ok && buf_ok(out);
 }
 
-enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *encrypted,
-                              size_t len)
+enum decrypted secret_decrypt_with(const struct cluster_secret *secret, struct buf *out,
+                                   const char *purpose, const char *encrypted, size_t len)
 {
     buf_clear(out);
     if (len <= OVERHEAD || len >= INT_MAX)
@@ -72,7 +73,7 @@ enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *
 
     unsigned char key[SECRET_DERIVED_SIZE];
     enum decrypted result = DECRYPT_FAILED;
-    if (text && secret_derive(purpose, key) && decrypt_box(key, box, size, text))
+    if (text && secret_derive_from(secret, purpose, key) && decrypt_box(key, box, size, text))
         result = DECRYPTED;
     else if (text && secret_derive_previous(purpose, key) && decrypt_box(key, box, size, text))
         result = DECRYPTED_PREVIOUS;
@@ -81,4 +82,15 @@ enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *
 
     free(box);
     return result;
+}
+
+bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text)
+{
+    return secret_encrypt_with(secret_of_process(), out, purpose, text);
+}
+
+enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *encrypted,
+                              size_t len)
+{
+    return secret_decrypt_with(secret_of_process(), out, purpose, encrypted, len);
 }

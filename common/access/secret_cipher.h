@@ -12,6 +12,7 @@
 #include "common/base/attr.h"
 
 struct buf;
+struct cluster_secret;
 
 /* Appends the encrypted form of `text`. Returns false if there is no secret, or if memory runs
  * out. */
@@ -26,5 +27,12 @@ enum decrypted {
 /* Replaces the content of `out` with the original text, or with nothing after a failure. */
 enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *encrypted,
                               size_t len) MUST_CHECK;
+
+/* These work like the functions above, with `secret` instead of the secret of the process. */
+bool secret_encrypt_with(const struct cluster_secret *secret, struct buf *out, const char *purpose,
+                         const struct buf *text) MUST_CHECK;
+enum decrypted secret_decrypt_with(const struct cluster_secret *secret, struct buf *out,
+                                   const char *purpose, const char *encrypted,
+                                   size_t len) MUST_CHECK;
 
 #endif

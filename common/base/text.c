@@ -5,6 +5,8 @@
 #include "common/base/text.h"
 
 #include <ctype.h>
+#include <errno.h>
+#include <iconv.h>
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
@@ -157,42 +159,32 @@ bool text_is_printable_ascii(const char *text)
     return !*text;
 }
 
-static void add_character(struct buf *out, uint32_t c)
+/* Converts UTF-16 to UTF-8. An unpaired surrogate becomes U+FFFD, the replacement character, and an
+ * incomplete character at the end is dropped. That must not change, because the key of a binary
+ * cluster secret depends on it if the secret happens to begin like UTF-16. */
+static void add_utf16(struct buf *out, const char *text, size_t len, bool big_endian)
 {
-    if (c < 0x80) {
-        buf_addc(out, (char)c);
+    iconv_t converter = iconv_open("UTF-8", big_endian ? "UTF-16BE" : "UTF-16LE");
+    if ((intptr_t)converter == -1) {
+        out->failed = true;
         return;
     }
 
-    unsigned more = 3; /* The number of continuation bytes. */
-    if (c < 0x800)
-        more = 1;
-    else if (c < 0x10000)
-        more = 2;
+    for (char *from = (char *)text; len;) {
+        char piece[1024], *to = piece;
+        size_t space = sizeof piece;
+        int error = iconv(converter, &from, &len, &to, &space) == (size_t)-1 ? errno : 0;
+        buf_add(out, piece, sizeof piece - space);
 
-    static const unsigned char first[] = {0, 0xc0, 0xe0, 0xf0};
-    buf_addc(out, (char)(first[more] | c >> (6 * more)));
-    while (more-- > 0)
-        buf_addc(out, (char)(0x80 | (c >> (6 * more) & 0x3f)));
-}
-
-/* Converts UTF-16 to UTF-8. An unpaired surrogate becomes U+FFFD, the replacement character, or is
- * dropped if it is a high surrogate at the very end. */
-static void add_utf16(struct buf *out, const unsigned char *text, size_t len, bool big_endian)
-{
-    uint32_t high = 0;
-    for (size_t i = 0; i + 1 < len; i += 2) {
-        uint32_t c = (uint32_t)text[i + !big_endian] << 8 | text[i + big_endian];
-        bool low = c >= 0xdc00 && c < 0xe000;
-        if (high && low)
-            add_character(out, 0x10000 + ((high - 0xd800) << 10) + (c - 0xdc00));
-        else if (high || low)
-            add_character(out, 0xfffd);
-
-        high = c >= 0xd800 && c < 0xdc00 ? c : 0;
-        if (!high && !low)
-            add_character(out, c);
+        if (error == EILSEQ) {
+            buf_adds(out, "\xef\xbf\xbd");
+            from += 2;
+            len -= 2;
+        } else if (error != E2BIG) {
+            break;
+        }
     }
+    (void)iconv_close(converter);
 }
 
 enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_len)
@@ -220,7 +212,7 @@ bool text_decode(struct buf *out, const char *text, size_t len)
     if (encoding == TEXT_BYTES)
         buf_add(out, start, len - mark_len);
     else
-        add_utf16(out, (const unsigned char *)start, len - mark_len, encoding == TEXT_UTF16_BE);
+        add_utf16(out, start, len - mark_len, encoding == TEXT_UTF16_BE);
     return buf_ok(out);
 }
 

@@ -245,7 +245,7 @@ static enum status prepare_retry(struct fetch_state *state)
     if (state->http == 410 && checkpoint_reader_begun(state->spec->reader))
         return restart(state);
 
-    /* A 4xx status means, for example, that the server is not a master or is too old. Retrying is
+    /* A 4xx status means, for example, that the server is not a master. Retrying is
      * useful only if there is another master to ask. */
     bool refused = state->http >= 400 && state->http < 500;
     bool timed_out = check_timeout(state);

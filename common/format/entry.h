@@ -40,8 +40,7 @@ enum status entry_decode(struct entry *entry, const char *bytes, size_t len) MUS
 /* Returns the sequence number of the entry's last change. */
 uint64_t entry_last(const struct entry *entry);
 /* An entry that skips more sequence numbers than `count` can hold has one operation, which sets
- * INDEX_SEQUENCE to the last of them. Returns that number, or 0 for any other entry. Releases
- * before 1.2.0 cannot decode such a long skip. */
+ * INDEX_SEQUENCE to the last of them. Returns that number, or 0 for any other entry. */
 uint64_t entry_long_skip(const struct entry *entry);
 
 /* --- Operations --- */

@@ -8,11 +8,12 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 
 enum { PORT_MAX = 65535 };
 
-const char *const roster_option_names[ROSTER_OPTIONS] = {
+const char *const roster_option_names[SHARED_SETTINGS] = {
     [SHARED_NAME] = "name",
     [SHARED_OVERWRITE] = "overwrite",
     [SHARED_RELAY] = "relay",
@@ -31,7 +32,14 @@ const char *const roster_option_names[ROSTER_OPTIONS] = {
     [SHARED_ERASURE] = "erasure",
     [SHARED_CLIENT_KEYS] = "client-keys",
     [SHARED_ALLOW_UNENCRYPTED] = "allow-unencrypted",
+    [SHARED_ALERT] = "alert",
+    [SHARED_HEARTBEAT] = "heartbeat",
+    [SHARED_REPLICAS] = "replicas",
+    [SHARED_FAILOVER] = "failover",
 };
+
+static const char *const edit_names[] = {
+    [EDIT_LINE] = "line", [EDIT_DELETION] = "deletion", [EDIT_COMMAND] = "command"};
 
 static const char *const mode_names[] = {[ROSTER_SINGLE] = "single",
                                          [ROSTER_FORMING] = "forming",
@@ -208,7 +216,7 @@ void roster_free(struct roster *roster)
         return;
     for (size_t i = 0; i < roster->count; i++)
         free(roster->machines[i].volumes);
-    for (size_t i = 0; i < ROSTER_OPTIONS; i++)
+    for (size_t i = 0; i < ROSTER_VALUES; i++)
         free(roster->options[i]);
     free(roster->machines);
     free(roster);
@@ -233,6 +241,18 @@ static bool read_number(const struct json *object, const char *name, int64_t min
     return number >= min && number <= max;
 }
 
+struct roster_edit roster_read_edit(const struct json *object)
+{
+    struct roster_edit edit = {.time_ms = json_unsigned(object, "time")};
+    for (enum edit_kind kind = EDIT_LINE; kind <= EDIT_COMMAND; kind++)
+        if (strcmp(string_member(object, "by"), edit_names[kind]) == 0)
+            edit.kind = kind;
+
+    if (edit.kind == EDIT_NONE || !json_copy_text(object, "host", edit.host, sizeof edit.host))
+        return (struct roster_edit){.kind = EDIT_NONE};
+    return edit;
+}
+
 static bool read_machine(struct roster *roster, const struct json *json)
 {
     struct roster_machine m = {.volumes = (char *)string_member(json, "volumes"),
@@ -250,10 +270,17 @@ static bool read_machine(struct roster *roster, const struct json *json)
                  json_copy_text(json, "etcd", m.etcd, sizeof m.etcd) &&
                  json_copy_text(json, "no_master", m.no_master, sizeof m.no_master) &&
                  json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) &&
-                 json_copy_text(json, "set_aside", m.set_aside, sizeof m.set_aside);
+                 json_copy_text(json, "set_aside", m.set_aside, sizeof m.set_aside) &&
+                 json_copy_text(json, "alert_failure", m.alert_failure, sizeof m.alert_failure);
     if (!valid)
         return false;
 
+    const struct json *lines = json_member(json, "lines");
+    m.names_lines = json_is_list(lines);
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        for (size_t at = 0; at < json_count(lines); at++)
+            m.has_line[i] |=
+                text_is_one_of(roster_option_names[i], json_text(json_item(lines, at)));
     return roster_put(roster, &m);
 }
 
@@ -303,6 +330,7 @@ struct roster *roster_read(const struct json *json)
         roster->failover = json_bool(failover, false) ? FAILOVER_ON : FAILOVER_OFF;
     roster->fixed_replicas = json_bool(json_member(json, "fixed_replicas"), false);
     roster->remembers_options = json_bool(json_member(json, "remembers_options"), false);
+    roster->awaits_cluster = json_bool(json_member(json, "awaits_cluster"), false);
     roster->minio_root = json_bool(json_member(json, "minio_root"), false);
     roster->minio_options = json_bool(json_member(json, "minio_options"), false);
     roster->minio_openid = json_bool(json_member(json, "minio_openid"), false);
@@ -316,8 +344,12 @@ struct roster *roster_read(const struct json *json)
               read_former(roster, json_member(json, "former"));
 
     const struct json *options = json_member(json, "options");
-    for (enum roster_option i = 0; i < ROSTER_OPTIONS && ok; i++)
+    for (enum roster_option i = 0; i < ROSTER_VALUES && ok; i++)
         ok = roster_set_option(roster, i, json_text(json_member(options, roster_option_names[i])));
+    const struct json *edits = json_member(json, "edits");
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        roster->edits[i] = roster_read_edit(json_member(edits, roster_option_names[i]));
+
     for (size_t i = 0; i < json_count(machines) && ok; i++)
         ok = read_machine(roster, json_item(machines, i));
 
@@ -350,6 +382,28 @@ static void add_text(struct buf *out, const char *name, const char *text)
         json_put_text(out, name, text);
 }
 
+void roster_format_edit(const struct roster_edit *edit, struct buf *out)
+{
+    if (edit->kind == EDIT_NONE)
+        return;
+    json_put_text(out, "by", edit_names[edit->kind]);
+    json_put_uint(out, "time", edit->time_ms);
+    add_text(out, "host", edit->host);
+}
+
+static void add_edits(struct buf *out, const struct roster *roster)
+{
+    json_open_object(out, "edits");
+    for (size_t i = 0; i < SHARED_SETTINGS; i++) {
+        if (roster->edits[i].kind == EDIT_NONE)
+            continue;
+        json_open_object(out, roster_option_names[i]);
+        roster_format_edit(&roster->edits[i], out);
+        json_close_object(out);
+    }
+    json_close_object(out);
+}
+
 static void add_machine(struct buf *out, const struct roster_machine *machine)
 {
     json_break(out);
@@ -364,8 +418,17 @@ static void add_machine(struct buf *out, const struct roster_machine *machine)
     add_text(out, "no_master", machine->no_master);
     add_text(out, "no_etcd", machine->no_etcd);
     add_text(out, "set_aside", machine->set_aside);
+    add_text(out, "alert_failure", machine->alert_failure);
     if (machine->stopped)
         json_put_bool(out, "stopped", true);
+
+    if (machine->names_lines) {
+        json_open_array(out, "lines");
+        for (size_t i = 0; i < SHARED_SETTINGS; i++)
+            if (machine->has_line[i])
+                json_put_text(out, NULL, roster_option_names[i]);
+        json_close_array(out);
+    }
     json_close_object(out);
 }
 
@@ -395,6 +458,8 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
     json_put_uint(out, "replicas", roster->replicas);
     json_put_bool(out, "fixed_replicas", roster->fixed_replicas);
     json_put_bool(out, "remembers_options", roster->remembers_options);
+    if (roster->awaits_cluster)
+        json_put_bool(out, "awaits_cluster", true);
     if (roster->minio_root)
         json_put_bool(out, "minio_root", true);
     if (roster->minio_options)
@@ -405,10 +470,11 @@ void roster_format(const struct roster *roster, const char *name, struct buf *ou
         json_put_bool(out, "minio_openid_full", true);
 
     json_open_object(out, "options");
-    for (size_t i = 0; i < ROSTER_OPTIONS; i++)
+    for (size_t i = 0; i < ROSTER_VALUES; i++)
         if (roster->options[i])
             json_put_text(out, roster_option_names[i], roster->options[i]);
     json_close_object(out);
+    add_edits(out, roster);
 
     if (roster->former_count) {
         json_open_array(out, "former");

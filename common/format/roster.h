@@ -44,8 +44,8 @@ enum roster_failover {
     FAILOVER_OFF
 };
 
-/* The options that are equal on all machines. All but the first are options of larder-master.
- * --fallback is left out, because its URL may have a password, and anyone can read members.json. */
+/* The settings that are equal on all machines. --fallback is left out, because its URL may have a
+ * password, and anyone can read members.json. */
 enum roster_option {
     SHARED_NAME,
     SHARED_OVERWRITE,
@@ -65,9 +65,24 @@ enum roster_option {
     SHARED_ERASURE,
     SHARED_CLIENT_KEYS,
     SHARED_ALLOW_UNENCRYPTED,
-    ROSTER_OPTIONS
+    ROSTER_OPTIONS, /* The next two are encrypted with the cluster secret. No backup has them. */
+    SHARED_ALERT = ROSTER_OPTIONS,
+    SHARED_HEARTBEAT,
+    ROSTER_VALUES, /* The roster has members of their own for the values of the others. */
+    SHARED_REPLICAS = ROSTER_VALUES,
+    SHARED_FAILOVER,
+    SHARED_SETTINGS
 };
-extern const char *const roster_option_names[ROSTER_OPTIONS];
+extern const char *const roster_option_names[SHARED_SETTINGS];
+
+/* How a setting was last changed (tools/larder/server/settings/edit_rule.h). */
+enum edit_kind { EDIT_NONE, EDIT_LINE, EDIT_DELETION, EDIT_COMMAND };
+
+struct roster_edit {
+    enum edit_kind kind;
+    uint64_t time_ms;               /* 0 for the value with which a new store begins. */
+    char host[VOLUME_NAME_MAX + 1]; /* The machine on which it was made, or "". */
+};
 
 struct roster_machine {
     char id[IDENTITY_SIZE + 1];
@@ -78,7 +93,11 @@ struct roster_machine {
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
     /* Shell patterns for the volumes that the machine has set aside, separated by spaces, or "". */
     char set_aside[ROSTER_REASON_SIZE];
-    bool stopped;  /* While the cluster dissolves, the machine has stopped its master. */
+    /* What the machine cannot deliver and why, as in "an alert: REASON", or "". */
+    char alert_failure[ROSTER_REASON_SIZE];
+    bool stopped; /* While the cluster dissolves, the machine has stopped its master. */
+    /* The settings whose value one of its lines gives. Release 1.7.0 does not keep this. */
+    bool names_lines, has_line[SHARED_SETTINGS];
     char *volumes; /* The names of its volumes, separated by commas. The roster owns the string. */
 };
 
@@ -92,13 +111,13 @@ struct roster {
     char seats[ROSTER_SEATS][IDENTITY_SIZE + 1]; /* The machines' IDs, or all "". */
     char failure[ROSTER_REASON_SIZE]; /* Why the last attempt to form a cluster failed, or "". */
     unsigned replicas;
-    bool fixed_replicas; /* The operator chose the number, so it does not rise with the disks. */
-    /* More than one machine has run a master. From then on, leaving out an option does not reset
-     * it. */
-    bool remembers_options;
+    bool fixed_replicas;    /* The operator chose the number, so it does not rise with the disks. */
+    bool remembers_options; /* More than one machine has run a master. */
+    bool awaits_cluster;    /* --machines is creating the store, which has accepted no write yet. */
     /* As in the membership record, for machines that join without a token. */
     bool minio_root, minio_options, minio_openid, minio_openid_full;
-    char *options[ROSTER_OPTIONS]; /* NULL for an option that was not given. */
+    char *options[ROSTER_VALUES]; /* NULL for an option that was not given. */
+    struct roster_edit edits[SHARED_SETTINGS];
     struct roster_machine *machines;
     size_t count;
     /* The address of a volume of each machine that has left or moved, oldest first. */
@@ -114,6 +133,10 @@ struct roster *roster_copy(const struct roster *roster) MUST_CHECK;
 bool roster_read_id(const struct json *value, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 /* Adds the roster to the open JSON object as the member `name`. If that is NULL, begins a text. */
 void roster_format(const struct roster *roster, const char *name, struct buf *out);
+/* These read and write the members of an edit, in an open JSON object. An edit that is missing or
+ * invalid has the kind EDIT_NONE. */
+struct roster_edit roster_read_edit(const struct json *object);
+void roster_format_edit(const struct roster_edit *edit, struct buf *out);
 void roster_free(struct roster *roster); /* Accepts NULL. */
 
 /* Returns true if `a` supersedes `b`. NULL is older than any roster. */

@@ -6,9 +6,11 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <zlib.h>
+
+#include "common/base/compression.h"
 
 enum { FLAGS_AT = 6, METHOD_AT = 8, NAME_LEN_AT = 26, EXTRA_LEN_AT = 28, HEADER_SIZE = 30 };
+enum { METHOD_DEFLATED = 8 };
 enum { HAS_DESCRIPTOR = 8, DESCRIPTOR_SIZE = 16, DESCRIPTOR64_SIZE = 24 };
 #define ENTRY_MAX (UINT64_C(1) << 40)
 
@@ -19,7 +21,8 @@ struct zip_stream {
     void *arg;
     enum part part;
     size_t have, need; /* How many bytes of the current part have arrived, and how many it has. */
-    z_stream inflater;
+    struct inflater *inflater;
+    struct inflation inflation;
     char header[HEADER_SIZE], name[ZIP_NAME_MAX + 1], start[ZIP_START_MAX], discarded[16 * 1024];
 };
 
@@ -35,7 +38,9 @@ static bool expect(struct zip_stream *zip, enum part part, size_t size)
 struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg)
 {
     struct zip_stream *zip = calloc(1, sizeof *zip);
-    if (!zip || inflateInit2(&zip->inflater, -MAX_WBITS) != Z_OK) {
+    if (zip)
+        zip->inflater = inflater_new();
+    if (!zip || !zip->inflater) {
         free(zip);
         return NULL;
     }
@@ -49,7 +54,7 @@ struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg)
 void zip_stream_free(struct zip_stream *zip)
 {
     if (zip)
-        inflateEnd(&zip->inflater);
+        inflater_free(zip->inflater);
     free(zip);
 }
 
@@ -65,39 +70,38 @@ static size_t field(const struct zip_stream *zip, size_t at)
  */
 static bool end_entry(struct zip_stream *zip)
 {
-    size_t len = zip->inflater.total_out;
-    bool is_large = len >= UINT32_MAX || zip->inflater.total_in >= UINT32_MAX;
+    size_t len = zip->inflation.total_out;
+    bool is_large = len >= UINT32_MAX || zip->inflation.total_in >= UINT32_MAX;
     size_t size = is_large ? DESCRIPTOR64_SIZE : DESCRIPTOR_SIZE;
     if (!zip->visit(zip->arg, zip->name, zip->start, len < ZIP_START_MAX ? len : ZIP_START_MAX))
         return false;
 
-    if (inflateReset(&zip->inflater) != Z_OK)
-        return false;
+    zip->inflation.total_in = zip->inflation.total_out = 0;
     return expect(zip, DESCRIPTOR, field(zip, FLAGS_AT) & HAS_DESCRIPTOR ? size : 0);
 }
 
 /* Inflates the bytes that have arrived. It keeps the first ZIP_START_MAX, and discards the rest. */
 static bool read_content(struct zip_stream *zip)
 {
-    z_stream *z = &zip->inflater;
-    bool is_kept = z->total_out < ZIP_START_MAX;
-    z->next_out = (Bytef *)(is_kept ? zip->start + z->total_out : zip->discarded);
-    z->avail_out = (uInt)(is_kept ? ZIP_START_MAX - z->total_out : sizeof zip->discarded);
+    const size_t done = zip->inflation.total_out;
+    bool is_kept = done < ZIP_START_MAX;
+    enum inflater_result result =
+        inflater_run(zip->inflater, &zip->inflation, is_kept ? zip->start + done : zip->discarded,
+                     is_kept ? ZIP_START_MAX - done : sizeof zip->discarded);
 
-    int result = inflate(z, Z_NO_FLUSH);
-    if (result == Z_STREAM_END)
+    if (result == INFLATER_ENDED)
         return end_entry(zip);
-    return result == Z_OK && z->total_out < ENTRY_MAX;
+    return result == INFLATER_CONTINUES && zip->inflation.total_out < ENTRY_MAX;
 }
 
 /* Collects the bytes of a header, a name or a descriptor. When that part is complete, it chooses
  * the next part. */
 static bool read_framing(struct zip_stream *zip)
 {
-    z_stream *z = &zip->inflater;
+    struct inflation *inflation = &zip->inflation;
     char *to = zip->part == NAME ? zip->name : zip->header;
-    for (; zip->have < zip->need && z->avail_in; z->avail_in--)
-        to[zip->have++] = (char)*z->next_in++;
+    for (; zip->have < zip->need && inflation->input_len; inflation->input_len--)
+        to[zip->have++] = *inflation->input++;
     if (zip->have < zip->need)
         return true;
 
@@ -109,7 +113,7 @@ static bool read_framing(struct zip_stream *zip)
         zip->name[name_len] = '\0';
         if (strlen(zip->name) != name_len)
             return false;
-        if (field(zip, METHOD_AT) == Z_DEFLATED)
+        if (field(zip, METHOD_AT) == METHOD_DEFLATED)
             return expect(zip, CONTENT, 0);
         return end_entry(zip);
     }
@@ -128,9 +132,9 @@ static bool read_framing(struct zip_stream *zip)
 bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len)
 {
     bool ok = len <= UINT32_MAX;
-    zip->inflater.next_in = (Bytef *)data;
-    zip->inflater.avail_in = (uInt)len;
-    while (ok && zip->inflater.avail_in && zip->part != DIRECTORY)
+    zip->inflation.input = data;
+    zip->inflation.input_len = len;
+    while (ok && zip->inflation.input_len && zip->part != DIRECTORY)
         ok = zip->part == CONTENT ? read_content(zip) : read_framing(zip);
     return ok;
 }
@@ -143,9 +147,4 @@ bool zip_stream_is_complete(const struct zip_stream *zip)
 uint32_t zip_crc32_update(uint32_t crc, const void *data, size_t len)
 {
     return crc32_gzip_refl(crc, data, len); /* ISA-L is several times as fast as zlib. */
-}
-
-uint32_t zip_crc32_combine(uint32_t first, uint32_t second, uint64_t second_len)
-{
-    return (uint32_t)crc32_combine(first, second, (z_off_t)second_len);
 }

@@ -24,9 +24,8 @@ bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len) MUST_C
 /* Returns whether the central directory has begun, which follows the last entry. */
 bool zip_stream_is_complete(const struct zip_stream *zip) MUST_CHECK;
 
-/* These functions compute ZIP's checksum, which S3 calls CRC32. They work like the functions of
+/* Computes ZIP's checksum, which S3 calls CRC32. It works like the functions of
  * common/base/hashes/crc.h. */
 uint32_t zip_crc32_update(uint32_t crc, const void *data, size_t len);
-uint32_t zip_crc32_combine(uint32_t first, uint32_t second, uint64_t second_len);
 
 #endif

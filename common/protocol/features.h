@@ -1,7 +1,7 @@
 /*
- * The optional parts of the protocol that a volume server announces in its health report. During an
- * upgrade, a master uses a feature only with the volume servers that have it. larder-protocol(7),
- * 'Features', describes them.
+ * The optional parts of the protocol that a volume server announces in its health report. A master
+ * uses a feature only with the volumes that have it, and a WebDAV volume has none.
+ * larder-protocol(7), 'Features', describes them.
  */
 #ifndef LARDER_COMMON_FEATURES_H
 #define LARDER_COMMON_FEATURES_H
@@ -32,8 +32,7 @@ enum feature {
 #define SET_ASIDE_DIRECTORY "set-aside"
 
 /* A GET with this parameter returns the intact blocks of a corrupt file
- * (volume/requests/salvage.c). It needs no feature, because an older server responds as to any GET
- * of that file. */
+ * (volume/requests/salvage.c). */
 #define SALVAGE_PARAMETER "salvage"
 /* With this flag in addition, another server gets the corrupt blocks too. */
 #define UNVERIFIED_PARAMETER "unverified"
@@ -45,8 +44,8 @@ enum feature {
 enum { DEPOSIT_ID = 32 };
 bool deposit_id_is_valid(const char *id) MUST_CHECK;
 
-/* The range of HEADER_COPY_TIMEOUT. Older servers ignore that header, and always use the minimum.
- * The maximum is that of --voltimeout. */
+/* The range of HEADER_COPY_TIMEOUT. A request without that header gets the minimum. The maximum is
+ * that of --voltimeout. */
 enum { COPY_TIMEOUT_MIN_MS = 3000, COPY_TIMEOUT_MAX_MS = 600000 };
 
 enum { SLOW_SYNC_MS = 2000 }; /* A disk whose syncs take this long is reported as `slow`. */

@@ -4,10 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/buf.h"
-#include "common/base/json.h"
-#include "common/base/status.h"
-#include "common/base/text.h"
+#include "common/protocol/change_request.h"
 
 static const char *const actions[] = {"add", "update", "remove", NULL};
 
@@ -23,7 +20,6 @@ static void wire_names(struct wire *wire, const char *name, struct group_names *
 static void wire_groups(struct wire *wire, struct group_list *list)
 {
     static const char *const statuses[] = {"enabled", "disabled", NULL};
-    wire_note_presence(wire, "groups", &list->is_supported);
     list->groups = wire_open_list(wire, "groups", list->groups, &list->count, sizeof *list->groups);
     for (size_t i = 0; i < list->count; i++) {
         struct group *group = &list->groups[i];
@@ -84,32 +80,19 @@ void group_change_write(struct buf *out, const struct group_change *change)
     wire_change(&wire, &copy);
 }
 
-/* Clears the flag at `arg` if the member is unknown, is in upper case, or has the wrong type. A
- * mistyped "remove_members" must not look like a success. */
-static void check_member(void *arg, const char *name, const struct json *value)
-{
-    bool *all_known = arg;
-    const char *known = json_is_list(value) ? "add_members|remove_members|policies|attach|detach"
-                                            : "action|group|status";
-    *all_known &= text_is_one_of(known, name) && (json_is_list(value) || json_text(value)) &&
-                  !name[strspn(name, "abcdefghijklmnopqrstuvwxyz_")];
-}
-
 const char *group_change_parse(struct group_change *change, const struct buf *body,
                                struct wire_memory *memory)
 {
-    bool all_known = true;
-    memory->json = json_parse(buf_text(body), body->len, NULL);
-    struct wire wire = wire_reader(memory->json, memory);
+    static const struct change_request_rules rules = {
+        .actions = actions,
+        .texts = "action|group|status",
+        .lists = "add_members|remove_members|policies|attach|detach",
+        .wrong_action = "send a JSON object with an 'action' (add, update or remove) and a 'group'",
+        .wrong_member =
+            "a member of the request is unknown, or has the wrong type; see larder-api(7)"};
+
+    struct wire wire = change_request_open(body, memory);
     *change = (struct group_change){0};
     wire_change(&wire, change);
-
-    json_each(memory->json, check_member, &all_known);
-
-    /* An unknown action has been read as the first one, so its text is compared again. */
-    if (strcmp(string_member(memory->json, "action"), actions[change->action]) != 0)
-        return "send a JSON object with an 'action' (add, update or remove) and a 'group'";
-    if (!all_known)
-        return "a member of the request is unknown, or has the wrong type; see larder-api(7)";
-    return memory->failed ? status_text(ST_NO_MEMORY) : NULL;
+    return change_request_check(&rules, memory);
 }

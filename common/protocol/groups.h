@@ -25,7 +25,6 @@ struct group {
 /* The member "groups" of the response to GET ROUTE_ACCOUNTS. The response to a change has the same
  * member, with only the changed group, or with no group after a removal. */
 struct group_list {
-    bool is_supported;    /* This is false if the master's release has no groups. */
     struct group *groups; /* They are sorted by name. */
     size_t count;
     struct wire_memory memory;

@@ -86,5 +86,9 @@ bool import_claim_parse(struct import_claim *claim, const char *text, uint64_t s
     claim->runs = at + 1 + len;
 
     uint64_t parts = import_claim_count_parts(claim->etag);
+    if (!strcmp(claim->runs, " ?")) {
+        claim->runs = "";
+        return parts > 0;
+    }
     return parts && runs_add_up(claim->runs, parts, size);
 }

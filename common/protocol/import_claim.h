@@ -4,9 +4,14 @@
  *
  *   STAMP MILLISECONDS [ETAG RUN...]
  *
- * Each run is COUNTxSIZE, and describes consecutive parts of one size. Masters up to release 1.6.0
- * ignore the claim. The response has the ETag that the object has got, and STORED_MODIFIED
- * (modified_time.h) if the time was kept.
+ * Each run is COUNTxSIZE, and describes consecutive parts of one size. The sizes are those that
+ * clients see, also in an upload of ciphertext. If they are not known, "?" replaces the runs. The
+ * response has the ETag that the object has got, and STORED_MODIFIED (modified_time.h) if the time
+ * was kept.
+ *
+ * A restore sends IMPORT_NO_STAMP as its stamp, so that no import takes the object for its own. It
+ * may also send the header in a native PUT, which keeps no stamp. The ETag of a native response is
+ * always the MD5, so that response has STORED_MULTIPART (stored_headers.h) if the ETag was kept.
  */
 #ifndef LARDER_COMMON_PROTOCOL_IMPORT_CLAIM_H
 #define LARDER_COMMON_PROTOCOL_IMPORT_CLAIM_H
@@ -18,12 +23,16 @@
 #include "common/base/attr.h"
 #include "common/format/objects/meta.h"
 
+#define IMPORT_NO_STAMP "-"
+/* In a message, this follows the header's name. */
+#define IMPORT_CLAIM_MALFORMED " is malformed, or its parts do not have the object's size"
+
 struct buf;
 
 struct import_claim {
     uint64_t modified_ms; /* 0 if no time is claimed. */
     char etag[META_ETAG]; /* It has no quotes, and is "" if no ETag is claimed. */
-    const char *runs;     /* Each run follows a space. This points into the parsed text. */
+    const char *runs;     /* Each run, if any, follows a space. This points into the parsed text. */
 };
 
 /* Returns the number of parts that an ETag without quotes names, or 0 if it is not the ETag of a

@@ -27,6 +27,8 @@ static const char *const codes[] = {
     [PROBLEM_CODE_MASTER_LACKS_VOLUMES] = "master-lacks-volumes",
     [PROBLEM_CODE_INDEX_DISK_FULL] = "index-disk-full",
     [PROBLEM_CODE_EVENTS_HOLD_SHARD] = "events-hold-shard",
+    [PROBLEM_CODE_LOSS_ACKNOWLEDGED] = "loss-acknowledged",
+    [PROBLEM_CODE_ALERTS_FAIL] = "alerts-fail",
     NULL,
 };
 
@@ -49,8 +51,6 @@ static void wire_problem(struct wire *wire, struct status_problem *problem)
 
     if (wire_optional(wire, "suggests_lost", &problem->has_suggests_lost))
         wire_bool(wire, "suggests_lost", &problem->suggests_lost);
-    else if (is_reading) /* Releases up to 1.3.0 show it only by naming the option. */
-        problem->suggests_lost = strstr(problem->advice, "--lost") != NULL;
 }
 
 void wire_problems(struct wire *wire, struct status_problems *problems)

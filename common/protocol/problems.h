@@ -15,7 +15,7 @@ enum health_effect {
     HEALTH_ALL          /* All PUTs and GETs are refused. */
 };
 
-/* A problem has a code if it can be the consequence of an outage, so that a client can tell that
+/* A problem has a code if a client must recognize it, mostly as the consequence of an outage,
  * without reading its text. The codes' names in problems.c never change. If a comment names a
  * subject, the problem has that in `subject`. */
 enum problem_code {
@@ -45,7 +45,11 @@ enum problem_code {
     PROBLEM_CODE_INDEX_DISK_FULL,
 
     /* A leaving shard has undelivered events. The subject is their target; `cause` says why. */
-    PROBLEM_CODE_EVENTS_HOLD_SHARD
+    PROBLEM_CODE_EVENTS_HOLD_SHARD,
+
+    /* These two cause no alert. */
+    PROBLEM_CODE_LOSS_ACKNOWLEDGED,
+    PROBLEM_CODE_ALERTS_FAIL /* The subject is the address of the machine that sends them. */
 };
 
 struct status_problem {

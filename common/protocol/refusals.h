@@ -20,9 +20,7 @@ enum refusal {
     REFUSAL_LAST_ADMIN,
     REFUSAL_BUCKET_HAS_OBJECTS,
     REFUSAL_BUCKET_HAS_VERSIONS,
-    REFUSAL_SHARD_UNAVAILABLE,
-    /* A change to an access key has a member that the master's release does not know. */
-    REFUSAL_UNKNOWN_MEMBER
+    REFUSAL_SHARD_UNAVAILABLE
 };
 
 /* Returns the refusal with which a server reports `st`. */
@@ -31,6 +29,6 @@ enum refusal refusal_for_status(enum status st);
 const char *refusal_code(enum refusal refusal);
 /* Returns whether an error response is this refusal. `code` is the value of its HEADER_ERROR, or
  * NULL if it has none. */
-bool refusal_matches(enum refusal refusal, const char *code, const char *body) MUST_CHECK;
+bool refusal_matches(enum refusal refusal, const char *code) MUST_CHECK;
 
 #endif

@@ -1,6 +1,6 @@
 /*
  * The response to GET ROUTE_MACHINES?resolve=NAME, with which a joining machine asks a master where
- * its host name leads. A master of release 1.4.0 ignores the parameter, and sends the roster.
+ * its host name leads.
  */
 #ifndef LARDER_COMMON_RESOLVED_NAME_H
 #define LARDER_COMMON_RESOLVED_NAME_H

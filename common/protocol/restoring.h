@@ -1,4 +1,5 @@
-/* What `larder offsite` has rclone say to the S3 endpoint. */
+/* What `larder offsite` of release 1.7.0 has rclone say to the S3 endpoint. That release's job may
+ * keep running while the store is upgraded. */
 #ifndef LARDER_COMMON_PROTOCOL_RESTORING_H
 #define LARDER_COMMON_PROTOCOL_RESTORING_H
 

@@ -52,8 +52,7 @@
 #define ROUTE_VERSIONS        "/admin/versions"
 /* This precedes the path of an S3 request that another master has forwarded. */
 #define ROUTE_FORWARDED "/admin/forwarded"
-/* This does the same for an upload with a receipt. An older master refuses the route, whereas it
- * would ignore a header, and store an empty object. */
+/* This does the same for an upload with a receipt. */
 #define ROUTE_DEPOSITED "/admin/deposited"
 
 /* --- A volume server's routes --- */

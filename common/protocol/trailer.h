@@ -1,7 +1,6 @@
 /*
  * A trailer follows the object in the body of a PUT from a master to a volume server. It carries
  * the MD5 that the master has computed, so that the volume server need not compute it again.
- * larder-protocol(7), 'Features', describes the format.
  */
 #ifndef LARDER_COMMON_TRAILER_H
 #define LARDER_COMMON_TRAILER_H

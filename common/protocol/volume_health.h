@@ -1,10 +1,9 @@
 /*
- * A volume server's health report, which is its response to ROUTE_HEALTH. larder-protocol(7)
- * describes the format. A WebDAV volume, such as nginx, has no report.
+ * A volume server's health report, which is its response to ROUTE_HEALTH. A WebDAV volume, such as
+ * nginx, has no report.
  *
- * Some members are sent only if the request has `?owners`, because they would make the response too
- * long for older masters. An owner is a line in the format of common/format/owner.h. A text that
- * was not sent is read as "".
+ * Some members are sent only if the request has `?owners`. An owner is a line in the format of
+ * common/format/owner.h. A text that was not sent is read as "".
  */
 #ifndef LARDER_COMMON_VOLUME_HEALTH_H
 #define LARDER_COMMON_VOLUME_HEALTH_H
@@ -92,15 +91,14 @@ struct volume_health {
     uint64_t free, total;
     struct scrub_report scrub;
 
-    /* The remaining members are sent, because the request had `?owners`. This is false for a server
-     * that is too old for shards. */
+    /* The remaining members are sent, because the request had `?owners`. */
     bool has_shards;
     const char *host; /* The machine's host name. */
     const char *dir;  /* The absolute path of --dir. */
     /* The result of tls_expiry_announced(). It is left out if it is 0. */
     uint64_t certificate_expires;
     /* Every disk that is not missing has completed a read test that began less than this long ago.
-     * It is 0 for a server before 1.6.0. `?wake` makes the server test its sleeping disks too. */
+     * `?wake` makes the server test its sleeping disks too. */
     uint64_t read_age_ms;
     uint64_t shard;   /* The shard that the report is for. */
     uint64_t *shards; /* All shards that own a disk, in ascending order. */

@@ -72,14 +72,12 @@ static void wire_zoning(struct wire *wire, struct zoning *zoning)
     json_put_uint(wire->out, "weight_millionths", zoning_weight(zoning));
 }
 
-/* The member is null until a check has completed, and missing if the master is too old. */
+/* The member is null until a check has completed. */
 static void wire_check_age(struct wire *wire, struct listed_volume *volume)
 {
     static const char name[] = "check_age_ms";
     bool was_checked = volume->check_age_ms != NEVER_CHECKED;
-    if (!wire->out)
-        volume->has_check_age = json_member(open_object(wire), name) != NULL;
-    if (volume->has_check_age && wire_nullable(wire, name, &was_checked))
+    if (wire_nullable(wire, name, &was_checked))
         wire_uint(wire, name, &volume->check_age_ms);
     else
         volume->check_age_ms = NEVER_CHECKED;
@@ -133,8 +131,7 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
     wire_flag(wire, "stale", &volume->stale);
     wire_flag(wire, "displaced", &volume->displaced);
     wire_flag(wire, "unverified", &volume->unverified);
-    if (wire_optional(wire, "unswept", &volume->has_unswept))
-        wire_bool(wire, "unswept", &volume->unswept);
+    wire_bool(wire, "unswept", &volume->unswept);
     wire_text(wire, "why", &volume->why);
     wire_close(wire);
 }

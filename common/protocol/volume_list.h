@@ -1,6 +1,6 @@
 /*
  * The response to GET /admin/volumes, which lists the store's volumes and their disks. After
- * volume_list_read(), no text is NULL. A member that an older master does not send is 0, false or
+ * volume_list_read(), no text is NULL. A missing member is 0, false or
  * "", unless its comment names a fallback.
  */
 #ifndef LARDER_COMMON_VOLUME_LIST_H
@@ -52,8 +52,6 @@ struct listed_volume {
     const char *default_zone; /* The zone that it has because of its host (host_zones.h), or "". */
     const char *host, *dir;   /* Both are "" until it has responded to this master. */
     bool encrypted;           /* It has declared --encrypted-disks. */
-    /* Masters before 1.3.0 report neither `check_age_ms` nor `unswept`. */
-    bool has_check_age, has_unswept;
     uint64_t
         check_age_ms; /* Since the start of its last completed health check, or NEVER_CHECKED. */
     uint64_t read_age_ms; /* As in struct volume_health, or 0 if the volume does not report it. */

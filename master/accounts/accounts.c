@@ -66,6 +66,7 @@ struct accounts {
     struct credentials *in_force;
     _Atomic uint64_t inputs; /* What `in_force` was made from, or 0 if it must be made again. */
     _Atomic uint64_t unstored_since_ms, oversized_until_ms; /* These are 0 if all is well. */
+    _Atomic uint64_t file_number;                           /* How often `file` has been loaded. */
     _Atomic unsigned percent_full;
     _Atomic bool needs_rotation;
     /* The lock protects the remaining members, and serializes the changes of `in_force`. */
@@ -172,6 +173,7 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
         accounts->file_slips = slips;
         struct buf old = accounts->file;
         accounts->file = text;
+        accounts->file_number++;
         accounts->inputs = 0;
         (void)pthread_mutex_unlock(&accounts->lock);
         text = old;
@@ -203,6 +205,11 @@ enum status accounts_open(struct master *master, struct buf *why)
 enum status accounts_reload(struct master *master, struct buf *why)
 {
     return load_file(master, true, why);
+}
+
+uint64_t accounts_file_number(const struct master *master)
+{
+    return master->accounts->file_number;
 }
 
 void accounts_free(struct master *master)

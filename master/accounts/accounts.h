@@ -30,6 +30,8 @@ enum {
 enum status accounts_open(struct master *master, struct buf *why) MUST_CHECK;
 /* Loads the file again, like credentials_read(). Only the main thread may call it. */
 enum status accounts_reload(struct master *master, struct buf *why) MUST_CHECK;
+/* Returns a number that changes whenever the file is loaded. */
+uint64_t accounts_file_number(const struct master *master);
 void accounts_free(struct master *master);
 
 /* The functions below must run on an event loop. */

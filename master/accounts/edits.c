@@ -11,13 +11,16 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/access/accounts/account_space.h"
 #include "common/access/web_session.h"
 #include "common/base/json.h"
 #include "master/accounts/accounts.h"
+#include "master/accounts/links.h"
 #include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/shards/old_servers.h"
+#include "master/index/clock.h"
+#include "master/shards/upgrade.h"
 
 const char *accounts_read_all(const struct master *master, struct account_table *table)
 {
@@ -102,19 +105,13 @@ static enum status apply(const struct master *master, struct account_table *tabl
     return st;
 }
 
-/* Refuses a policy that is invalid, or that a master of an earlier release could not parse. */
-static enum status check_document(const struct master *master, const char *document,
-                                  const char *dialect, struct buf *why)
+/* Refuses a policy that is invalid. */
+static enum status check_document(const char *document, const char *dialect, struct buf *why)
 {
-    char problem[POLICY_WHY], too_old[OLD_SERVERS_WHY];
+    char problem[POLICY_WHY];
     struct policy *policy = policy_parse_stored(document, dialect, NULL, problem);
     enum status st = policy ? ST_OK : ST_BAD_REQUEST;
     buf_adds(why, problem);
-
-    if (!old_servers_allow_policy(master, policy_needs(policy), too_old)) {
-        buf_adds(why, too_old);
-        st = ST_CONDITION;
-    }
 
     policy_free(policy);
     return st;
@@ -133,23 +130,13 @@ static bool check_removal(const struct account_table *table, const char *entry, 
     return false;
 }
 
-/* Returns false, and explains in `why`, if a master runs a release that does not know groups. */
-static bool check_groups_are_known(const struct master *master, struct buf *why)
-{
-    char too_old[OLD_SERVERS_WHY];
-    if (old_servers_allow(master, ABILITY_GROUPS, "groups", too_old))
-        return true;
-    buf_adds(why, too_old);
-    return false;
-}
-
 /* A user of an imported file cannot join a group, because the next edit of its line would end the
  * membership unnoticed, and with it the group's Deny. */
 static enum status check_new_member(const struct master *master, const char *name, struct buf *why)
 {
     struct account_table file = {0};
-    enum status st = check_groups_are_known(master, why) ? ST_OK : ST_CONDITION;
-    if (!st && master->config->credentials_role == SOURCE_IMPORT)
+    enum status st = ST_OK;
+    if (master->config->credentials_role == SOURCE_IMPORT)
         st = accounts_merge_file(master, &file);
 
     if (!st && account_table_line(&file, name)) {
@@ -164,10 +151,6 @@ static enum status check_new_member(const struct master *master, const char *nam
 enum status accounts_apply_group(const struct master *master, struct account_table *table,
                                  const struct group_change *change, struct buf *why)
 {
-    bool needs_groups = change->action == GROUP_ADD || change->add_members.count;
-    if (needs_groups && !check_groups_are_known(master, why))
-        return ST_CONDITION;
-
     struct account_table others = {0};
     bool is_mirror = master->config->credentials_role == SOURCE_MIRROR;
     enum status st;
@@ -202,7 +185,7 @@ enum status accounts_apply_request(const struct master *master, struct account_t
 
     if (!document || !*document)
         return apply(master, table, request, why);
-    st = check_document(master, document, request->wanted.details[DETAIL_DIALECT], why);
+    st = check_document(document, request->wanted.details[DETAIL_DIALECT], why);
     if (st)
         return st;
 
@@ -215,4 +198,55 @@ enum status accounts_apply_request(const struct master *master, struct account_t
 
     compact.wanted.details[DETAIL_DOCUMENT] = text.data;
     return apply(master, table, &compact, why);
+}
+
+/* --- Lasting links --- */
+
+void accounts_remove_ended_links(const struct master *master, struct account_table *table)
+{
+    struct account_table others = {0};
+    if (!account_space_of_links(table))
+        return;
+
+    if (master->config->credentials_role == SOURCE_SEPARATE)
+        table->failed |= accounts_merge_file(master, &others) != ST_OK;
+    if (!table->failed)
+        links_remove_ended(&(struct link_accounts){table, &others, clock_earliest_ms(master)});
+    account_table_free(&others);
+}
+
+/* Refuses a new link while the previous release runs, because that would let the link survive a
+ * rotation of its creator. */
+static enum status check_release(struct master *master, struct buf *why)
+{
+    SCOPED_BUF laggard = BUF_INIT;
+    if (!upgrade_check(master, &laggard))
+        return ST_OK;
+
+    buf_addf(why, "a lasting link needs this release on all servers, but %s", buf_text(&laggard));
+    return ST_CONDITION;
+}
+
+enum status accounts_apply_link(struct master *master, struct account_table *table,
+                                const struct link_change *change, const char *creator,
+                                struct link_list *added, struct buf *why)
+{
+    if (change->action == LINK_REVOKE)
+        return links_revoke(table, change, why);
+
+    enum status st = check_release(master, why);
+    if (st)
+        return st;
+
+    /* The creator may be in a separate file, or among the mirror's unsaved edits. */
+    struct account_table others = {0};
+    unsigned role = master->config->credentials_role;
+    if (role != SOURCE_IMPORT)
+        st = accounts_merge_file(master, role == SOURCE_SEPARATE ? &others : table);
+
+    const struct link_accounts accounts = {table, &others, clock_latest_ms(master)};
+    if (!st)
+        st = links_add(&accounts, change, creator, added, why);
+    account_table_free(&others);
+    return st;
 }

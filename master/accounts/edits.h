@@ -5,6 +5,8 @@
 #include "common/access/accounts/account_groups.h"
 #include "common/access/accounts/account_request.h"
 
+struct link_change;
+struct link_list;
 struct master;
 
 /* Fills a zeroed table with the stored entries and the entries of this master's --credentials file.
@@ -25,5 +27,11 @@ enum status accounts_apply_request(const struct master *master, struct account_t
 /* Likewise for a change of a group. It fails like account_groups_apply(). */
 enum status accounts_apply_group(const struct master *master, struct account_table *table,
                                  const struct group_change *change, struct buf *why) MUST_CHECK;
+/* Likewise for a lasting link. See links_add() for `creator` and `added`. */
+enum status accounts_apply_link(struct master *master, struct account_table *table,
+                                const struct link_change *change, const char *creator,
+                                struct link_list *added, struct buf *why) MUST_CHECK;
+/* Calls links_remove_ended() with this master's file and time. */
+void accounts_remove_ended_links(const struct master *master, struct account_table *table);
 
 #endif

@@ -3,13 +3,13 @@
 
 #include <string.h>
 
+#include "common/access/accounts/account_text.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
 #include "master/config.h"
 #include "master/context.h"
-#include "master/shards/old_servers.h"
 
 /* Appends the line for one *guard*, which is a bucket setting that restricts access keys
  * (account_export.h). Exports have these lines, so their wording must not change. */
@@ -44,7 +44,20 @@ static const char *read_store(const struct master *master, struct account_table 
     return accounts_read_all(master, all);
 }
 
-const char *accounts_export(const struct master *master, struct buf *out)
+static void add_root_password(const struct account_table *all, struct buf *password)
+{
+    const struct account_entry *entry = all->first;
+    while (entry && !account_line_is_root(entry->line))
+        entry = entry->next;
+    if (!entry)
+        return;
+
+    SCOPED_ACCOUNT_TEXT root = {0};
+    password->failed |= account_request_find(all, entry->name, &root) != ST_OK;
+    buf_adds(password, buf_text(&root.secret));
+}
+
+const char *accounts_export(const struct master *master, struct buf *out, struct buf *root_password)
 {
     struct account_table all = {0};
     SCOPED_BUF guards = BUF_INIT;
@@ -52,39 +65,16 @@ const char *accounts_export(const struct master *master, struct buf *out)
     const char *why = read_store(master, &all, &guards);
     if (!why)
         account_export(&all, buf_text(&guards), out);
+    if (!why && root_password)
+        add_root_password(&all, root_password);
 
     account_table_free(&all);
     return why;
 }
 
-/* Refuses a group or policy that a master of an earlier release could not enforce. */
-static enum status check_releases(const struct master *master, const struct account_entry *entry,
-                                  struct buf *why)
-{
-    char problem[POLICY_WHY], too_old[OLD_SERVERS_WHY];
-    SCOPED_ACCOUNT_TEXT account = {0};
-    if (!account_request_read_line(&account, entry->line, why))
-        return ST_NO_MEMORY;
-
-    bool is_allowed = true;
-    if (group_entry_name(entry->name) || account.details[DETAIL_GROUPS]) {
-        is_allowed = old_servers_allow(master, ABILITY_GROUPS, "groups", too_old);
-    } else if (account.details[DETAIL_DOCUMENT]) {
-        struct policy *policy = policy_parse_stored(account.details[DETAIL_DOCUMENT],
-                                                    account.details[DETAIL_DIALECT], NULL, problem);
-        is_allowed = old_servers_allow_policy(master, policy_needs(policy), too_old);
-        policy_free(policy);
-    }
-
-    if (is_allowed)
-        return ST_OK;
-    buf_adds(why, too_old);
-    return ST_CONDITION;
-}
-
 /* Copies the entries that an import has added into the table that will be stored. */
 static enum status store_entries(const struct master *master, const struct account_table *added,
-                                 struct account_table *table, struct buf *why)
+                                 struct account_table *table)
 {
     /* The new entries may rely on the mirror's unsaved edits. */
     enum status st = ST_OK;
@@ -92,9 +82,15 @@ static enum status store_entries(const struct master *master, const struct accou
         st = accounts_merge_file(master, table);
 
     for (const struct account_entry *entry = added->first; entry && !st; entry = entry->next) {
-        st = check_releases(master, entry, why);
         account_table_set(table, entry->name, entry->line);
         table->follows_mirror = false;
+    }
+
+    /* An export has no removals, so this table lacks those of the exported store. The lowest
+     * horizon says so, and outdates no mirror. */
+    if (!table->horizon) {
+        table->horizon = 1;
+        table->changed = true;
     }
     return st;
 }
@@ -119,5 +115,5 @@ enum status accounts_import(const struct master *master, struct account_table *t
 
     if (st)
         return st;
-    return store_entries(master, &import->added, table, why);
+    return store_entries(master, &import->added, table);
 }

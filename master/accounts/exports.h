@@ -7,8 +7,10 @@
 
 struct master;
 
-/* Appends the export. Returns NULL, or why it cannot be made at present. */
-const char *accounts_export(const struct master *master, struct buf *out) MUST_CHECK;
+/* Appends the export. Unless `root_password` is NULL, it also appends the secret key of any root
+ * access key to that. Returns NULL, or why the export cannot be made at present. */
+const char *accounts_export(const struct master *master, struct buf *out,
+                            struct buf *root_password) MUST_CHECK;
 /* Call this in the `edit` of accounts_change(). It supplies the guards, and replaces the results of
  * an earlier attempt. On failure, it appends the reason to `why`. */
 enum status accounts_import(const struct master *master, struct account_table *table,

@@ -18,6 +18,7 @@
 
 #include "common/access/accounts/account_groups.h"
 #include "common/access/accounts/account_request.h"
+#include "common/access/accounts/link_entry.h"
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
@@ -422,7 +423,7 @@ static enum status compare_all(struct comparison *comparison, const struct accou
 {
     struct access_report *report = comparison->report;
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
-        if (entry->line && !policy_entry_name(entry->name))
+        if (entry->line && !policy_entry_name(entry->name) && !link_entry_name(entry->name))
             join_cohort(comparison, entry->name);
 
     /* An empty report must mean that the edit gains no action at all. */

@@ -1,9 +1,9 @@
 /*
  * Handles ROUTE_ACCOUNTS; see larder-api(7) and larder-protocol(7), 'Master requests'. A GET lists
- * the accounts or, with ?revision, describes the stored ones, or exports them (?export). A POST
- * changes one account or group (?group), merges a file (?merge), imports an export (?import),
- * rotates all accounts (?rotate) or discards all accounts (?discard). For ?access, see
- * access_route.h.
+ * the accounts or, with ?revision, describes the stored ones, or exports them (?export), or lists
+ * the lasting links (?links). A POST changes one account, group (?group) or link (?links), merges a
+ * file (?merge), imports an export (?import), rotates all accounts (?rotate) or discards all
+ * accounts (?discard). For ?access, see access_route.h.
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -15,6 +15,7 @@
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/account_slips.h"
 #include "common/access/accounts/account_table.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/access/accounts/revision_line.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
@@ -29,9 +30,11 @@
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/accounts/exports.h"
+#include "master/accounts/links.h"
 #include "master/accounts/rotation.h"
 #include "master/admin/access_route.h"
 #include "master/admin/admin.h"
+#include "master/admin/link_check.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
 #include "master/config.h"
@@ -157,14 +160,23 @@ static void add_policies(const struct account_table *table, struct buf *out)
     json_close_array(out);
 }
 
-/* Adds the names of the removed access keys that the table still remembers. */
+/* Adds the entry names of the removed access keys, policies and groups that the table remembers,
+ * and whether it may have forgotten others. */
 static void add_removed(const struct account_table *table, struct buf *out)
 {
     json_open_array(out, "removed");
-    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
-        if (!entry->line && !account_text_check_name(entry->name))
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
+        const char *name = group_entry_name(entry->name);
+        if (!name)
+            name = policy_entry_name(entry->name);
+
+        /* The check of the name leaves out revoked secret keys and the sign-in secret. */
+        if (!entry->line && !account_text_check_name(name ? name : entry->name))
             json_put_text(out, NULL, entry->name);
+    }
     json_close_array(out);
+
+    json_put_bool(out, "knows_all_removals", !table->horizon);
 }
 
 /*
@@ -178,7 +190,7 @@ static void add_list(const struct master *master, struct account_table *table, s
 
     json_open_array(out, "accounts");
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        if (!entry->line || policy_entry_name(entry->name))
+        if (!entry->line || policy_entry_name(entry->name) || link_entry_name(entry->name))
             continue;
         json_open_object(out, NULL);
         add_account(out, entry->name, entry->line);
@@ -202,7 +214,7 @@ static void show_export(const struct master *master, struct http_request *req)
         return;
     }
 
-    const char *why = accounts_export(master, &text);
+    const char *why = accounts_export(master, &text, NULL);
     if (why) {
         http_reply_status(req, ST_LAGGING, why);
         return;
@@ -217,6 +229,26 @@ static void show_export(const struct master *master, struct http_request *req)
     respond(req, &out);
 }
 
+static void show_links(const struct master *master, struct http_request *req)
+{
+    struct stored_accounts stored = {0};
+    struct link_list list = {0};
+    SCOPED_BUF out = BUF_INIT;
+
+    const char *why = accounts_read_stored(master, &stored);
+    accounts_remove_ended_links(master, &stored.table);
+    links_list(&stored.table, &list);
+    link_list_write(&out, &list);
+    out.failed |= stored.table.failed;
+
+    if (why)
+        http_reply_status(req, ST_LAGGING, why);
+    else
+        respond(req, &out);
+    wire_memory_free(&list.memory);
+    account_table_free(&stored.table);
+}
+
 void accounts_show(struct worker *worker, struct http_request *req)
 {
     const struct master *master = worker->master;
@@ -225,6 +257,10 @@ void accounts_show(struct worker *worker, struct http_request *req)
         return;
     if (lists && http_request_has(req, "export")) {
         show_export(master, req);
+        return;
+    }
+    if (lists && http_request_has(req, LINKS_QUERY)) {
+        show_links(master, req);
         return;
     }
 
@@ -258,6 +294,8 @@ struct editing {
     int source;                     /* The enum account_source of a file that is merged. */
     struct account_request request; /* For a group, it has only the name of the entry. */
     struct group_change group;
+    struct link_change link;
+    struct link_list added_link;
     struct account_import import;
     struct wire_memory memory;
 };
@@ -267,6 +305,7 @@ static void editing_free(struct editing *editing)
     buf_free(&editing->body);
     account_request_free(&editing->request);
     account_import_clear(&editing->import);
+    wire_memory_free(&editing->added_link.memory);
     wire_memory_free(&editing->memory);
     free(editing);
 }
@@ -298,6 +337,19 @@ static enum status apply_request(void *arg, struct account_table *table, struct 
     if (editing->group.name)
         return accounts_apply_group(editing->change.worker->master, table, &editing->group, why);
     return accounts_apply_request(editing->change.worker->master, table, &editing->request, why);
+}
+
+static enum status apply_link(void *arg, struct account_table *table, struct buf *why)
+{
+    struct editing *editing = arg;
+    const struct http_trace *trace = http_request_trace(editing->req);
+    if (!check_era(editing, why))
+        return ST_LAGGING;
+
+    wire_memory_free(&editing->added_link.memory);
+    editing->added_link = (struct link_list){0};
+    return accounts_apply_link(editing->change.worker->master, table, &editing->link,
+                               trace->by_secret ? NULL : trace->user, &editing->added_link, why);
 }
 
 static enum status rotate_all(void *arg, struct account_table *table, struct buf *why)
@@ -372,7 +424,9 @@ static void describe_result(const struct editing *editing, const struct account_
     const char *name = buf_text(&request->name), *line = account_table_line(table, name);
 
     if (editing->change.edit == merge_file) {
-        account_table_add_lines(table, false, out);
+        for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+            if (entry->line && !link_entry_name(entry->name))
+                buf_addf(out, "%s\n", entry->line);
         if (table->refused.len) {
             buf_addf(out, ACCOUNTS_REFUSED "%s\n", buf_text(&table->refused));
             log_event(LOG_WARN, "master",
@@ -419,6 +473,19 @@ static void describe_result(const struct editing *editing, const struct account_
     json_break(out);
 }
 
+/* Works like describe_result() for a change of a link. */
+static void describe_link(struct editing *editing, struct buf *out)
+{
+    struct link_list *added = &editing->added_link;
+    const char *event = added->count ? "link-added" : "link-revoked";
+    const char *name = added->count ? added->links[0].name : editing->link.name;
+
+    log_event(LOG_INFO, "master", "request=%s peer=%s event=%s link=%s",
+              http_request_id(editing->req), http_request_peer(editing->req), event, name);
+    request_log_note_change(editing->req, event, name);
+    link_list_write(out, added);
+}
+
 static void edited(void *arg, enum status st, const char *why, const struct account_table *table)
 {
     struct editing *editing = arg;
@@ -436,6 +503,9 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
 
     if (st) {
         http_reply_status(editing->req, st, why);
+    } else if (editing->change.edit == apply_link) {
+        describe_link(editing, &out);
+        respond(editing->req, &out);
     } else {
         describe_result(editing, table, &out);
         respond(editing->req, &out);
@@ -468,7 +538,12 @@ static const char *parse(struct editing *editing, const struct buf *text)
         editing->change.edit = import_export;
         editing->import.file = &editing->body;
         editing->import.force = http_request_has(req, "force");
+        editing->import.has_tags = http_request_has(req, "tagged");
         return NULL;
+    }
+    if (http_request_has(req, LINKS_QUERY)) {
+        editing->change.edit = apply_link;
+        return link_change_parse(&editing->link, &editing->body, &editing->memory);
     }
     if (http_request_has(req, GROUP_QUERY)) {
         const char *why = group_change_parse(&editing->group, &editing->body, &editing->memory);
@@ -508,6 +583,35 @@ static void check_policy(struct editing *editing)
     editing_free(editing);
 }
 
+/* Starts the change, unless a check has failed with `st`. */
+static void start_change(void *arg, enum status st, const char *why)
+{
+    struct editing *editing = arg;
+    if (!st)
+        st = accounts_change(&editing->change);
+    if (st)
+        edited(editing, st, why, NULL);
+}
+
+/* Adds the link to a table that is not stored, and starts the real change if that link would
+ * work. */
+static void try_link(struct editing *editing)
+{
+    struct worker *worker = editing->change.worker;
+    struct stored_accounts stored = {0};
+    SCOPED_BUF why = BUF_INIT;
+
+    const char *unavailable = accounts_read_stored(worker->master, &stored);
+    accounts_remove_ended_links(worker->master, &stored.table);
+    enum status st = unavailable ? ST_LAGGING : apply_link(editing, &stored.table, &why);
+    account_table_free(&stored.table);
+
+    if (st)
+        edited(editing, st, unavailable ? unavailable : buf_text(&why), NULL);
+    else
+        link_check_eager(worker, editing->req, editing->added_link.links, start_change, editing);
+}
+
 /* Starts the change once the body has been read. If `discards` is set, `text` is NULL. */
 static void begin(struct worker *worker, struct http_request *req, enum status st,
                   const struct buf *text, int discards)
@@ -544,9 +648,10 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
         return;
     }
 
-    st = accounts_change(&editing->change);
-    if (st)
-        edited(editing, st, NULL, NULL);
+    if (editing->change.edit == apply_link && editing->link.action == LINK_ADD)
+        try_link(editing);
+    else
+        start_change(editing, ST_OK, NULL);
 }
 
 void accounts_edit(struct worker *worker, struct http_request *req)

@@ -66,6 +66,7 @@
 #include "master/volumes/registry.h"
 #include "master/volumes/undeclared.h"
 #include "master/volumes/volumes.h"
+#include "master/volumes/webdav_limits.h"
 
 enum {
     SETTLE_MS = 8000, /* A volume that registers itself waits 10 seconds for the response. */
@@ -452,7 +453,10 @@ static void join_probed(struct join *join, const struct volume_report *report,
         (void)volumes_facts(volumes, join->name, &facts);
     bool is_new_server = !known && join->responds;
 
-    if (misplaced && join->responds) {
+    if (report->release == RELEASE_REFUSED) {
+        join_finish(join, ST_CONFLICT, "the volume server %s " RELEASE_REFUSAL ": upgrade it",
+                    join->address);
+    } else if (misplaced && join->responds) {
         join_finish(join, ST_CONFLICT, "a different server responds at %s (%s). Check --base",
                     join->address, join->id[0] ? join->id : "it has no identity");
     } else if (misplaced) {
@@ -463,11 +467,11 @@ static void join_probed(struct join *join, const struct volume_report *report,
                     join->address);
     } else if (is_new_server && !(report->features & FEATURE_VERSIONS) &&
                any_bucket_is_versioned(join->worker->master)) {
-        volume_explain_lack(join->address, report->kind, "object versions", why, sizeof why);
+        webdav_explain_lack(join->address, "object versions", why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses versioning, but %s", why);
     } else if (is_new_server && !(report->features & FEATURE_CLIENT_KEYS) &&
                index_has_encrypted(join->worker->master->index)) {
-        volume_explain_lack(join->address, report->kind, "encrypted objects", why, sizeof why);
+        webdav_explain_lack(join->address, "encrypted objects", why, sizeof why);
         join_finish(join, ST_CONFLICT, "this store uses SSE-C, but %s", why);
     } else if ((!known && is_stale(join, report, why)) ||
                (brings_new_disks(join, known) &&

@@ -41,6 +41,7 @@ admin_handler epoch_route_start;     /* GET /admin/epoch */
 admin_handler replica_info_start;    /* PUT /admin/replica-info */
 admin_handler accounts_show;         /* GET ROUTE_ACCOUNTS */
 admin_handler accounts_edit;         /* POST ROUTE_ACCOUNTS */
+admin_handler store_backup_start;    /* GET ROUTE_STORE_BACKUP */
 admin_handler oidc_show;             /* GET ROUTE_OIDC */
 admin_handler oidc_redeem_code;      /* POST ROUTE_OIDC_CODE */
 admin_handler oidc_end_sessions;     /* POST ROUTE_END_SESSIONS */

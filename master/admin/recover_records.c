@@ -11,12 +11,12 @@
 #include <stdlib.h>
 
 #include "common/encryption/cipher_label.h"
+#include "common/format/objects/acl.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_server.h"
 #include "master/admin/admin.h"
 #include "master/admin/recover_records_rule.h"
-#include "master/buckets/acl.h"
 #include "master/buckets/deletion_mark.h"
 #include "master/http/input.h"
 #include "master/index/clock.h"

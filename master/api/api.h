@@ -101,6 +101,8 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
 void list_start(struct worker *worker, struct http_request *req);
 /* Handles GET /PREFIX?list&sizes and GET /PREFIX?list&versions. */
 void list_sizes_start(struct worker *worker, struct http_request *req);
+/* Handles GET /PREFIX?list&versions&headers. */
+void list_headers_start(struct worker *worker, struct http_request *req);
 /* Handles GET /admin/catalog, with which another shard fetches this shard's part of a listing. */
 void list_sizes_part(struct worker *worker, struct http_request *req);
 /* Handles GET /admin/versions, which does the same for a listing of versions. */

@@ -91,18 +91,19 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     struct edit_operation op = edit_operation_of(req, edited, request);
     op.exclusive = true;
     op.must_exist = true; /* A missing key gets 404, as it does without versioning. */
-    op.rebalance = &request->rebalance;
     op.result = &request->version;
+    bool removes = flow == &delete_flow || flow == &unlink_flow;
+    if (!removes)
+        op.rebalance = &request->rebalance;
 
     /* supported.c has already refused a versionId that is invalid, or that this request cannot act
      * on. Only a deletion or an unlink passes it on to the edit. */
     bool is_valid = input_version(req, "versionId", &op.version);
-    bool accepts_version = flow == &delete_flow || flow == &unlink_flow;
     /* Without versioning, versionId=null merely names the current object. */
     bool unlinks_current =
         is_valid && op.version.kind == VERSION_NULL && flow == &unlink_flow &&
         bucket_settings_of(worker->master, key->bytes, key->len)->versioning == VERSIONING_NEVER;
-    if (!is_valid || !accepts_version || unlinks_current)
+    if (!is_valid || !removes || unlinks_current)
         op.version = (struct version_id){VERSION_NONE, 0};
 
     if (edit_submit_eager(worker, key, flow, &op))

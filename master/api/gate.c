@@ -181,7 +181,7 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
 /* Redirects a read with ?avoid to the leader, and returns whether it did. That parameter reports a
  * missing replica, which only the leader can record. An /admin/ route is not redirected, because
  * after a stale check of the account, the ticket would open the leader's current data. Nor is a
- * listing, because a leader before 1.6.0 would ignore the ?prefix for which it was authorized. */
+ * listing, which concerns no replica. */
 static bool redirect_report(struct worker *worker, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/properties.h"
@@ -33,8 +32,11 @@ struct relayed_get {
     struct worker *worker;
     struct http_request *req;
     struct key key;
-    bool needs_redirect; /* The object has turned out not to need relaying. */
 };
+
+/* Ends a relay whose object has turned out not to need it, so that the request starts over. The
+ * relay itself never fails with this status. */
+#define NEEDS_REDIRECT ST_GONE
 
 enum relaying { RELAY_NOTHING, RELAY_MEDIA, RELAY_ANYTHING };
 
@@ -70,14 +72,6 @@ bool relay_is_wanted(const struct config *config, const struct http_request *req
     return relaying_of(config, req) != RELAY_NOTHING;
 }
 
-static bool is_media(const struct meta *meta)
-{
-    size_t len;
-    const char *type = stored_headers_find(meta->headers, "Content-Type", &len);
-    return type && (!strncasecmp(type, "audio/", strlen("audio/")) ||
-                    !strncasecmp(type, "video/", strlen("video/")));
-}
-
 /* A HEAD may describe an encrypted object, but a GET cannot read it. */
 static enum status refuse_encrypted(struct http_request *req, const struct stored *object)
 {
@@ -93,9 +87,10 @@ static enum status check_object(void *arg, const struct stored *object,
                                 struct conditions *conditions UNUSED)
 {
     struct relayed_get *get = arg;
-    get->needs_redirect = relaying_of(get->worker->master->config, get->req) == RELAY_MEDIA &&
-                          !is_media(&object->meta);
-    return get->needs_redirect ? ST_CONDITION : refuse_encrypted(get->req, object);
+    bool relays_only_media = relaying_of(get->worker->master->config, get->req) == RELAY_MEDIA;
+    if (relays_only_media && !stored_headers_is_media(object->meta.headers))
+        return NEEDS_REDIRECT;
+    return refuse_encrypted(get->req, object);
 }
 
 /* The native API accepts no encryption key. */
@@ -132,7 +127,7 @@ static void finished(void *arg, enum status st, const struct stored *object)
     /* get_start() redirects the client to --fallback if the key is missing. */
     bool has_fallback =
         st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0];
-    if (has_fallback || get->needs_redirect)
+    if (has_fallback || st == NEEDS_REDIRECT)
         route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st == ST_UNAVAILABLE)
         http_reply_status(get->req, st, stored_why_unavailable(object));

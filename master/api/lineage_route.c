@@ -6,13 +6,10 @@
  *     {"lineage":[{"shard":N,"store":ID,"index":ID,"reconciled":MS,"epoch":ID,"sequence":N,
  *                  "created":MS,"restored":BOOLEAN,"reached":N},...]}
  *
- * "created" is when the index was created or rebuilt. Releases up to 1.4.0 leave it out.
+ * "created" is when the index was created or rebuilt.
  *
  * "reached" is the last sequence number of the earlier epoch that the query names. It is absent if
  * the index never had that epoch. "restored" is true while the index awaits reconciliation.
- *
- * Older releases respond with an ordinary listing. The array is empty if any shard runs such a
- * release.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,8 +42,8 @@ static void respond(struct http_request *req, struct buf *items)
     buf_free(items);
 }
 
-/* Joins the items of all shards into one response. A shard of an older release sends no item, and
- * the array is then left empty. */
+/* Joins the items of all shards into one response. If a shard has sent no item, the array is left
+ * empty. */
 static void shards_responded(void *req, const struct shard_responses *responses)
 {
     if (!responses) {

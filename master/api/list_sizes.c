@@ -5,8 +5,9 @@
  * - GET /PREFIX?list&sizes returns the page as JSON. It accepts start=, limit= and delimiter=.
  *   With ?nowait, it leaves pending MD5s empty. With ?hint=TEXT, it may leave out the objects
  *   whose names after PREFIX do not match (name_filter.h), and counts them in `left_out`.
+ *   With ?readable, it marks the objects that it knows to be readable.
  * - GET /PREFIX?list&versions does the same for all versions and delete markers. With ?acls, it
- *   also marks those that have the default ACL.
+ *   also marks those that have the default ACL. For ?headers, see list_headers.c.
  * - GET /admin/catalog and /admin/versions return the local shard's part of such a page, encoded as
  *   rows (merge.h). Another master requests it in order to merge the parts from all shards.
  */
@@ -20,6 +21,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
+#include "common/protocol/reports/version_report.h"
 #include "master/api/api.h"
 #include "master/http/input.h"
 #include "master/objects/catalog.h"
@@ -49,12 +51,14 @@ static void add_object(struct buf *out, const struct catalog_entry *entry, bool 
 
     json_put_uint(out, "size", entry->size);
     if (entry->encrypted_size)
-        json_put_uint(out, "encrypted_size", entry->encrypted_size);
+        json_put_uint(out, ENCRYPTED_SIZE_MEMBER, entry->encrypted_size);
 
     /* A history shows when each version was stored, because `larder undo --at` relies on that. */
     uint64_t time_ms = entry->version.kind ? entry->time_ms : catalog_client_time_ms(entry);
     json_put_uint(out, "time", time_ms);
     json_put_text(out, "md5", entry->marker ? "" : entry->md5);
+    if (entry->is_readable)
+        json_put_bool(out, "readable", true);
     if (has_default_acl)
         json_put_bool(out, "default_acl", true);
     json_close_object(out);
@@ -192,6 +196,7 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
     list->rows = rows;
     list->page.versions = versions;
     list->page.needs_md5 = !rows && !http_request_has(req, "nowait");
+    list->page.checks_readable = !rows && http_request_has(req, "readable");
     list->page.local = rows || http_request_has(req, "own");
 
     enum status st =
@@ -214,7 +219,11 @@ static void start(struct worker *worker, struct http_request *req, bool rows, bo
 
 void list_sizes_start(struct worker *worker, struct http_request *req)
 {
-    start(worker, req, false, http_request_has(req, "versions"));
+    bool versions = http_request_has(req, "versions");
+    if (versions && http_request_has(req, "headers"))
+        list_headers_start(worker, req);
+    else
+        start(worker, req, false, versions);
 }
 
 void list_sizes_part(struct worker *worker, struct http_request *req)

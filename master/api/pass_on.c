@@ -243,9 +243,11 @@ static unsigned other_shard(const struct worker *worker, const struct http_reque
     struct key key;
     if (!shards_active(shards) || shards_refuse_clients(shards))
         return 0;
-    if (decide(worker, req) != PASS_BY_FORWARDING || hops_of(req))
+    if (hops_of(req) || key_from_path(&key, head->path, head->path_len))
         return 0;
-    return key_from_path(&key, head->path, head->path_len) ? 0 : shards_other(shards, &key);
+
+    unsigned shard = shards_other(shards, &key);
+    return shard && decide(worker, req) == PASS_BY_FORWARDING ? shard : 0;
 }
 
 void pass_on_to_leader(struct worker *worker, struct http_request *req, const char *leader)

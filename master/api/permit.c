@@ -29,6 +29,7 @@
 #include "common/protocol/offsite_copies.h"
 #include "common/protocol/refusals.h"
 #include "common/protocol/routes.h"
+#include "common/protocol/store_backup.h"
 #include "master/accounts/accounts.h"
 #include "master/buckets/encrypted_accounts.h"
 #include "master/context.h"
@@ -450,19 +451,33 @@ static struct account *find_signing_holder(const struct permit *permit, const ch
     return account_nobody();
 }
 
-/* Sets the account to the holder of the request's ticket. Returns false if the secret alone allows
- * the copy: the ticket names nobody, or there are no tags to inherit. */
-static bool find_ticket_holder(struct permit *permit, const struct stored *original)
+/* Sets the account to the holder of the request's ticket. Returns false if the request names no
+ * holder, because its sender has the cluster secret. */
+static bool find_ticket_holder(struct permit *permit)
 {
     char name[KEY_CAPACITY];
-    size_t len;
-    if (!stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len) ||
-        !secret_ticket_holder(http_request_head(permit->req), name, sizeof name))
+    if (!secret_ticket_holder(http_request_head(permit->req), name, sizeof name))
         return false;
 
     if (!credentials_find(permit->worker->master->credentials, name[0] ? name : NULL,
                           &permit->account))
         permit->account = find_signing_holder(permit, name);
+    return true;
+}
+
+bool permit_find_sender(struct worker *worker, struct http_request *req, struct account **sender)
+{
+    struct permit permit = {.worker = worker, .req = req};
+    *sender = NULL;
+    if (!worker->master->credentials)
+        return true;
+
+    if (secret_is_set() && secret_is_claimed(http_request_head(req)))
+        (void)find_ticket_holder(&permit);
+    else if (!authenticate(&permit))
+        return false;
+
+    *sender = permit.account;
     return true;
 }
 
@@ -476,7 +491,10 @@ bool permit_check_copy(struct worker *worker, struct http_request *req, const st
         return true;
 
     if (by_secret) {
-        if (!find_ticket_holder(&permit, original))
+        /* The secret or the ticket suffices if there are no tags to inherit. */
+        size_t len;
+        if (!stored_headers_find(original->meta.headers, PROPERTY_TAGS, &len) ||
+            !find_ticket_holder(&permit))
             return true;
     } else if (!authenticate(&permit)) {
         return false;
@@ -503,8 +521,9 @@ static bool has_path(const struct permit *permit, const char *path)
 static bool needs_keys_permission(const struct permit *permit)
 {
     enum http_method method = http_request_method(permit->req);
-    return has_path(permit, ROUTE_ACCOUNTS) || has_path(permit, ROUTE_SETTINGS_COPIES) ||
-           has_path(permit, ROUTE_TAKE) || has_path(permit, ROUTE_SETTINGS ACCOUNTS_BUCKET) ||
+    return has_path(permit, ROUTE_ACCOUNTS) || has_path(permit, ROUTE_STORE_BACKUP) ||
+           has_path(permit, ROUTE_SETTINGS_COPIES) || has_path(permit, ROUTE_TAKE) ||
+           has_path(permit, ROUTE_SETTINGS ACCOUNTS_BUCKET) ||
            (has_path(permit, ROUTE_STORED KEY_SETTINGS ACCOUNTS_BUCKET) && method != HTTP_GET &&
             method != HTTP_HEAD);
 }
@@ -577,14 +596,16 @@ static void check_account(struct permit *permit)
     }
 
     /* The remaining requests are for admin routes. The access key of an off-site copy may use
-     * ROUTE_OFFSITE without the admin permission. */
+     * two of them without the admin or the keys permission. */
     bool is_offsite_copy =
-        has_path(permit, ROUTE_OFFSITE) && account_is_offsite_key(permit->account);
+        (has_path(permit, ROUTE_OFFSITE) || has_path(permit, ROUTE_STORE_BACKUP)) &&
+        account_is_offsite_key(permit->account);
     if (permit->permission == PERMIT_METRICS && !account_may_read_metrics(permit->account))
         refuse(permit, ST_DENIED,
                "this request needs an access key with the metrics permission, or with the admin "
                "permission and no prefix restriction; see larder-key(1)");
-    else if (needs_keys_permission(permit) && !account_may(permit->account, RIGHT_KEYS, "/", 1))
+    else if (needs_keys_permission(permit) && !is_offsite_copy &&
+             !account_may(permit->account, RIGHT_KEYS, "/", 1))
         refuse(permit, ST_DENIED,
                "this request needs an access key with the keys permission and no prefix "
                "restriction; see larder-key(1)");

@@ -4,6 +4,7 @@
 
 #include "master/api/api.h"
 
+struct account;
 struct stored;
 
 /* How a request continues once it is allowed. */
@@ -17,6 +18,13 @@ struct permit_next {
 /* Calls one of the functions in `next`, which is copied, or refuses the request. */
 void permit_start_eager(struct worker *worker, struct http_request *req, enum permission permission,
                         const struct permit_next *next);
+
+/* Finds the account behind a permitted request, for a handler that has more to decide. That is the
+ * ticket's holder if another master has passed the request on. It is NULL, which is allowed
+ * everything, for the cluster secret and in a store without access keys. The caller must call
+ * account_release(). Returns false if it has refused the request. */
+bool permit_find_sender(struct worker *worker, struct http_request *req,
+                        struct account **sender) MUST_CHECK;
 
 /* Decides again whether a copy is allowed, now for the object that will be copied, because the
  * source may have changed since the request was permitted. Returns false if it has refused the

@@ -2,6 +2,9 @@
  * Handles a native PUT. This file translates the request's headers into a put_operation, presents
  * the body as that operation's source, and sends the response. objects/put/put.c stores the object.
  *
+ * A restore may claim a time and an ETag (import_claim.h), because S3 cannot address an object
+ * outside of a bucket.
+ *
  * If the request names a SHA-256 or another digest of its body, the digest is computed here while
  * the body passes through. A mismatch ends the source with an error, so nothing becomes visible.
  */
@@ -9,16 +12,21 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/access/accounts/restore_key.h"
 #include "common/access/digests.h"
 #include "common/access/signature.h"
 #include "common/base/hashes/crypto.h"
+#include "common/format/objects/import_stamp.h"
+#include "common/format/objects/modified_time.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/http_source.h"
 #include "common/protocol/headers.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
+#include "master/api/permit.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/objects/import_grant.h"
 #include "master/objects/put/put.h"
 
 struct put_request {
@@ -28,6 +36,8 @@ struct put_request {
     struct key key;
     struct put_operation op;
     struct version_result version;
+    bool has_claim;
+    struct import_claim claim;
     struct buf headers;                /* the stored headers, which `op` points to */
     const struct http_body_sink *sink; /* the receiver of the body in objects/put/put.c */
     void *sink_arg;
@@ -93,6 +103,27 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head)
     return buf_ok(lines) ? ST_OK : ST_NO_MEMORY;
 }
 
+/* Adds the user metadata of an upload with a claim, and then what it claims. */
+static enum status add_claimed_headers(struct put_request *put)
+{
+    const struct http_head *head = http_request_head(put->req);
+    for (size_t i = 0; i < head->header_count; i++) {
+        const struct http_header *header = &head->headers[i];
+        if (!stored_headers_is_user_metadata(header->name))
+            continue;
+
+        /* A restore never repeats a name, so the values need not be joined. */
+        if (http_head_header(head, header->name) != header->value)
+            return ST_BAD_REQUEST;
+        enum status st = stored_headers_add(&put->headers, header->name, header->value);
+        if (st)
+            return st;
+    }
+
+    import_grant(put->worker->master, &put->claim, &put->headers);
+    return buf_ok(&put->headers) ? ST_OK : ST_NO_MEMORY;
+}
+
 /* Fills in the operation from the request's headers. */
 static enum status read_headers(struct put_request *put)
 {
@@ -106,6 +137,8 @@ static enum status read_headers(struct put_request *put)
     enum status st = read_sha256(put);
     if (!st)
         st = put_read_headers(&put->headers, http_request_head(put->req));
+    if (!st && put->has_claim)
+        st = add_claimed_headers(put);
 
     put->op.source = put->body.length ? &put->body : NULL;
     put->op.type = http_request_header(put->req, "Content-Type");
@@ -181,12 +214,25 @@ static void body_resume(struct http_source *source)
     http_request_resume_body(((struct put_request *)source)->req);
 }
 
+/* Repeats a stored header in the response, if the object has got it. */
+static void report_kept(const struct put_request *put, const char *name)
+{
+    size_t len;
+    const char *value = stored_headers_find(buf_text(&put->headers), name, &len);
+    if (value)
+        http_reply_headerf(put->req, name, "%.*s", (int)len, value);
+}
+
 /* Responds to the request. If this happens within the sink, body_data() frees the struct. */
 static void put_done(void *arg, enum status st, const char *why, const char *md5)
 {
     struct put_request *put = arg;
     if (!st)
         edit_request_add_md5(put->req, md5);
+    if (!st && put->has_claim) {
+        report_kept(put, STORED_MODIFIED);
+        report_kept(put, STORED_MULTIPART);
+    }
     edit_request_add_version(put->req, put->version);
 
     /* Another shard cannot get the part of the body that has been read. */
@@ -198,6 +244,44 @@ static void put_done(void *arg, enum status st, const char *why, const char *md5
     put->req = NULL;
     if (!put->in_sink)
         put_request_free(put);
+}
+
+/* Reads the request's claim, if it has one. The master that stores the object decides on it,
+ * because a ticket does not cover headers. Returns false if it has refused the request. */
+static bool accept_claim(struct put_request *put, struct edit_operation *op)
+{
+    const char *text = http_request_header(put->req, IMPORT_HEADER);
+    put->has_claim = text && *text;
+    if (!put->has_claim)
+        return true;
+
+    struct account *sender;
+    if (!permit_find_sender(put->worker, put->req, &sender))
+        return false;
+
+    /* For a restore, a closed bucket counts as open here, because it is restored through S3. */
+    bool is_admin = account_may(sender, RIGHT_ADMIN, put->key.bytes, put->key.len);
+    enum import_right right =
+        import_decide(&(struct importer){.is_restore_key = account_is_restore_key(sender),
+                                         .is_admin = is_admin,
+                                         .may_bypass = is_admin});
+    account_release(sender);
+
+    if (right == IMPORT_IF_ABSENT) {
+        op->none_match = "*";
+    } else if (right != IMPORT_GRANTED) {
+        http_reply_status(put->req, ST_DENIED,
+                          IMPORT_HEADER
+                          " needs the admin permission, or the access key of a restore");
+        return false;
+    }
+
+    /* The parts cannot be compared with a body of unknown length. */
+    bool is_valid = import_claim_parse(&put->claim, text, (uint64_t)put->body.length) &&
+                    (put->body.length >= 0 || !*put->claim.runs);
+    if (!is_valid)
+        http_reply_status(put->req, ST_BAD_REQUEST, IMPORT_HEADER IMPORT_CLAIM_MALFORMED);
+    return is_valid;
 }
 
 void put_request_start(struct worker *worker, struct http_request *req, const struct key *key)
@@ -215,6 +299,10 @@ void put_request_start(struct worker *worker, struct http_request *req, const st
     op.put = &put->op;
     op.result = &put->version;
     op.exclusive = true;
+    if (!accept_claim(put, &op)) {
+        put_request_free(put);
+        return;
+    }
 
     /* If there is no body, supported.c has already checked the digests. */
     const char *why = NULL;

@@ -12,7 +12,9 @@
 #include <string.h>
 
 #include "common/access/digests.h"
+#include "common/format/objects/import_stamp.h"
 #include "common/format/objects/meta.h"
+#include "common/format/objects/stored_headers.h"
 #include "common/format/objects/version.h"
 #include "common/http/server/allow_list.h"
 #include "common/http/server/http_request.h"
@@ -61,30 +63,37 @@ bool supported_parameters(struct http_request *req, const char *allowed)
 /* The parameters with which S3 pages a listing. */
 #define S3_PAGING "continuation-token key-marker marker max-keys start-after "
 
+/* The form of a listing, which decides the parameters that it can use. */
+struct listing_form {
+    bool is_unlinked, is_detailed;
+};
+
 /* Returns why a listing would ignore a parameter that should change its result, or NULL. */
-static const char *why_ignored(const struct http_request *req, const struct parameter *parameter)
+static const char *why_ignored(struct listing_form form, const struct parameter *parameter)
 {
-    bool is_unlinked = http_request_has(req, "unlinked");
-    bool is_detailed = http_request_has(req, "sizes") || http_request_has(req, "versions") ||
-                       http_request_has(req, "totals");
     bool groups = allow_list_has("delimiter ", parameter) && parameter->value_len;
     bool pages = allow_list_has(S3_PAGING, parameter) && parameter->value_len;
 
     if (pages)
         return "S3's parameters for paging are not supported on this port. Use limit= and start=";
-    if (is_unlinked && (groups || allow_list_has("sizes versions ", parameter)))
+    if (form.is_unlinked && (groups || allow_list_has("sizes versions ", parameter)))
         return "?unlinked lists only keys. Leave out sizes, versions and delimiter";
-    if (groups && !is_detailed)
+    if (groups && !form.is_detailed)
         return "this form of listing has no folders, so it cannot use a delimiter. Add &sizes";
     return NULL;
 }
 
 bool supported_listing(struct http_request *req)
 {
+    const struct listing_form form = {.is_unlinked = http_request_has(req, "unlinked"),
+                                      .is_detailed = http_request_has(req, "sizes") ||
+                                                     http_request_has(req, "versions") ||
+                                                     http_request_has(req, "totals")};
+
     const struct http_head *head = http_request_head(req);
     struct parameter parameter;
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);) {
-        const char *why = why_ignored(req, &parameter);
+        const char *why = why_ignored(form, &parameter);
         if (why)
             return refuse(req, ST_BAD_REQUEST, why);
     }
@@ -137,6 +146,15 @@ static bool is_aws_chunked(const struct http_request *req)
            (encoding && strcasestr(encoding, "aws-chunked"));
 }
 
+/* Returns the allow list of a write's x-amz- headers. An upload with a claim (import_claim.h) also
+ * brings back the user metadata that an object has inherited as a copy. */
+static const char *allowed_headers(const struct http_request *req)
+{
+    const char *claim = http_request_header(req, IMPORT_HEADER);
+    bool is_upload = http_request_method(req) == HTTP_PUT && !http_request_has(req, "from");
+    return is_upload && claim && *claim ? IMPORT_HEADER " " STORED_USER_PREFIX "* " : "";
+}
+
 /* Checks the headers of a write. */
 static bool check_headers(struct http_request *req)
 {
@@ -159,7 +177,8 @@ static bool check_headers(struct http_request *req)
 
     for (size_t i = 0; i < head->header_count; i++) {
         const struct http_header *header = &head->headers[i];
-        if (!allow_is_amz(header->name, strlen(header->name)) || allow_header("", header))
+        if (!allow_is_amz(header->name, strlen(header->name)) ||
+            allow_header(allowed_headers(req), header))
             continue;
 
         (void)snprintf(why, sizeof why,

@@ -3,7 +3,7 @@
 #ifndef LARDER_MASTER_ACCESS_SETTINGS_H
 #define LARDER_MASTER_ACCESS_SETTINGS_H
 
-#include "master/buckets/acl.h"
+#include "common/format/objects/acl.h"
 #include "master/buckets/settings.h"
 
 extern const struct setting_kind policy_kind, acl_kind, ownership_kind, public_access_kind;

@@ -6,13 +6,10 @@
 #ifndef LARDER_MASTER_ACL_INPUT_H
 #define LARDER_MASTER_ACL_INPUT_H
 
-#include "master/buckets/acl.h"
+#include "common/format/objects/acl.h"
 #include "master/buckets/settings.h"
 
 struct xml;
-
-#define ACL_URI_EVERYONE      "http://acs.amazonaws.com/groups/global/AllUsers"
-#define ACL_URI_AUTHENTICATED "http://acs.amazonaws.com/groups/global/AuthenticatedUsers"
 
 /* Returns whether larder implements a canned ACL of this name. */
 bool acl_is_canned(const char *name) MUST_CHECK;

@@ -7,7 +7,6 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
-#include "common/format/abilities.h"
 #include "master/buckets/action.h"
 
 struct http_head;
@@ -73,7 +72,7 @@ struct condition {
     unsigned claims;                    /* The set of claims that the key and the values use. */
     struct buf tag;                     /* The name of the tag, if the key is about a tag. */
     struct buf values;                  /* Each value is followed by a NUL. */
-    unsigned needs;                     /* See policy_needs(). */
+    bool is_since_1_4; /* No earlier release could store it; see condition_test(). */
 };
 
 enum { POLICY_WHY = 320 };

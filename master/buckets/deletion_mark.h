@@ -5,8 +5,6 @@
  * The mark is the time at which it was made, in Unix milliseconds, and that time also identifies
  * it. A change of the mark names the mark that it replaces (objects/settings_change.h), so a wrong
  * clock can make a DeleteBucket fail, but cannot let it remove the settings of a bucket in use.
- *
- * An earlier release does not know the mark, so it refuses requests for the bucket meanwhile.
  */
 #ifndef LARDER_MASTER_BUCKETS_DELETION_MARK_H
 #define LARDER_MASTER_BUCKETS_DELETION_MARK_H

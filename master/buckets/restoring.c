@@ -1,26 +1,44 @@
-/* A restore reads and uploads objects, reads all settings, and changes those of closed buckets. */
+/* A restore reads and uploads objects, and reads all settings. In a closed bucket, it also changes
+ * the settings, sets the objects' properties, and adds delete markers. */
 #include "master/buckets/restoring.h"
 
 #include "common/base/text.h"
 
-enum restoring_right restoring_right(enum action action, bool is_closed)
+enum restoring_right restoring_right(const struct restoring_request *request)
 {
-    switch (action) {
+    enum restoring_right anywhere = request->is_closed ? RESTORING_ALWAYS : RESTORING_AS_USUAL;
+    enum restoring_right if_closed = request->is_closed ? RESTORING_ALWAYS : RESTORING_NEVER;
+
+    switch (request->action) {
     case ACTION_ListBucket:
+    case ACTION_ListBucketVersions: /* A repeated restore skips the versions that have arrived. */
     case ACTION_GetObject:
     case ACTION_GetObjectVersion: /* rclone checks the version that it has uploaded. */
     case ACTION_PutObject:
     case ACTION_AbortMultipartUpload:
     case ACTION_ListMultipartUploadParts:
-        return is_closed ? RESTORING_ALWAYS : RESTORING_AS_USUAL;
+        return anywhere;
+    case ACTION_PutObjectTagging:
+    case ACTION_PutObjectVersionTagging:
+        return request->with_upload ? anywhere : if_closed;
+    case ACTION_PutObjectRetention:
+        return request->may_end_late ? RESTORING_NEVER : if_closed;
+    case ACTION_PutObjectLegalHold:
+        return request->lifts_hold || request->may_end_late ? RESTORING_NEVER : if_closed;
+    case ACTION_PutObjectAcl:
+    case ACTION_PutObjectVersionAcl:
+        /* The ACL of an upload would name the restore's access key as the owner. */
+        return request->with_upload ? RESTORING_NEVER : if_closed;
+    case ACTION_DeleteObject:
+        return request->keeps_versions ? if_closed : RESTORING_NEVER;
     case ACTION_DeleteBucket:
         return RESTORING_NEVER;
     default:
         break;
     }
 
-    if (actions[action].scope != SCOPE_BUCKET)
+    if (actions[request->action].scope != SCOPE_BUCKET)
         return RESTORING_NEVER;
-    bool reads = text_after_prefix(actions[action].name, "s3:Get");
-    return reads || is_closed ? RESTORING_ALWAYS : RESTORING_NEVER;
+    bool reads = text_after_prefix(actions[request->action].name, "s3:Get");
+    return reads ? RESTORING_ALWAYS : if_closed;
 }

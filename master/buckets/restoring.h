@@ -10,7 +10,15 @@ enum restoring_right {
     RESTORING_ALWAYS
 };
 
-/* `is_closed` is also true for the request that creates a closed bucket. */
-enum restoring_right restoring_right(enum action action, bool is_closed) MUST_CHECK;
+struct restoring_request {
+    enum action action;
+    bool is_closed;      /* This is also true for the request that creates a closed bucket. */
+    bool with_upload;    /* The action is part of an upload, so it affects only the new object. */
+    bool may_end_late;   /* The object could be stored after the bucket has opened. */
+    bool lifts_hold;     /* The action turns a legal hold off. */
+    bool keeps_versions; /* Versioning is enabled, so a deletion only adds a delete marker. */
+};
+
+enum restoring_right restoring_right(const struct restoring_request *request) MUST_CHECK;
 
 #endif

@@ -35,7 +35,6 @@
 
 enum {
     RETRY_MS = 20,       /* the delay before an append is retried; etcd may be electing a leader */
-    RELEASES_MS = 3000,  /* the longest wait in check_long_skip() */
     POLL_STALE_MS = 3000 /* how long a poll of the leader key is trusted */
 };
 
@@ -59,31 +58,6 @@ static bool may_try(void *arg, bool again)
            index_term(context->cluster->master->index) == context->term;
 }
 
-/* Returns ST_OK if every master can decode a long skip (entry.h), and otherwise ST_TOO_LARGE. A
- * leader that has only just started first waits until it has read the other masters' releases, and
- * returns ST_NOT_LEADER if that takes too long or its term ends. */
-static enum status check_long_skip(struct append_context *context)
-{
-    char old[CLUSTER_ADDRESS_MAX];
-    for (unsigned ms = 0; !cluster_old_master(context->cluster, old); ms += RETRY_MS) {
-        if (ms >= RELEASES_MS)
-            return ST_NOT_LEADER;
-        if (!may_try(context, true)) /* This pauses for RETRY_MS. */
-            return ST_NOT_LEADER;
-    }
-
-    if (context->cluster->abilities & ABILITY_LONG_SKIPS)
-        return ST_OK;
-
-    static _Atomic uint64_t warned_term;
-    if (atomic_exchange(&warned_term, context->term) != context->term)
-        log_event(
-            LOG_WARN, "cluster",
-            "event=numbers-not-skipped error=\"a master is older than 1.2.0, so the sequencers "
-            "of webhook events may fall\" advice=\"upgrade all masters\"");
-    return ST_TOO_LARGE;
-}
-
 /* Appends a commit to the log. It blocks the index's committer thread, so only one append is in
  * progress at a time. */
 static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t count,
@@ -96,21 +70,16 @@ static enum status append(void *arg, uint64_t term, uint64_t first, uint32_t cou
     struct entry entry = {
         .first = first, .count = count, .ops = buf_text(ops), .ops_len = ops->len};
 
-    enum status st = ST_OK;
-    if (entry_long_skip(&entry))
-        st = check_long_skip(&context);
     leadership.lease = election_lease(cluster);
     if (!leadership.lease || !may_try(&context, false))
         return ST_NOT_LEADER;
-    if (st)
-        return st;
 
     /* From now on, reads wait for this entry, because a follower may apply it before etcd
      * responds. */
     read_slots_note(&cluster->slots, &entry);
     cluster->proposed = entry_last(&entry);
     uint64_t sent_ms = clock_boot_ms();
-    st = oplog_append(&cluster->keys, cluster->etcd, &leadership, &entry);
+    enum status st = oplog_append(&cluster->keys, cluster->etcd, &leadership, &entry);
 
     if (!st) {
         election_extend_read_lease(cluster, sent_ms);
@@ -462,12 +431,16 @@ bool cluster_is_starting(struct cluster *cluster)
  * - This master has won the election, but its term has not begun yet.
  * - The key is left over from before this master restarted.
  * - This master gave up its lease, but could not revoke it.
+ *
+ * Nor does a leader of a refused release count, so that no request is passed on to it.
  */
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)pthread_mutex_lock(&cluster->lock);
+    bool is_refused = cluster->awaits_upgrade || (cluster->worst_release == RELEASE_REFUSED &&
+                                                  !strcmp(cluster->leader, cluster->worst_master));
     bool known = cluster->leader[0] && strcmp(cluster->leader, cluster->address) != 0 &&
-                 cluster_reaches_etcd(cluster);
+                 cluster_reaches_etcd(cluster) && !is_refused;
     if (known)
         memcpy(address, cluster->leader, CLUSTER_ADDRESS_MAX);
     (void)pthread_mutex_unlock(&cluster->lock);
@@ -479,6 +452,8 @@ const char *cluster_why_no_index(struct cluster *cluster)
     if (cluster->state == FOLLOWER_REFUSED)
         return "this master's index does not match the history in etcd; see the index-refused "
                "event in the master's log";
+    if (cluster->awaits_upgrade)
+        return "this master is waiting, because another " RELEASE_REFUSAL ": " RELEASE_UPGRADE_STEP;
     if (cluster->awaits_log)
         return "this master is waiting for another master to create the log in etcd "
                "(--cluster-join)";
@@ -487,7 +462,8 @@ const char *cluster_why_no_index(struct cluster *cluster)
 
 bool cluster_awaits_index(struct cluster *cluster)
 {
-    return cluster->state != FOLLOWER_REFUSED && cluster_why_no_index(cluster);
+    return cluster->state != FOLLOWER_REFUSED && !cluster->awaits_upgrade &&
+           cluster_why_no_index(cluster);
 }
 
 bool cluster_is_attaching(struct cluster *cluster)

@@ -16,8 +16,8 @@
 
 #include "common/base/attr.h"
 #include "common/base/loop.h"
+#include "common/base/release.h"
 #include "common/base/status.h"
-#include "common/format/abilities.h"
 #include "common/protocol/reports/store_status.h"
 #include "master/cluster/sickness.h"
 
@@ -85,12 +85,10 @@ bool cluster_cannot_reach(struct cluster *cluster, const char *address);
 bool cluster_is_starting(struct cluster *cluster);
 /* Returns true if another master of the cluster is known to be running. Accepts NULL. */
 bool cluster_has_other_masters(struct cluster *cluster);
-/* Copies the address of a master, running or not, whose last release was too old for object
- * versions, or "" if there is none. Returns false if etcd has not been read yet. Accepts NULL. */
-bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
-/* Returns the abilities that every other master, running or not, has announced, or 0 if etcd has
- * not been read yet. Accepts NULL. */
-unsigned cluster_abilities(struct cluster *cluster);
+/* Returns the worst release among the masters, and copies the address of a master that has it. An
+ * offline master counts as RELEASE_UNKNOWN unless it has run this release. If all are current, or
+ * if etcd has not been read yet, the address is "". Accepts NULL. */
+enum release cluster_worst_release(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX]);
 
 /* A member of etcd, as it was at most about 3 seconds ago. */
 struct cluster_etcd {

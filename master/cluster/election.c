@@ -21,9 +21,6 @@
  *   or an append that succeeded, which required the key.
  * - A successor's key was created after that time. The successor waits for SUCCESSION_MS after it
  *   has seen its key, so the read lease has ended before the first append.
- *
- * Older releases do not wait, so there are no read leases while one of them has a position. One
- * that has only just started is still kept out by etcd's lease, which a read lease requires too.
  */
 #include <inttypes.h>
 #include <string.h>
@@ -113,8 +110,7 @@ void election_extend_read_lease(struct cluster *cluster, uint64_t sent_ms)
 
 bool election_has_read_lease(struct cluster *cluster)
 {
-    return cluster->abilities & ABILITY_READ_LEASES && cluster_may_write(cluster) &&
-           election_leads_at(cluster, clock_boot_ms());
+    return cluster_may_write(cluster) && election_leads_at(cluster, clock_boot_ms());
 }
 
 /* --- the lease --- */

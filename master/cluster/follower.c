@@ -19,6 +19,7 @@
 #include "common/format/network/scheme.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/cluster/positions.h"
 #include "master/index/lineage.h"
 
 enum {
@@ -266,6 +267,63 @@ static enum status check_history(struct cluster *cluster, struct etcd *etcd,
     return st == ST_CONFLICT || st == ST_NOT_FOUND || st == ST_CORRUPT ? ST_OK : st;
 }
 
+/* Lists the other masters whose positions show a refused release, in CLUSTER_ADDRESS_MAX bytes
+ * each. They may be offline. */
+static enum status list_old_masters(const struct cluster *cluster, struct etcd *etcd,
+                                    struct buf *addresses)
+{
+    const struct etcd_range range = {.key = cluster->keys.positions,
+                                     .end = cluster->keys.positions_end};
+    enum status st = etcd_range(etcd, &range, REQUEST_MS);
+    if (st)
+        return st;
+
+    const struct etcd_response *positions = etcd_last(etcd);
+    for (size_t i = 0; i < positions->count; i++) {
+        const struct etcd_kv *kv = &positions->kvs[i];
+        char address[CLUSTER_ADDRESS_MAX] = "";
+        (void)snprintf(address, sizeof address, "%s", kv->key + strlen(range.key));
+        if (position_release(kv->value) == RELEASE_REFUSED &&
+            strcmp(address, cluster->address) != 0)
+            buf_add(addresses, address, sizeof address);
+    }
+    return buf_ok(addresses) ? ST_OK : ST_NO_MEMORY;
+}
+
+/* Returns ST_UNAVAILABLE while a master of a refused release is running. This master waits instead
+ * of exiting, because the member key of a stopped master remains until its lease has expired. */
+static enum status check_releases(struct cluster *cluster, struct etcd *etcd)
+{
+    SCOPED_BUF addresses = BUF_INIT;
+    enum status st = list_old_masters(cluster, etcd, &addresses);
+    if (st)
+        return st;
+
+    for (size_t at = 0; at < addresses.len; at += CLUSTER_ADDRESS_MAX) {
+        const char *address = addresses.data + at;
+        char member[OPLOG_KEY_MAX];
+        (void)snprintf(member, sizeof member, "%.220s%.280s", cluster->keys.members, address);
+        st = etcd_range(etcd, &(struct etcd_range){.key = member}, REQUEST_MS);
+        if (st)
+            return st;
+        if (!etcd_last(etcd)->count)
+            continue;
+
+        bool was_waiting = atomic_exchange(&cluster->awaits_upgrade, true);
+        if (!was_waiting)
+            log_event(
+                LOG_WARN, "cluster",
+                "event=waiting-for-upgrade error=\"the master %s " RELEASE_REFUSAL
+                ", or has only just stopped\" advice=\"if it is running, " RELEASE_UPGRADE_STEP
+                "\"",
+                address);
+        return ST_UNAVAILABLE;
+    }
+
+    cluster->awaits_upgrade = false;
+    return ST_OK;
+}
+
 /* ST_CONFLICT means that another master may have created the log first. The next attempt then finds
  * PREFIX/store, and compares the index with it.
  *
@@ -311,7 +369,9 @@ enum status follower_attach(struct cluster *cluster, struct etcd *etcd, enum fol
         } else if (!st) {
             if (is_managed)
                 etcd_pin_cluster(etcd);
-            st = oplog_head(keys, etcd, 0, REQUEST_MS, &head);
+            st = check_releases(cluster, etcd);
+            if (!st)
+                st = oplog_head(keys, etcd, 0, REQUEST_MS, &head);
             if (!st)
                 *state = check_index(cluster, store, head);
             if (!st && *state == FOLLOWER_ACTIVE)

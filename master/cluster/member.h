@@ -93,10 +93,10 @@ struct cluster {
     _Atomic bool space_alarm;       /* true if the last healthy member of etcd reported its quota */
     _Atomic bool parked;            /* see election_is_parked() */
     _Atomic bool read_lease_wanted; /* true once a request has asked for the next poll */
-    _Atomic unsigned abilities;     /* see cluster_abilities() */
     _Atomic bool must_trim; /* true while etcd is too full to keep entries for other masters */
     /* true while etcd has no log, and --cluster-join forbids creating it */
     _Atomic bool awaits_log;
+    _Atomic bool awaits_upgrade; /* true while a master of a refused release delays attaching */
     /* true if the index has reached the head since the last change of state */
     _Atomic bool caught_up;
     _Atomic bool has_synced; /* true once `synced` has been set */
@@ -122,10 +122,10 @@ struct cluster {
     uint64_t difference_ms;  /* when they began to differ */
     /* The masters that peer_check.c cannot reach, in CLUSTER_ADDRESS_MAX bytes each. */
     struct buf unreachable;
-    struct buf checkers; /* Likewise, the masters whose checks have arrived here. */
-    bool releases_known; /* true once `old_master` has been read from etcd */
-    char old_master[CLUSTER_ADDRESS_MAX]; /* see cluster_old_master() */
-    struct buf known_masters;             /* an array of addresses; see cluster_known_master() */
+    struct buf checkers;        /* Likewise, the masters whose checks have arrived here. */
+    enum release worst_release; /* see cluster_worst_release() */
+    char worst_master[CLUSTER_ADDRESS_MAX];
+    struct buf known_masters; /* an array of addresses; see cluster_known_master() */
 };
 
 /* The main functions of the threads. `arg` is the cluster. */

@@ -5,12 +5,12 @@
  *
  * The thread never uses the index disk, because it must be able to report that the disk hangs.
  */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
+#include "master/cluster/positions.h"
 
 enum {
     TICK_MS = 1000,
@@ -52,8 +52,7 @@ static bool publish_position(struct publisher *publisher)
         return true;
     }
 
-    buf_addf(&value, "%" PRIu64, synced);
-    abilities_write_words(&value);
+    position_write(&value, synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, buf_text(&value), 0, 0}}};
     enum status st = ST_NO_MEMORY;
@@ -68,8 +67,7 @@ static bool publish_position(struct publisher *publisher)
 }
 
 /* Deletes the position that an earlier release published under this master's wildcard address. It
- * would otherwise count as the position of a master that is down, and that may be too old for
- * object versions. */
+ * would otherwise count as the position of a master that is down. */
 static void drop_former_position(struct publisher *publisher)
 {
     struct cluster *cluster = publisher->cluster;
@@ -94,7 +92,16 @@ static int64_t read_members(struct publisher *publisher)
     return etcd_last(publisher->etcd)->revision;
 }
 
-/* Reads the position keys, and updates the known masters, the abilities that they share, and this
+static bool is_running(struct cluster *cluster, const char *address)
+{
+    struct cluster_master master;
+    for (size_t i = 0; cluster_running_master(cluster, i, &master); i++)
+        if (strcmp(master.address, address) == 0)
+            return true;
+    return false;
+}
+
+/* Reads the position keys, and updates the known masters, the worst of their releases, and this
  * master's rank. The position keys are used because they also exist for masters that are down.
  * Returns the revision that was read, or 0. */
 static int64_t read_releases(struct publisher *publisher)
@@ -106,8 +113,8 @@ static int64_t read_releases(struct publisher *publisher)
         return 0;
 
     const struct etcd_response *response = etcd_last(publisher->etcd);
-    const char *old = "";
-    unsigned shared = ABILITIES_ALL;
+    const char *worst_master = "";
+    enum release worst = RELEASE_CURRENT;
     size_t own = response->count;
     for (size_t i = 0; i < response->count; i++) {
         const struct etcd_kv *kv = &response->kvs[i];
@@ -117,20 +124,23 @@ static int64_t read_releases(struct publisher *publisher)
             continue;
         }
 
-        unsigned abilities = abilities_read_words(kv->value);
-        shared &= abilities;
-        if (!*old && !(abilities & ABILITY_VERSIONS))
-            old = address;
+        /* An offline master may be upgraded before it returns. */
+        enum release release = position_release(kv->value);
+        if (release != RELEASE_CURRENT && !is_running(cluster, address))
+            release = RELEASE_UNKNOWN;
+        if (release_is_worse(release, worst)) {
+            worst = release;
+            worst_master = address;
+        }
     }
 
     if (own == response->count) /* the leader has dropped this master's position */
         publisher->published_lease = 0;
     cluster->rank = own;
-    cluster->abilities = shared;
 
     (void)pthread_mutex_lock(&cluster->lock);
-    (void)snprintf(cluster->old_master, sizeof cluster->old_master, "%s", old);
-    cluster->releases_known = true;
+    cluster->worst_release = worst;
+    (void)snprintf(cluster->worst_master, sizeof cluster->worst_master, "%s", worst_master);
     buf_clear(&cluster->known_masters);
     for (size_t i = 0; i < response->count; i++) {
         char address[CLUSTER_ADDRESS_MAX] = "";
@@ -151,31 +161,33 @@ bool cluster_known_master(struct cluster *cluster, size_t i, char address[CLUSTE
     return exists;
 }
 
-unsigned cluster_abilities(struct cluster *cluster)
-{
-    return cluster ? cluster->abilities : ABILITIES_ALL;
-}
-
-bool cluster_old_master(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
+enum release cluster_worst_release(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
     address[0] = 0;
     if (!cluster)
-        return true;
+        return RELEASE_CURRENT;
+
     (void)pthread_mutex_lock(&cluster->lock);
-    bool known = cluster->releases_known;
-    memcpy(address, cluster->old_master, CLUSTER_ADDRESS_MAX);
+    enum release release = cluster->worst_release;
+    memcpy(address, cluster->worst_master, CLUSTER_ADDRESS_MAX);
     (void)pthread_mutex_unlock(&cluster->lock);
-    return known;
+    return release;
 }
 
-/* Nothing is published before the index has been synced once, because the position would be 0. */
+/* Nothing is published before the index has been synced once, because the position would be 0. Nor
+ * is anything published before the follower thread has checked the other masters' releases. */
+static bool may_publish(struct cluster *cluster)
+{
+    return cluster->has_synced && (!cluster_is_attaching(cluster) || cluster->awaits_log);
+}
+
 void *member_keys_run(void *arg)
 {
     struct cluster *cluster = arg;
     struct publisher publisher = {.cluster = cluster, .etcd = cluster->etcds[MEMBER_KEYS]};
     bool published = false;
     while (!thread_pause(&cluster->threads[MEMBER_KEYS], published ? TICK_MS : FIRST_MS)) {
-        if (cluster->has_synced)
+        if (may_publish(cluster))
             published |= publish_position(&publisher);
         if (published && cluster->former_address[0])
             drop_former_position(&publisher);

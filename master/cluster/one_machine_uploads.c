@@ -141,7 +141,7 @@ static bool keep_warning(const char holder[HOLDER_MAX])
 }
 
 /* Returns true if a warned master has failed the probe long enough for an orchestrator to notice.
- * Masters of earlier releases do not reply, so if there is no reply, this returns true once the
+ * If there is no reply, this returns true once the
  * warning has lasted for FAILING_MS. */
 static bool is_noticed(const char *holder)
 {

@@ -110,6 +110,7 @@ struct append {
     struct buf bytes;
     char key[OPLOG_KEY_MAX];
     char before[24], after[24]; /* the head before and after the append */
+    enum status logged; /* the failure that was last logged, which a retry does not repeat */
 };
 
 /* Encodes the entry with a new random token. The token later shows whether the entry stored under
@@ -140,7 +141,7 @@ static bool is_ours(const struct append *append, const struct etcd_response *res
 /* Makes one attempt to append. The transaction requires that the head, the leader's term and its
  * lease are unchanged. If one has changed, either an earlier attempt has succeeded, or the append
  * can never succeed. */
-static enum status try_append(const struct append *append, struct etcd *etcd)
+static enum status try_append(struct append *append, struct etcd *etcd)
 {
     const struct oplog_keys *keys = append->keys;
     const struct etcd_txn txn = {
@@ -157,9 +158,11 @@ static enum status try_append(const struct append *append, struct etcd *etcd)
     if (!st)
         return response->succeeded || is_ours(append, response) ? ST_OK : ST_NOT_LEADER;
 
-    log_event(LOG_WARN, "oplog", "first=%" PRIu64 " count=%u event=append-%s error=\"%s\"",
-              append->entry->first, append->entry->count,
-              st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", response->message);
+    if (st != append->logged)
+        log_event(LOG_WARN, "oplog", "first=%" PRIu64 " count=%u event=append-%s error=\"%s\"",
+                  append->entry->first, append->entry->count,
+                  st == ST_OUTCOME_UNKNOWN ? "unanswered" : "refused", response->message);
+    append->logged = st;
     if (st != ST_NO_SPACE)
         return st;
 

@@ -107,8 +107,7 @@ static void compare(struct buf *out, const char *us, const char *ours, const cha
     }
 }
 
-/* Every master is compared with the first one that publishes options. Older releases publish
- * none. */
+/* Every master is compared with the first one that has published its options. */
 static void compare_all(struct buf *out, const struct listed *list, size_t count)
 {
     const char *first = NULL, *expected = NULL;
@@ -145,14 +144,13 @@ static bool works(const struct listed *listed)
     return !sickness_stops_writes(listed->master.sickness.kind);
 }
 
-/* Returns true if this master's checks of the others count in find_cut_off(). Older releases make
- * no checks. A master that cannot work, or cannot reach the volumes either, is probably itself the
- * cause of its failed checks. A master that find_cut_off() has just marked still counts. */
+/* Returns true if this master's checks of the others count in find_cut_off(). A master that cannot
+ * work, or cannot reach the volumes either, is probably itself the cause of its failed checks. A
+ * master that find_cut_off() has just marked still counts. */
 static bool is_witness(const struct listed *listed)
 {
     enum sickness_kind kind = listed->master.sickness.kind;
-    return json_member(listed->json, "unreachable") && kind != SICK_NO_VOLUMES &&
-           (works(listed) || kind == SICK_CUT_OFF);
+    return kind != SICK_NO_VOLUMES && (works(listed) || kind == SICK_CUT_OFF);
 }
 
 /* Marks a master as cut off if most of the witnesses cannot reach it, unless it already has a

@@ -338,6 +338,11 @@ static void check_standby(struct cluster *cluster, struct health *health)
     if (!cluster || !cluster_reaches_etcd(cluster))
         return;
 
+    char old[CLUSTER_ADDRESS_MAX];
+    if (cluster_worst_release(cluster, old) == RELEASE_REFUSED && !cluster_is_attaching(cluster))
+        health_add(health, HEALTH_WARNING, "Stop that machine now, and upgrade it",
+                   "the master %s " RELEASE_REFUSAL ", and may misread what the others store", old);
+
     if (cluster_options_differ(cluster, difference))
         health_add(health, HEALTH_WARNING,
                    "Restart the masters with the same options. Otherwise, the store's behaviour "
@@ -372,6 +377,8 @@ static void check_cluster(struct master *master, struct health *health)
     if (why_void && awaits_index(master))
         health_add_labeled(health, CODE(PROBLEM_CODE_NO_INDEX), HEALTH_ALL, NO_INDEX_ADVICE, "%s",
                            why_void);
+    else if (why_void && cluster_is_attaching(cluster))
+        health_add(health, HEALTH_ALL, "", "%s", why_void);
     else if (why_void)
         health_add(health, HEALTH_ALL,
                    "Use another master if one is ready. Otherwise, keep this index, and see "
@@ -488,6 +495,7 @@ struct volume_summary {
     bool is_takeover;       /* A takeover has yet to reconcile the index. */
     size_t writable;        /* Volumes that accept every key. */
     size_t partly_writable; /* Volumes that accept only some keys. */
+    size_t frozen;          /* Volumes that are down, although they accept connections. */
     struct group volumes[STATES];
     struct group disks[STATES];
     struct group replaced;    /* Replaced disks and volumes that await a sweep (see disks.h). */
@@ -514,15 +522,14 @@ static const struct {
      "larder-server(8). If one is permanently lost, run "
      "'larder remove-volume --lost "
      "HOST:PORT' to re-replicate its objects. For a lost disk of 'larder server', run "
-     "'larder disk replace DIR' or 'larder disk remove DIR' on its machine, or use the server's "
-     "--replace or --forget",
+     "'larder disk replace DIR' or 'larder disk remove DIR' on its machine",
      "Mount the disk again, or follow 'Replace a disk' in larder-disks(7). To give up "
      "only that disk and copy its objects to other volumes, run 'larder remove-volume --lost "
      "HOST:PORT/svXX'"},
     {ROOT_DOWN, "down",
      "The volume server is running, but its directory is missing, emptied or unreadable. Mount the "
      "disk again. If it is lost, run 'larder disk replace DIR' or 'larder disk remove DIR' on its "
-     "machine, or restart 'larder server' with --replace DIR; see larder-disks(7)",
+     "machine; see larder-disks(7)",
      NULL},
     {STALLED, "stalled because syncs do not complete",
      "Check the disk and the kernel log on that machine. The disk is used again automatically when "
@@ -688,6 +695,7 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
         enum volume_state state = volumes_state_of(volume, NULL);
         summary->members++;
         summary->readable += volume_readable(state);
+        summary->frozen += state == VOLUME_DOWN && volume->is_frozen;
         summarize_warnings(summary, volume);
 
         if (state == VOLUME_DOWN)
@@ -729,12 +737,16 @@ static const char *specific_advice(const struct volume_summary *summary, int sta
     if (state == VOLUME_DOWN && summary->is_takeover)
         return "Until the takeover is finished, start no machine that was restored from a "
                "snapshot, because its old objects could replace newer ones";
+    if (state == VOLUME_DOWN && summary->frozen && summary->frozen == summary->volumes[state].count)
+        return "The volume server does not respond, although it accepts connections. Check "
+               "whether its process is stopped or stuck, or its machine is overloaded, and restart "
+               "it if necessary";
     if (state == VOLUME_DOWN && has_roster)
         return "Start 'larder server' on each machine that is down (as a service: 'systemctl start "
                "larder-server'), and mount its disks. If its "
-               "address has changed, see larder-server(8). If one is permanently lost, use "
-               "'larder join' or 'larder disk replace DIR'; see "
-               "'Replace a machine' or 'Replace a disk' in larder-disks(7)";
+               "address has changed, see larder-server(8). If a disk is permanently lost, use "
+               "'larder disk replace DIR'. For a lost machine, see "
+               "'Replace a machine' in larder-disks(7)";
     if (state == VOLUME_DOWN && *summary->mistyped && summary->volumes[VOLUME_DOWN].count == 1)
         return summary->mistyped;
     return state == VOLUME_FOREIGN && *summary->foreign ? summary->foreign : NULL;
@@ -1078,9 +1090,10 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
 
     uint64_t lost = census->count.acknowledged;
     if (lost)
-        health_add(health, HEALTH_WARNING, "'larder lost' lists the losses",
-                   "the loss of %" PRIu64 " object%s has been acknowledged", lost,
-                   lost == 1 ? "" : "s");
+        health_add_labeled(health, CODE(PROBLEM_CODE_LOSS_ACKNOWLEDGED), HEALTH_WARNING,
+                           "'larder lost' lists the losses",
+                           "the loss of %" PRIu64 " object%s has been acknowledged", lost,
+                           lost == 1 ? "" : "s");
 
     uint64_t confined = census_confined(census);
     if (confined && !machine_layout_get(volumes, wanted).spreads)

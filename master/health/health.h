@@ -99,11 +99,13 @@ void health_of_wake_hours(struct master *master, struct health *health);
 /* Adds findings for returned volumes that are being checked, and for the files that the
  * machines of `roster` have set aside. The roster may be NULL. */
 void health_of_returns(struct master *master, const struct roster *roster, struct health *health);
+/* Adds findings for the machines of `roster`, which may be NULL, that cannot deliver alerts. */
+void health_of_alerts(const struct roster *roster, struct health *health);
 /* Adds a finding if a volume lacks --encrypted-disks although encryption is expected. */
 void health_of_encryption(const struct master *master, struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(const struct master *master, struct health *health);
-/* Adds findings for failed conversions, and for a volume that is too old for a coded store. */
+/* Adds findings for failed conversions, and for a WebDAV volume in a coded store. */
 void health_of_erasure(const struct master *master, struct health *health);
 /* Returns the erasure codes that objects will still have when conversion has done what it can. */
 code_set health_lasting_codes(const struct master *master);

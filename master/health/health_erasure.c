@@ -127,7 +127,7 @@ void health_of_erasure(const struct master *master, struct health *health)
     if (index_has_fragments(master->index))
         check_zones(master, health);
 
-    if (index_has_fragments(master->index) && code_fit_has_old_volume(master->volumes, why) &&
+    if (index_has_fragments(master->index) && code_fit_has_webdav(master->volumes, why) &&
         stored_codes(master))
         health_add(health, HEALTH_WARNING, NULL, "the store has erasure-coded objects, but %s",
                    why);

@@ -47,7 +47,7 @@ static struct health_label label_of(const struct sickness *sickness, const char 
     return label;
 }
 
-static struct health_label unreachable(const char *address)
+static struct health_label unreachable_label(const char *address)
 {
     return (struct health_label){.code = PROBLEM_CODE_MASTER_UNREACHABLE, .subject = address};
 }
@@ -58,7 +58,7 @@ static void check_masters(struct cluster *cluster, enum sickness_kind own, struc
     struct cluster_master other;
     bool follows = cluster_leader(cluster, leader);
     if (follows && cluster_cannot_reach(cluster, leader))
-        health_add_labeled(health, unreachable(leader), HEALTH_WRITES, LINK_ADVICE,
+        health_add_labeled(health, unreachable_label(leader), HEALTH_WRITES, LINK_ADVICE,
                            "this master cannot reach the leader (%s)", leader);
     if (follows && cluster_etcd_is_full(cluster))
         health_add(health, HEALTH_WRITES, "See the status of the leader", "etcd is out of space");
@@ -76,8 +76,8 @@ static void check_masters(struct cluster *cluster, enum sickness_kind own, struc
                                other.address, sickness->cause);
 
         if (other.unreachable_from[0])
-            health_add_labeled(health, unreachable(other.address), HEALTH_WARNING, LINK_ADVICE,
-                               "the master on %s cannot reach the master on %s",
+            health_add_labeled(health, unreachable_label(other.address), HEALTH_WARNING,
+                               LINK_ADVICE, "the master on %s cannot reach the master on %s",
                                other.unreachable_from, other.address);
     }
 }

@@ -20,6 +20,7 @@
 #include "master/cluster/cluster.h"
 #include "master/context.h"
 #include "master/health/health.h"
+#include "master/http/request_log.h"
 
 enum {
     WATCH_MS = 500,
@@ -115,8 +116,7 @@ void forward_give_up(struct forward *forward, const char *what, const char *advi
 
 void forward_lost(struct forward *forward, const char *what)
 {
-    enum http_method method = http_request_method(forward->req);
-    if (method == HTTP_GET || method == HTTP_HEAD)
+    if (request_log_is_read(http_request_head(forward->req)))
         forward_give_up(forward, what, "try again");
     else
         fail_at_destination(forward, ST_OUTCOME_UNKNOWN, what, status_text(ST_OUTCOME_UNKNOWN));

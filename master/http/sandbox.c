@@ -33,16 +33,12 @@ static bool has_password(const struct http_request *req)
  */
 static bool is_passive(const char *lines)
 {
-    static const char *const prefixes[] = {"video/", "audio/", "application/pdf"};
     size_t len;
     const char *type = stored_headers_find(lines, "Content-Type", &len);
     if (!type || memchr(type, ',', len) || memchr(type, '+', len))
         return false;
-
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++)
-        if (strncasecmp(type, prefixes[i], strlen(prefixes[i])) == 0)
-            return true;
-    return false;
+    return stored_headers_is_media(lines) ||
+           strncasecmp(type, "application/pdf", strlen("application/pdf")) == 0;
 }
 
 /* A sandboxed page has the origin "null", so it needs CORS permission even to load its own scripts,

@@ -182,10 +182,7 @@ enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
     if (buf_ok(&skip.ops))
         st = index_commit_to_log(index, &skip, term, 1);
     buf_free(&skip.ops);
-
-    /* The log refuses a long skip while a master is too old for it. That must not stop writes, so
-     * the next commit tries again. */
-    return st == ST_TOO_LARGE ? ST_OK : st;
+    return st;
 }
 
 /* --- Flushing to disk --- */

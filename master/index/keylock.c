@@ -82,8 +82,12 @@ static struct held **lock_and_find(struct keylock *locks, const struct key *key)
     return link;
 }
 
-static bool try_lock(struct keylock *locks, const struct key *key, bool background, bool guarded)
+enum locker { EDIT, NESTED_EDIT, MAINTENANCE, BACKGROUND };
+
+static bool try_lock(struct keylock *locks, const struct key *key, enum locker locker)
 {
+    bool background = locker == MAINTENANCE || locker == BACKGROUND;
+    bool guarded = locker != NESTED_EDIT;
     struct held *held = malloc(sizeof *held + key->len);
     if (!held)
         return false;
@@ -99,7 +103,7 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
     if (taken) {
         *link = held;
         locks->count++;
-    } else if (*link && !background) {
+    } else if (*link && locker != BACKGROUND) {
         (*link)->wanted = true;
     }
     (void)pthread_mutex_unlock(&locks->lock);
@@ -111,17 +115,22 @@ static bool try_lock(struct keylock *locks, const struct key *key, bool backgrou
 
 bool keylock_try(struct keylock *locks, const struct key *key)
 {
-    return try_lock(locks, key, false, true);
+    return try_lock(locks, key, EDIT);
 }
 
 bool keylock_try_background(struct keylock *locks, const struct key *key)
 {
-    return try_lock(locks, key, true, true);
+    return try_lock(locks, key, BACKGROUND);
+}
+
+bool keylock_try_maintenance(struct keylock *locks, const struct key *key)
+{
+    return try_lock(locks, key, MAINTENANCE);
 }
 
 bool keylock_try_nested(struct keylock *locks, const struct key *key)
 {
-    return try_lock(locks, key, false, false);
+    return try_lock(locks, key, NESTED_EDIT);
 }
 
 bool keylock_held_by_client(struct keylock *locks, const struct key *key)

@@ -27,6 +27,9 @@ void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg, const 
 bool keylock_try(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Locks a key as keylock_try() does, but on behalf of background work. */
 bool keylock_try_background(struct keylock *locks, const struct key *key) MUST_CHECK;
+/* Works like that, for background work that a command awaits. Other background work that holds the
+ * key gives it up, as it does for a client. */
+bool keylock_try_maintenance(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Locks a history key (common/format/objects/version.h) for a caller that holds the lock of the
  * object's own key. The guard is not asked, because a shard move waits for that lock anyway. */
 bool keylock_try_nested(struct keylock *locks, const struct key *key) MUST_CHECK;

@@ -4,7 +4,7 @@
  *
  * The table's size is limited to ACCOUNTS_TABLE_MAX. A change that does not make the accounts need
  * more space, such as a revocation, may use a *reserve* beyond that limit (account_space.h).
- * Releases up to 1.5.0 have no reserve, and refuse such a table.
+ * Lasting links use a part of that reserve too, so that they take no space from access keys.
  */
 #include "master/objects/accounts_change.h"
 
@@ -16,7 +16,9 @@
 #include "common/access/secret.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "master/accounts/accounts.h"
+#include "master/accounts/edits.h"
 #include "master/buckets/encrypted_accounts.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -24,15 +26,9 @@
 #include "master/index/clock.h"
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
-#include "master/shards/old_servers.h"
-#include "master/shards/settings_copies.h"
 #include "master/timed_job.h"
 
 enum { RETRY_MS = 20, GIVE_UP_MS = 20000, REENCRYPT_MS = 500 };
-
-#define NOT_ON_ALL_SHARDS                                                                          \
-    "not every shard has confirmed the access keys, so revoked ones may still work there. They "   \
-    "exceed the size that release 1.5.0 accepts. Start and upgrade all shards, and try again"
 
 static bool is_over_limit(const struct account_table *table)
 {
@@ -69,8 +65,6 @@ static void changed(void *arg, enum status st, const struct setting_error *error
         loop_timer_set(change->timer, 1 + (unsigned)worker_random(change->worker, RETRY_MS));
     else if (was_overtaken)
         finish(change, ST_BUSY, NULL);
-    else if (st == ST_SHARD_UNAVAILABLE && is_over_limit(&change->table))
-        finish(change, st, NOT_ON_ALL_SHARDS);
     else
         finish(change, st,
                error->why[0] ? error->why : health_explain(change->worker->master, st, text));
@@ -111,21 +105,22 @@ static enum status read_table(const struct accounts_change *change, struct store
 
 /* Encrypts the table and starts to store it, on condition that the stored table still has the
  * number `base`. If space is short, the table first forgets the removals that it remembers. The
- * reserve is used only if the accounts alone need it, because earlier releases have none. */
+ * reserve is used only if the accounts alone need it. */
 static enum status store(struct accounts_change *change, uint64_t base, bool may_use_reserve,
                          struct buf *why)
 {
     SCOPED_BUF text = BUF_INIT, document = BUF_INIT;
+    size_t of_links = account_space_of_links(&change->table);
     change->table.size_limit = may_use_reserve && is_over_limit(&change->table)
                                    ? ACCOUNTS_WITH_RESERVE_MAX
-                                   : ACCOUNTS_TABLE_MAX;
+                                   : ACCOUNTS_TABLE_MAX + of_links;
     account_table_commit(&change->table, clock_latest_ms(change->worker->master), &text);
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
 
     if (!accounts_encrypt(&document, base, &text))
         return ST_NO_MEMORY;
     if (may_use_reserve ? text.len > ACCOUNTS_WITH_RESERVE_MAX
-                        : document.len > ACCOUNTS_DOCUMENT_MAX) {
+                        : document.len > ACCOUNTS_DOCUMENT_MAX + BASE64_LENGTH(of_links)) {
         buf_adds(why, ACCOUNTS_TOO_LARGE);
         return ST_TOO_LARGE;
     }
@@ -133,42 +128,6 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
     const struct settings_change update = {.text[SETTING_ACCOUNTS] = document.data};
     return settings_change(change->worker, change->request_id, ACCOUNTS_BUCKET, &update, changed,
                            change);
-}
-
-/* Refuses the change if any shard is too old to have a reserve. That shard would refuse this table
- * and all later ones, and so miss revocations. */
-static enum status check_shards_have_reserve(const struct accounts_change *change, struct buf *why)
-{
-    unsigned shard = old_servers_shard_without(change->worker->master, ABILITY_KEY_RESERVE);
-    if (!shard)
-        return ST_OK;
-
-    buf_addf(
-        why,
-        "nothing was changed, because the access keys would exceed the size that release 1.5.0 "
-        "accepts. Run a later release on shard %u, or remove some access keys, and try again",
-        shard);
-    return ST_TOO_LARGE;
-}
-
-static void confirmed(void *arg, enum status st)
-{
-    finish(arg, st, st ? NOT_ON_ALL_SHARDS : NULL);
-}
-
-/* Ends a change that had no effect. If the table uses the reserve, it is first sent to all shards
- * again. The change may repeat a revocation that a shard without a reserve has refused, and that no
- * heartbeat can deliver either. */
-static void confirm(struct accounts_change *change)
-{
-    if (!is_over_limit(&change->table)) {
-        finish(change, ST_OK, NULL);
-        return;
-    }
-
-    enum status st = settings_spread(change->worker, ACCOUNTS_BUCKET, confirmed, change);
-    if (st)
-        finish(change, st, NULL);
 }
 
 /* Makes one attempt at the change: reads the table, edits it, and starts to store it. */
@@ -184,12 +143,15 @@ static void attempt(void *arg)
     if (stored.needs_reencryption && secret_follows_leak() && !change->discards)
         account_rotation_demand(&change->table);
 
-    bool was_over_limit = is_over_limit(&change->table);
+    /* Do this before the edit too, which may enable or extend the creator of an ended link. */
+    accounts_remove_ended_links(change->worker->master, &change->table);
+
     size_t old_demand = account_space_demand(&change->table);
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
     buf_free(&change->expired);
     if (!st && change->table.changed) {
+        accounts_remove_ended_links(change->worker->master, &change->table);
         account_overrides_update(&change->table);
         account_space_reclaim(&change->table, ACCOUNTS_TABLE_MAX,
                               clock_earliest_ms(change->worker->master), &change->expired);
@@ -198,9 +160,6 @@ static void attempt(void *arg)
         st = ST_NO_MEMORY;
 
     bool may_use_reserve = account_space_demand(&change->table) <= old_demand;
-    if (!st && may_use_reserve && !was_over_limit && is_over_limit(&change->table))
-        st = check_shards_have_reserve(change, &why);
-
     bool must_store = change->table.changed || stored.needs_reencryption;
     if (!st && must_store)
         st = store(change, stored.number, may_use_reserve, &why);
@@ -211,7 +170,7 @@ static void attempt(void *arg)
     } else if (st) {
         finish(change, st, buf_text(&why));
     } else if (!must_store) {
-        confirm(change);
+        finish(change, ST_OK, NULL);
     }
 }
 

@@ -37,6 +37,7 @@ struct catalog_entry {
     char md5[MD5_HEX + 1], etag[META_ETAG];
     enum checksum_algorithm algorithm; /* The algorithm of the S3 checksum, or CHECKSUM_NONE. */
     enum checksum_type checksum_type;
+    bool is_readable; /* This is false unless the page has `checks_readable`. */
     /* The remaining members are set only in a listing of versions, and not for a folder. */
     bool latest; /* No version or delete marker of the key is newer. */
     bool marker; /* This is a delete marker. Its kind is CATALOG_OBJECT. */
@@ -62,9 +63,12 @@ struct catalog {
     size_t limit;    /* The maximum number of entries. */
     bool names_only; /* Omits sizes, times and ETags. */
     bool needs_md5;  /* Waits for the MD5s that are pending. */
-    bool checksums; /* Rows name the checksums. A master of an earlier release cannot read those. */
-    bool internal;  /* Includes internal keys (KEY_INTERNAL). */
-    bool local;     /* Lists only the keys of the local shard. */
+    bool checksums;  /* Rows name the checksums. */
+    bool internal;   /* Includes internal keys (KEY_INTERNAL). */
+    bool local;      /* Lists only the keys of the local shard. */
+    /* Finds out which objects are readable. A page of versions, or one that is merged from several
+     * shards, ignores this. */
+    bool checks_readable;
     /* Lists all versions and delete markers, and each key's newest first. `start` and `next` may
      * then be positions among a key's versions. `tail` and `internal` must not be set. */
     bool versions;

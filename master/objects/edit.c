@@ -12,7 +12,7 @@
  *
  * Just after startup the volumes are still being checked and their disks claimed, so a write would
  * be refused or be under-replicated. Every edit waits for that. It also waits if a background job
- * has locked the key, which can take seconds during a repair on busy disks.
+ * or a rebalance has locked the key, which can take seconds on busy disks.
  *
  * If another client has locked the key, an edit with `exclusive` set (edit.h) fails at once with a
  * 409. Any other edit waits for the lock. The S3 endpoint uses edits that wait, because S3 clients
@@ -284,6 +284,8 @@ static bool take_lock(struct edit *edit)
     struct master *master = edit->worker->master;
     if (edit->op.nested)
         edit->locked = keylock_try_nested(master->locks, &edit->key);
+    else if (edit->flow->is_maintenance)
+        edit->locked = keylock_try_maintenance(master->locks, &edit->key);
     else
         edit->locked = keylock_try(master->locks, &edit->key);
     if (edit->locked)
@@ -437,8 +439,9 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     if (known && conditions_match(tags, etag, weak))
         return true;
 
-    (void)snprintf(etag, sizeof etag, "\"%s\"", rec->md5); /* A gathered object has this ETag. */
-    return record_has_fragments(rec) && conditions_match(tags, etag, weak);
+    /* The MD5 counts too, even if the object is multipart and its replicas have other ETags. */
+    (void)snprintf(etag, sizeof etag, "\"%s\"", rec->md5);
+    return *rec->md5 && conditions_match(tags, etag, weak);
 }
 
 /* Evaluates If-Unmodified-Since for an object with a kept time. For any other object, it leaves the

@@ -165,6 +165,7 @@ struct edit_flow {
     void (*free)(void *edit); /* Frees what the flow has allocated. May be NULL. */
     /* Adds operations to the commit of edit_publish(). May be NULL. */
     void (*publish)(void *edit, struct index_change *change);
+    bool is_maintenance; /* The edit counts as background work, so every client waits for it. */
 };
 
 /* The kinds of edit, each of which has its own file in this directory. */

@@ -44,7 +44,7 @@ static void rebalance_converted(void *arg, const struct conversion_result *resul
     rebalance->tried_conversion = true;
     rebalance->conversion = *result;
     rebalance->edit.op.rebalance->bytes = result->bytes;
-    /* If the edit took the lock back at once, the waiting client would get a 409. */
+    /* If the edit took the lock back at once, the client would have to wait for it again. */
     if (result->is_contended)
         edit_end(&rebalance->edit, ST_CONFLICT, NULL);
     else
@@ -70,8 +70,10 @@ static void rebalance_begin(void *arg)
         edit_end(edit, st, NULL);
 }
 
-const struct edit_flow rebalance_flow = {
-    .size = sizeof(struct rebalance), .check = rebalance_check, .begin = rebalance_begin};
+const struct edit_flow rebalance_flow = {.size = sizeof(struct rebalance),
+                                         .check = rebalance_check,
+                                         .begin = rebalance_begin,
+                                         .is_maintenance = true};
 
 /* After a failure, any files that were written are covered by the intent, so the janitor removes
  * them. */

@@ -343,20 +343,6 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
     (void)setting_refuse(&changing->error, string_member(json, "code"), "%s",
                          string_member(json, "message"));
 
-    /* A 400 without a code comes from an earlier release that does not know a member of the
-     * change. */
-    if (status == 400 && !changing->error.code[0] && changing->change.is_conditional &&
-        changing->change.may_drop_condition) {
-        changing->change.is_conditional = false;
-        schedule(changing, route);
-        return;
-    }
-
-    if (status == 400 && !changing->error.code[0] && changing->change.text[SETTING_DELETING])
-        (void)setting_refuse(&changing->error, SETTINGS_NO_MARKS, "%s",
-                             "The bucket cannot be deleted safely, because a shard with an earlier "
-                             "release stores its settings. Upgrade all shards first");
-
     if (status == 204)
         st = ST_OK;
     else if (changing->error.code[0])

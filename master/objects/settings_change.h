@@ -15,8 +15,6 @@ struct worker;
 #define SETTINGS_CONDITIONAL "conditional"
 /* The error code of a conditional change that finds another number. */
 #define SETTINGS_OVERTAKEN "PreconditionFailed"
-/* The error code if an earlier release stores the settings, and so refuses a deletion mark. */
-#define SETTINGS_NO_MARKS "NotImplemented"
 /* How often a request may be overtaken, and what it is told after that. */
 enum { SETTINGS_ATTEMPTS_MAX = 100 };
 #define SETTINGS_CONTESTED "Other requests keep changing the bucket's settings. Try again later"
@@ -37,7 +35,6 @@ struct settings_change {
      * deletion mark is `if_number`, and does not set `is_conditional`. */
     bool is_conditional;
     uint64_t if_number;
-    bool may_drop_condition; /* A shard of release 1.3.0 gets the change without the condition. */
 };
 
 /* Copies a change with its strings. Free the copy even after an error. */

@@ -43,7 +43,7 @@
 #include "master/volumes/volumes.h"
 
 #define IN_HISTORY "history\n"
-/* A shard of release 1.4.0 cannot decode this line. It would copy ciphertext as a plain object. */
+/* This line keeps another shard from copying ciphertext as a plain object. */
 #define IS_ENCRYPTED "encrypted\n"
 
 enum { TIMEOUT_MS = 5000, VERSION_READS = 5 };

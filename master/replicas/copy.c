@@ -72,7 +72,8 @@ struct copy_job {
     /* Whether `type` and `headers` come from the index, and whether the targets have refused
      * them. */
     bool index_headers, index_headers_refused;
-    enum status st; /* The error from the last source that was tried. */
+    bool master_verifies; /* The master checks the MD5, and does not leave that to the targets. */
+    enum status st;       /* The error from the last source that was tried. */
 };
 
 static bool copy_arrived(void *arg, const char *data, size_t len);
@@ -269,7 +270,6 @@ static void take_headers(struct copy_job *job)
 static bool start_replicas(struct copy_job *job)
 {
     const char *length = http_call_header(job->call, "Content-Length");
-    bool checked_there = targets_verify(&job->spec);
     take_headers(job);
 
     const struct replicate_spec spec = {
@@ -286,8 +286,9 @@ static bool start_replicas(struct copy_job *job)
         .time_ms = job->spec.meta ? job->spec.meta->time_ms : last_modified_ms(job->call),
         .type = job->type.len ? buf_text(&job->type) : NULL,
         .headers = buf_text(&job->headers),
-        .digest = !checked_there,
-        .volumes_verify = checked_there,
+        .digest = job->master_verifies,
+        .volumes_verify = !job->master_verifies,
+        .volumes_verify_too = job->master_verifies && targets_verify(&job->spec),
         .expected_md5 = job->spec.md5[0] ? job->spec.md5 : NULL,
         .resume = copy_resume,
         .done = copy_replicated,
@@ -363,6 +364,15 @@ static void copy_replicated(void *arg, enum status st)
     if (job->call) {
         http_call_cancel(job->call);
         job->call = NULL;
+    }
+
+    /* If a target reports a wrong MD5, read the same source again, and let the master check it. The
+     * source is intact if the bytes were corrupted only on their way to the target. */
+    if (st == ST_DIGEST && !job->master_verifies) {
+        job->master_verifies = true;
+        job->next_source--;
+        copy_from_next(job);
+        return;
     }
 
     if (st == ST_DIGEST) {
@@ -486,6 +496,7 @@ enum status copy_start(const struct copy_spec *spec)
 
     job->spec = *spec;
     job->st = ST_PEER;
+    job->master_verifies = !targets_verify(spec);
     job->stored = calloc(spec->target_count + 1, sizeof *job->stored);
 
     enum status st =

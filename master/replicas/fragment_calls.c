@@ -177,7 +177,7 @@ static void responded(struct fragment_call *call, const struct http_call *http)
     if (has_md5 && call->expected[0] && strcmp(result.md5, call->expected) != 0)
         refused(call, status_http(ST_DIGEST), "");
     else if (has_md5 && call->stores_label && !http_call_header(http, STORED_ENCRYPTED))
-        fail(call, FRAGMENT_FAILED, ST_PEER, "it is too old for encrypted objects");
+        fail(call, FRAGMENT_FAILED, ST_PEER, "it cannot store encrypted objects");
     else if (has_md5)
         finish(call, &result);
     else if (unreachable)

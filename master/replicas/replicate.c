@@ -19,9 +19,9 @@
  * - For a streamed object of known length, a hasher (hasher.h) computes it on another thread, as
  *   one more reader of the ring. Each request ends with a trailer that gives the volume the MD5. No
  *   volume can complete the object before it has the trailer.
- * - If parts are joined, or a candidate is too old for trailers, the volumes compute it. If two of
- *   them independently report the same MD5, they have the same bytes. If the MD5s differ, the write
- *   fails, and the master computes MD5s itself for the next OWN_MD5_MS.
+ * - If parts are joined, or a candidate has not announced trailers, the volumes compute it. If two
+ * of them independently report the same MD5, they have the same bytes. If the MD5s differ, the
+ * write fails, and the master computes MD5s itself for the next OWN_MD5_MS.
  * - Otherwise, the master computes it on the event loop, and compares it with those of the volumes.
  */
 #include "master/replicas/replicate.h"
@@ -310,7 +310,7 @@ static const char *check_response(const struct replica *replica, const struct ht
     if (http != 200 && http != 201 && http != 204)
         return "the volume rejected the object";
     if (rep->is_encrypted && !http_call_header(call, STORED_ENCRYPTED))
-        return "the volume is too old for encrypted objects";
+        return "the volume cannot store encrypted objects";
     if (!rep->ended || replica->position < rep->end + rep->trailer_size)
         return "the volume responded before the upload was complete";
 
@@ -688,7 +688,8 @@ static enum status build_headers(struct replicate *rep)
         add_time(&rep->lines, spec);
     if (spec->has_intent)
         buf_adds(&rep->lines, HEADER_INTENT ": 1\n");
-    if (spec->volumes_verify)
+    /* With a hasher, the trailer has the MD5. */
+    if (spec->volumes_verify || (spec->volumes_verify_too && !rep->hasher))
         buf_addf(&rep->lines, "Content-MD5: %s\n", spec->expected_md5);
     if (rep->hasher)
         buf_addf(&rep->lines, HEADER_TRAILER ": %s\n",
@@ -722,7 +723,7 @@ static enum status build_headers(struct replicate *rep)
 /* Returns true if the MD5 can be left to the volumes. At least two replicas must be required, all
  * candidates must report MD5s, and the object must be larger than the ring (512 KiB). For a smaller
  * object the master computes the MD5, because it can then identify a bad replica and still replace
- * it. This matters for older volume servers, which accept no trailer. If they report different
+ * it. If the volumes report different
  * MD5s, the PUT fails with 502. */
 static bool can_delegate_md5(const struct replicate_spec *spec)
 {

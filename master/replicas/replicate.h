@@ -51,6 +51,9 @@ struct replicate_spec {
     /* If set, the volumes check `expected_md5`, and the master does not. All candidates must be
      * larder-volumes. */
     bool volumes_verify;
+    /* If set, the volumes check `expected_md5` although the master does, so that none stores bytes
+     * that were corrupted on their way. All candidates must be larder-volumes. */
+    bool volumes_verify_too;
     /* Set this if the caller may still reject the object after supplying all its bytes. The last
      * byte is then held back until replicate_end(), so that no volume can complete a rejected
      * object. */

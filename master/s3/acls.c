@@ -223,11 +223,12 @@ static bool is_default(struct acl acl)
 }
 
 /* Returns true if the ACL would publish an object, although no admin has asked for that or has
- * turned ACLs on. The sender's policies do not count, because many of them simply allow s3:*. */
+ * turned ACLs on. The sender's policies do not count, because many of them simply allow s3:*. A
+ * restore gets here only in a closed bucket, whose ACLs it could turn on anyway. */
 static bool publishes_unasked(const struct s3 *s3, struct acl acl)
 {
     return acl_is_public(acl) && bucket_acl_use(s3_settings(s3)) == ACLS_UNDECIDED &&
-           !s3_may(s3, RIGHT_ADMIN, &s3->key);
+           !s3_may(s3, RIGHT_ADMIN, &s3->key) && !account_is_restore_key(s3->signer.account);
 }
 
 static void warn_of_private_upload(const struct s3 *s3)
@@ -397,17 +398,32 @@ static const char *why_not_shared(const struct s3 *s3)
                : "an access key that may not read an object cannot share it";
 }
 
+/* Returns the ACL whose owner the object's new ACL keeps. A restore brings back the owner that its
+ * document names, and that ACL is built in `scratch`. */
+static struct acl acl_with_owner(const struct s3 *s3, const struct stored *object,
+                                 const struct xml *document, struct buf *scratch)
+{
+    const char *owner = document ? xml_text(xml_child(document, "Owner"), "ID") : NULL;
+    if (!owner || !*owner || !account_is_restore_key(s3->signer.account))
+        return object_acl(s3, object);
+
+    acl_begin(scratch, owner);
+    return acl_in(scratch);
+}
+
 static void change_object_acl(struct s3 *s3, const struct stored *object)
 {
     const struct buf *body = &s3->document;
     SCOPED_XML *document = NULL;
-    SCOPED_BUF acl = BUF_INIT;
+    SCOPED_BUF acl = BUF_INIT, scratch = BUF_INIT;
 
     if (body->len && xml_parse(&document, body->data, body->len)) {
         s3_refuse(s3, S3_MalformedACLError, NULL);
         return;
     }
-    if (!read_acl(s3, document, object_acl(s3, object), &acl) || !check_effect(s3, acl_in(&acl)))
+
+    struct acl previous = acl_with_owner(s3, object, document, &scratch);
+    if (!read_acl(s3, document, previous, &acl) || !check_effect(s3, acl_in(&acl)))
         return;
 
     bool shares = !acl_is_private(acl_in(&acl));

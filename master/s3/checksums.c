@@ -8,9 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/accounts/restore_key.h"
 #include "common/access/payload.h"
 #include "master/http/key_era.h"
 #include "master/objects/reader.h"
+#include "master/s3/buckets/bucket_settings.h"
 #include "master/s3/objects/post_object.h"
 #include "master/s3/s3.h"
 
@@ -60,17 +62,47 @@ static const char *why_late(void *arg)
     return key_era_has_ended(s3->worker, s3->req) ? KEY_ERA_ENDED : NULL;
 }
 
+static bool is_bucket_closed(const struct s3 *s3)
+{
+    return restore_policy_closes(s3_settings(s3)->text[SETTING_POLICY]);
+}
+
+/* The access key of a restore has further rights that end when the bucket opens. It must not keep
+ * them by delaying a body. */
+static bool restores_closed_bucket(const struct s3 *s3)
+{
+    return account_is_restore_key(s3->signer.account) && is_bucket_closed(s3);
+}
+
+static const char *why_opened(void *arg)
+{
+    return is_bucket_closed(arg) ? NULL : "the bucket was opened during this request";
+}
+
+static const char *why_late_for_restore(void *arg)
+{
+    const char *why = why_opened(arg);
+    return why ? why : why_late(arg);
+}
+
 bool s3_open_payload(struct s3 *s3, bool of_body)
 {
     if (!open_payload(s3, of_body))
         return false;
-    payload_refuse_if_late(s3->payload, why_late, s3);
+
+    bool restores = restores_closed_bucket(s3);
+    payload_refuse_if_late(s3->payload, restores ? why_late_for_restore : why_late, s3);
     return true;
 }
 
 bool s3_open_upload(struct s3 *s3)
 {
-    return open_payload(s3, true);
+    if (!open_payload(s3, true))
+        return false;
+
+    if (restores_closed_bucket(s3))
+        payload_refuse_if_late(s3->payload, why_opened, s3);
+    return true;
 }
 
 /* --- Responses --- */

@@ -4,6 +4,7 @@
 #define LARDER_MASTER_S3_IMPORTING_H
 
 #include "common/format/objects/import_stamp.h"
+#include "master/objects/import_grant.h"
 #include "master/s3/allows.h"
 #include "master/s3/s3.h"
 
@@ -17,10 +18,17 @@ static inline bool s3_may_import(const struct s3 *s3)
            s3_allows(s3, ACTION_PutBucketObjectLockConfiguration, s3->key.bytes, s3->bucket_len);
 }
 
-/* Adds the time and the ETag that a PUT of `size` bytes claims to its stored headers. Either is
- * left out if it cannot be kept, or if the sender lacks the admin permission. Returns false if it
- * has refused the request. */
+/* Returns what an upload or a deletion may do with IMPORT_HEADER. A request without that header
+ * gets IMPORT_REFUSED. */
+enum import_right s3_import_right(const struct s3 *s3) MUST_CHECK;
+
+/* Adds the time and the ETag that a PUT claims to its stored headers. `size` is the size that
+ * clients will see. Either is left out if it cannot be kept, or if the sender may not claim it.
+ * Returns false if it has refused the request. */
 bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines) MUST_CHECK;
+/* Returns the text that begins with the stamp for the request's new object or delete marker, or
+ * NULL if it gets none. */
+const char *s3_import_stamp(const struct s3 *s3);
 /* Tells an import the kept time in an object's stored headers, if there is one. */
 void s3_import_time_header(const struct s3 *s3, const char *lines);
 

@@ -49,6 +49,7 @@ struct exchange {
     unsigned shard; /* the peer's shard number; 0 for the master at the --join address */
     size_t tried;   /* the number of alternative addresses tried */
     unsigned redirects;
+    bool has_response;                  /* true once any address has responded */
     char first[SHARD_ADDRESS];          /* the first address that was tried */
     char why[2 * SHARD_SETTINGS + 256]; /* the reason for the first failure */
     struct buf body;
@@ -94,6 +95,12 @@ static void finish(struct exchange *exchange, bool down)
     if (peer) {
         peer->down |= down;
         peer->in_progress = false;
+    }
+
+    /* A shard that has stopped may return with any release. */
+    if (peer && down && !exchange->has_response) {
+        peer->has_responded = false;
+        peer->release = RELEASE_UNKNOWN;
     }
     shards_release(heartbeat->shards);
 
@@ -249,6 +256,20 @@ static void give_up(struct exchange *exchange, const char *why)
     finish(exchange, false);
 }
 
+static void note_release(struct exchange *exchange, enum release release)
+{
+    struct shards *shards = exchange->heartbeat->shards;
+    exchange->has_response = true;
+
+    (void)pthread_rwlock_wrlock(&shards->lock);
+    struct peer *peer = shards_peer(shards, exchange->shard);
+    if (peer) {
+        peer->has_responded = true;
+        peer->release = release;
+    }
+    shards_release(shards);
+}
+
 static void on_response(void *arg, struct http_call *call, enum status st)
 {
     struct exchange *exchange = arg;
@@ -257,6 +278,13 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     if (st) {
         try_next_address(exchange,
                          *http_call_why(call) ? http_call_why(call) : "it does not respond");
+        return;
+    }
+
+    enum release release = release_of_server(http_call_header(call, "Server"));
+    note_release(exchange, release);
+    if (release == RELEASE_REFUSED) {
+        try_next_address(exchange, "it " RELEASE_REFUSAL ": " RELEASE_UPGRADE_STEP);
         return;
     }
 

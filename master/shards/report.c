@@ -7,10 +7,6 @@
  * never decrease: the version of the list, a shard's incarnation, and the positions within one
  * version and incarnation.
  *
- * A report has the abilities of its shard (abilities.h), and `old_master` names a master of its
- * cluster that lacks ABILITY_VERSIONS. No keys move while a shard lacks an ability that the objects
- * in this index need.
- *
  * If the first shard receives an outdated digest of the volume list, it includes the list in its
  * response. `buckets` is the digest of all bucket settings. A new or rebuilt shard serves no bucket
  * and is not ready until that digest has matched that of a shard that is ready, or those of all
@@ -21,7 +17,6 @@
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/http/server/http_text.h"
-#include "master/buckets/any_versioned.h"
 #include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
@@ -77,9 +72,9 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
                                   .ready = report_is_ready(shards),
                                   .volumes_digest = shards->volumes_digest,
                                   .owning_ms = index_owning_ms(master->index)};
-    report.abilities = ABILITIES_OF_SENDER | cluster_abilities(master->cluster);
+    char laggard[CLUSTER_ADDRESS_MAX];
+    report.worst_release = cluster_worst_release(master->cluster, laggard);
     report.buckets_digest = master->buckets->list->digest;
-    (void)cluster_old_master(master->cluster, report.old_master);
     index_store(master->index, report.store);
     index_id(master->index, report.id);
     memcpy(report.address, shards->address, SHARD_ADDRESS);
@@ -344,7 +339,7 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
      * its own. But a shard may be able to send heartbeats and still be unreachable at its address.
      * Its own heartbeat therefore marks it as up only once. After that, the shard must respond or
      * report a different address. */
-    bool revives = peer->down &&
+    bool revives = peer->down && peer->release != RELEASE_REFUSED &&
                    (is_response || !peer->revived || strcmp(peer->address, report->address) != 0);
     peer->revived = !is_response && (peer->revived || revives);
     if (revives)
@@ -358,6 +353,11 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
         report->map->self == shard_map_first(map))
         peer->due_ms = 0; /* send a heartbeat now; the response will have the volume list */
     peer_status_from_report(&peer->status, report, map->self);
+
+    /* Only a response shows the peer's release. No keys move before that is known. */
+    bool may_be_refused = !peer->has_responded || peer->release == RELEASE_REFUSED;
+    if (may_be_refused && report->map->self != map->self)
+        peer->status.ready = false;
 
     /* The sender may know another address of a shard that is down. */
     for (size_t i = 0; i < map->count; i++) {
@@ -376,13 +376,6 @@ static void report_merged(void *arg, enum status st UNUSED)
     const struct shard_report *report = &incoming->report;
     struct shards *shards = incoming->change.shards;
     bool trusted = report->is_leader && is_same_store(shards, report);
-
-    /* No keys move while a shard is not ready, so one that is too old receives no versions,
-     * fragments or encrypted objects. */
-    if ((!(report->abilities & ABILITY_VERSIONS) && any_bucket_is_versioned(shards->master)) ||
-        (!(report->abilities & ABILITY_FRAGMENTS) && index_has_fragments(shards->master->index)) ||
-        (!(report->abilities & ABILITY_CLIENT_KEYS) && index_has_encrypted(shards->master->index)))
-        incoming->report.ready = false;
 
     (void)pthread_rwlock_wrlock(&shards->lock);
     trusted = trusted && is_trusted(shards->map, report);

@@ -27,28 +27,19 @@ enum { RESPONSE_MS = 5000, ADOPT_POLL_MS = 2 };
 
 bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY])
 {
-    unsigned down = 0, old = 0;
+    unsigned down = 0;
     if (!shards_active(shards))
         return true;
 
     const struct shard_map *map = shards_hold(shards);
-    for (size_t i = 0; i < map->count; i++) {
-        const struct peer *peer = &shards->peers[i];
-        if (map->shards[i].name == map->self)
-            continue;
-        if (peer->down)
+    for (size_t i = 0; i < map->count; i++)
+        if (map->shards[i].name != map->self && shards->peers[i].down)
             down = map->shards[i].name;
-        else if (peer->address[0] && !(peer->status.abilities & ABILITY_VERSIONS))
-            old = map->shards[i].name;
-    }
     shards_release(shards);
 
     if (down)
         (void)shards_why(shards, down, why);
-    else if (old)
-        (void)snprintf(why, SHARDS_WHY,
-                       "shard %u runs a release without bucket settings; upgrade it first", old);
-    return !down && !old;
+    return !down;
 }
 
 void settings_add_line(struct buf *lines, const char *bucket, const char *copy)

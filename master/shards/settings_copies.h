@@ -14,7 +14,7 @@ enum { SETTINGS_COPIES_MAX = SETTINGS_WITH_RESERVE_MAX + 1024 };
 /* The functions below call this once, unless they return an error. */
 typedef void settings_copied(void *arg, enum status st);
 
-/* Returns false, with the reason in `why`, if a shard is down or too old to accept copies. */
+/* Returns false, with the reason in `why`, if a shard is down. */
 bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY]) MUST_CHECK;
 
 /* Puts this index's copy of a bucket's settings in force: sends it to all other shards, and waits

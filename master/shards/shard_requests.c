@@ -22,7 +22,6 @@
 #include "common/http/client/http_client.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/routes.h"
-#include "master/buckets/any_versioned.h"
 #include "master/shards/internal.h"
 #include "master/shards/route.h"
 #include "master/volumes/volumes.h"
@@ -157,39 +156,13 @@ static enum status decide_join(void *arg, struct shard_map *map, struct index_ch
                       "the store runs with '%s', but this master with '%s': they must be the same",
                       request->shards->settings, report->settings);
 
-    /* Such a master would also ignore bucket settings, including a policy that denies access. */
-    const struct master *master = request->worker->master;
-    if (!(report->abilities & ABILITY_VERSIONS) &&
-        (any_bucket_has_settings(master) || index_has_versions(master->index)))
-        return refuse(request, ST_CONFLICT,
-                      "the master %s is too old for object versions and bucket settings, which "
-                      "this store uses: upgrade it",
-                      report->address);
-    /* This refusal is not final, because a new cluster may not have checked its masters yet. */
-    if (!(report->abilities & ABILITY_FRAGMENTS) && index_has_fragments(master->index))
-        return refuse(request, ST_SHARD_UNAVAILABLE,
-                      "this store uses erasure coding: run release 1.3.0 or later on %s, and on "
-                      "all other masters of its shard",
-                      report->address);
-    if (!(report->abilities & ABILITY_CLIENT_KEYS) && index_has_encrypted(master->index))
-        return refuse(request, ST_SHARD_UNAVAILABLE,
-                      "this store has encrypted objects: run a release after 1.4.0 on %s, and on "
-                      "all other masters of its shard",
-                      report->address);
-    unsigned lacking = bucket_policies_need(master) & ~report->abilities;
-    if (lacking)
-        return refuse(request, ST_SHARD_UNAVAILABLE,
-                      "a bucket of this store has a policy that release %s cannot read: run a "
-                      "later release on %s, and on all other masters of its shard",
-                      abilities_last_release_without(lacking), report->address);
-
     char volume[VOLUME_NAME_MAX + 1];
     if (volumes_lack_shards(request->worker->master->volumes, volume))
-        return refuse(request, ST_CONFLICT,
-                      "the volume %s cannot serve shards: upgrade it if it is a larder-volume. "
-                      "Otherwise, allow GET, PUT and DELETE of all files in /.larder/ there, and "
-                      "restart the store's master",
-                      volume);
+        return refuse(
+            request, ST_CONFLICT,
+            "the volume %s cannot serve shards: allow GET, PUT and DELETE of all files in "
+            "/.larder/ there, and restart the store's master",
+            volume);
     if (map->count == SHARDS_MAX)
         return refuse(request, ST_CONFLICT, "a store can have at most %d shards", SHARDS_MAX);
 
@@ -222,6 +195,12 @@ static void on_probe(void *arg, struct http_call *call, enum status st)
     size_t len;
     const char *body = st ? http_call_why(call) : http_call_body(call, &len);
     SCOPED_JSON *json = st ? NULL : json_parse(body, len, NULL);
+
+    if (!st && release_of_server(http_call_header(call, "Server")) == RELEASE_REFUSED) {
+        respond(request, refuse(request, ST_CONFLICT,
+                                "the master %s " RELEASE_REFUSAL ": upgrade it", report->address));
+        return;
+    }
 
     if (!st && http_call_status(call) == 200 && !strcmp(string_member(json, "id"), report->id)) {
         request->change.decide = decide_join;

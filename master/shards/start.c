@@ -51,6 +51,11 @@ static enum status refuse(const struct shards *shards, const char *why, const ch
     return ST_BAD_REQUEST;
 }
 
+static bool is_refused_release(const struct http_fetcher *fetcher)
+{
+    return release_of_server(http_fetch_header(fetcher, "Server")) == RELEASE_REFUSED;
+}
+
 /* Fetches a master's report, which blocks. Returns false if there is no valid one. The caller frees
  * report->map. */
 static bool fetch_report(struct http_fetcher *fetcher, const char *address,
@@ -60,7 +65,7 @@ static bool fetch_report(struct http_fetcher *fetcher, const char *address,
     size_t len;
     (void)snprintf(url, sizeof url, "%s%s" ROUTE_SHARDS, url_scheme(), address);
     const struct http_call_spec spec = {.method = "GET", .url = url, .timeout_ms = RESPONSE_MS};
-    if (http_fetch(fetcher, &spec))
+    if (http_fetch(fetcher, &spec) || is_refused_release(fetcher))
         return false;
 
     const char *body = http_fetch_body(fetcher, &len);
@@ -90,12 +95,13 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
     log_event(LOG_INFO, "shards", "event=asking store=%s", shards->contact);
     while (!st && !fetch_report(fetcher, shards->contact, report)) {
         int status = http_fetch_status(fetcher);
-        if (status == 401 || status == 403)
+        if (status && is_refused_release(fetcher))
+            st = refuse(shards, "the store " RELEASE_REFUSAL, RELEASE_UPGRADE_STEP);
+        else if (status == 401 || status == 403)
             st = refuse(shards, "the store denied access to this master",
                         "give all masters the same --secret FILE and --credentials FILE");
         else if (status)
-            st = refuse(shards, "that server is not a master that supports shards",
-                        "check the port, or upgrade the store first");
+            st = refuse(shards, "that server is not a master", "check the port");
         else if (loop_now_ms() >= until_ms || is_interrupted())
             st = refuse(shards, http_fetch_why(fetcher),
                         "--join needs the URL of a running master; with TLS, every master needs "

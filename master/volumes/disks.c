@@ -41,8 +41,7 @@ enum {
     MARK_UNKNOWN, /* The disk is unavailable, or has never been seen. */
     /* The disk has neither an identity nor an owner, or its directory does not exist. */
     MARK_BLANK,
-    /* The disk has an owner, but no identity was reported. Either it has none yet, or its volume
-     * server is too old to report one. */
+    /* The disk has an owner, but no identity yet. */
     MARK_OWNED,
     MARK_FIRST_IDENTITY
 };

@@ -128,8 +128,8 @@ void layout_check(struct volume *volume, unsigned subvolumes)
 
     update(&volume->warnings[0], "objects-on-root-disk", &spill,
            "Give every subvolume a disk, or a symbolic link to a directory on one; "
-           "see larder-volume(8), 'Disks'");
+           "see larder-services(7), 'Disks'");
     update(&volume->warnings[1], "unused-disks", &unused,
            "Disk names are hexadecimal: sv09 is followed by sv0A, not by sv10. Mount each disk "
-           "under a name that is used; see larder-volume(8), 'Disks'");
+           "under a name that is used; see larder-services(7), 'Disks'");
 }

@@ -1,15 +1,6 @@
 /*
- * This file builds the URL and the headers of requests to volumes.
- *
- * Two headers keep a former leader or an outdated master from changing a volume: Larder-Turn
- * carries the epoch, and Larder-Term carries the leader's term. The epoch is the general mechanism.
- * The term is still needed for rolling upgrades, because older volume servers ignore epochs and
- * older masters send only terms. Those volume servers also predate shards, and would confuse the
- * terms of different shards, so only shard 1 sends its term.
- *
- * A new log starts with low terms, and for a minute a volume server refuses every change that
- * carries one. A change therefore carries the term only if the volume server may lack epochs.
- * Health checks always carry it. They are never refused, and they shut out an older master.
+ * This file builds the URL and the headers of requests to volumes. Larder-Turn carries the epoch,
+ * which keeps a former leader or an outdated master from changing a volume.
  */
 #include "master/volumes/volume_request.h"
 
@@ -24,12 +15,12 @@
 #include "master/index/index.h"
 #include "master/shards/map/shards.h"
 
-/* The headers of one request. Up to five are added to those of the caller. */
+/* The headers of one request. Up to four are added to those of the caller. */
 struct headers {
     /* The "Name: value" lines, followed by NULL. */
-    const char *lines[VOLUME_REQUEST_HEADERS + 5 + 1];
+    const char *lines[VOLUME_REQUEST_HEADERS + 4 + 1];
     size_t count;
-    char shard[32], term[MASTER_TERM_HEADER], epoch[72]; /* Storage for lines. */
+    char shard[32], epoch[72]; /* Storage for lines. */
 };
 
 static void add(struct headers *headers, const char *line)
@@ -40,7 +31,7 @@ static void add(struct headers *headers, const char *line)
 
 /* Fills the zeroed `headers` with the caller's `lines` and those that identify the sender. */
 static void add_all(struct headers *headers, struct master *master, const char *const *lines,
-                    const char *identity, enum request_sender sender, bool with_term)
+                    const char *identity, enum request_sender sender)
 {
     struct epoch epoch;
     add(headers, HEADER_INTERNAL ": 1");
@@ -54,11 +45,7 @@ static void add_all(struct headers *headers, struct master *master, const char *
         add(headers, headers->shard);
     }
 
-    if (sender != SEND_AS_OWNER)
-        return;
-    if (with_term && shards_self(master->shards) == 1)
-        add(headers, master_term_header(master, headers->term));
-    if (index_epoch(master->index, &epoch)) {
+    if (sender == SEND_AS_OWNER && index_epoch(master->index, &epoch)) {
         (void)snprintf(headers->epoch, sizeof headers->epoch, HEADER_TURN ": %s %" PRIu64, epoch.id,
                        epoch.number);
         add(headers, headers->epoch);
@@ -84,11 +71,7 @@ static struct http_call *call_location(struct worker *worker, const char *locati
     const char *identity = volumes_reach(master->volumes, location, &url, line, &batch_base);
     buf_adds(&url, path);
 
-    /* Send the term only to a volume server that may lack epochs. Every release that announces
-     * features has them, so FEATURE_TRAILERS serves as the test. */
-    bool with_term =
-        master->cluster && !volumes_support(master->volumes, location, FEATURE_TRAILERS);
-    add_all(&headers, master, spec->headers, identity, sender, with_term);
+    add_all(&headers, master, spec->headers, identity, sender);
     full.url = buf_text(&url);
     full.headers = headers.lines;
 
@@ -133,8 +116,7 @@ struct http_call *volume_request_at(struct worker *worker, const char *address, 
     SCOPED_BUF url = BUF_INIT;
 
     url_begin(&url, address, path);
-    add_all(&headers, worker->master, spec->headers, NULL, sender,
-            strcmp(spec->method, "GET") == 0);
+    add_all(&headers, worker->master, spec->headers, NULL, sender);
     full.url = buf_text(&url);
     full.headers = headers.lines;
     if (!buf_ok(&url))

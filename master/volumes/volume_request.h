@@ -36,7 +36,7 @@ struct http_call *volume_request_deposit(struct worker *worker, const char *loca
 enum request_sender {
     SEND_ANONYMOUSLY,
     SEND_AS_SHARD, /* Larder-Shard, if the store has shards. */
-    SEND_AS_OWNER  /* Larder-Shard, Larder-Term and Larder-Turn, if this master has them. */
+    SEND_AS_OWNER  /* Larder-Shard and Larder-Turn, if this master has them. */
 };
 
 /* Like volume_request(), but sends the request to `address`, whichever server is there, and even if

@@ -16,6 +16,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/files/durable.h"
+#include "common/base/release.h"
 #include "common/base/status.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/objects/key.h"
@@ -54,8 +55,7 @@ struct subvolume_report {
     char name[16]; /* A name such as "sv00", or "" for the volume's own directory. */
     enum volume_state state;
     uint64_t free, total, errors;
-    /* The bytes in use, and the free bytes without the reserve. For an older volume server, they
-     * are derived from `free` and `total`. */
+    /* The bytes in use, and the free bytes without the reserve. */
     uint64_t used, usable;
     uint64_t inodes_percent;    /* The share of the inodes that is used, or 0 if it is unknown. */
     uint64_t quarantined;       /* The number of objects that were set aside as corrupt. */
@@ -91,7 +91,9 @@ enum { VOLUMES_WHY = 3 * VOLUME_NAME_MAX + 256, VOLUME_DIR_SIZE = 1024 };
 struct volume_report {
     const char *address; /* The address that was checked. The caller owns the string. */
     bool responded;
-    bool is_port_closed; /* There is no response because the connection was refused. */
+    bool is_port_closed;  /* There is no response because the connection was refused. */
+    bool is_frozen;       /* The server accepted the connection, but did not respond in time. */
+    enum release release; /* A server of a refused release counts as not having responded. */
     enum volume_kind kind;
     char id[IDENTITY_SIZE + 1];     /* The volume's identity, or "". */
     char name[VOLUME_NAME_MAX + 1]; /* The name that the volume has stored, or "". */
@@ -110,7 +112,7 @@ struct volume_report {
     struct sharing *sharing; /* The caller's struct to fill in, or NULL. */
     unsigned features;       /* A combination of enum feature. */
     bool takes_batches;      /* See larder-protocol(7), 'Batches'. */
-    bool lacks_shards;       /* The server is too old for shards, or rejects their files. */
+    bool lacks_shards;       /* This WebDAV volume rejects the shards' files. */
     bool unknown_shards; /* The volume says that the store has shards, but this index has none. */
     /* The next three members describe the volume's own directory, and so also any disks that are
      * yet to be created in it. */
@@ -276,6 +278,9 @@ enum volume_kind volumes_kind(struct volumes *volumes, const char *location);
 bool volumes_support(struct volumes *volumes, const char *location, enum feature feature);
 /* Returns true if the location's volume has answered a health check since this master started. */
 bool volumes_has_responded(struct volumes *volumes, const char *location);
+/* Returns the release of the location's volume server. One that is down counts as RELEASE_UNKNOWN,
+ * unless it has run this release. A WebDAV volume has nothing to upgrade, and counts as current. */
+enum release volumes_release(struct volumes *volumes, const char *location);
 /* Returns true if the store has volumes, and all of them have declared --encrypted-disks. A volume
  * that is down or foreign keeps its last declaration. One that has never responded to this master
  * at its present address has none. This function takes no lock. */
@@ -287,9 +292,6 @@ struct wake_hours volumes_wake_hours(struct volumes *volumes);
 /* Returns the time to add to a timeout because the disk at `location` may be asleep, or 0. If
  * `location` is NULL, the timeout is for any of the store's disks. */
 unsigned volumes_spin_up_ms(struct volumes *volumes, const char *location);
-/* Explains why a volume cannot store `what`, such as "object versions", and what to do. */
-void volume_explain_lack(const char *name, enum volume_kind kind, const char *what, char *why,
-                         size_t size);
 
 /* Returns true if a replica at this location counts towards --replicas. It does not count if its
  * volume is lost, draining, removed or foreign, or if its disk is lost or given up. A volume that

@@ -111,14 +111,12 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
         .host = volume->host,
         .dir = volume->dir,
         .encrypted = volume->encrypted,
-        .has_check_age = true,
         .check_age_ms = volume->completed_ms ? loop_now_ms() - volume->completed_ms : NEVER_CHECKED,
         .read_age_ms =
             volume->read_age_ms ? volume->read_age_ms + (loop_now_ms() - volume->reported_ms) : 0,
         .stale = volume->stale,
         .displaced = volume->displaced,
         .unverified = volume->facts.local.unverified,
-        .has_unswept = true,
         .unswept = disks_await_sweep(volume),
         .why = volume->why};
 }

@@ -70,6 +70,7 @@ struct volume {
     unsigned claims;          /* The number of disks that are about to be claimed. */
     uint64_t claims_since_ms; /* When `claims` last changed (loop_now_ms()). */
     bool lost;                /* The volume has been down for longer than --down-after. */
+    bool is_frozen;           /* From the last check; see struct volume_report. */
     bool waits;               /* The volume must not be written to yet. */
     bool recent;    /* This WebDAV volume was just claimed, so garbage must not be removed yet. */
     bool refused;   /* This store must not use the server, regardless of its identity. */
@@ -87,7 +88,8 @@ struct volume {
         char disk[16];
         uint64_t size, at_ms;
     } awaited;
-    bool lacks_shards; /* The server is too old for shards, or rejects their files. */
+    enum release release; /* See volumes_release(). */
+    bool lacks_shards;    /* See struct volume_report. */
     bool takes_batches;
     bool hides_drives; /* It has responded, but has not said which drives it uses. */
     bool encrypted;    /* See volumes_all_encrypted(). */

@@ -262,6 +262,7 @@ bool volumes_any_encrypted(struct volumes *volumes)
 struct location_status {
     enum volume_state state;
     enum volume_kind kind;
+    enum release release;
     unsigned features;
     bool keeps, removed, responded, unresponsive, settled;
 };
@@ -277,6 +278,7 @@ static struct location_status status_of(struct volumes *volumes, const char *loc
         status = (struct location_status){
             .state = volumes_state_of(volume, disk),
             .kind = volume->kind,
+            .release = volume->release,
             .features = volume->features,
             .keeps = volumes_keeps_replicas(volume, disk),
             .removed = volume->facts.removed || disks_is_given_up(volume, disk),
@@ -308,15 +310,9 @@ bool volumes_has_responded(struct volumes *volumes, const char *location)
     return status_of(volumes, location).responded;
 }
 
-void volume_explain_lack(const char *name, enum volume_kind kind, const char *what, char *why,
-                         size_t size)
+enum release volumes_release(struct volumes *volumes, const char *location)
 {
-    (void)snprintf(why, size,
-                   kind == VOLUME_LARDER
-                       ? "the volume %s runs a larder-volume that is too old for %s: upgrade it"
-                       : "the volume %s is a WebDAV server, such as nginx, which cannot store %s: "
-                         "replace it with larder-volume",
-                   name, what);
+    return status_of(volumes, location).release;
 }
 
 bool volumes_keeps(struct volumes *volumes, const char *location)
@@ -682,22 +678,26 @@ void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-/* Records a health check that got no response. `why` is empty unless TLS or the cluster secret is
- * the cause. Such a cause is shown to operators only for as long as it persists. */
-static void check_failed(struct volume *volume, const char *why, bool is_port_closed)
+/* Records a health check that got no response. `why` is empty unless TLS, the cluster secret or the
+ * release is the cause. Such a cause is shown to operators only for as long as it persists. */
+static void check_failed(struct volume *volume, const struct volume_report *report)
 {
+    const char *why = report->why;
     if (*why && strcmp(why, volume->why) != 0)
         log_event(LOG_WARN, "volumes", "volume=%s error=\"%s\"", volume->name, why);
     if (*why || strstr(volume->why, HTTP_TLS_FAULT) || strstr(volume->why, HTTP_REFUSED_FAULT))
         (void)snprintf(volume->why, sizeof volume->why, "%s", why);
 
+    if (volume->release != RELEASE_CURRENT || report->release == RELEASE_REFUSED)
+        volume->release = report->release;
     volume->errors++;
     volume->missed_checks++;
+    volume->is_frozen = report->is_frozen;
     volume->claims = 0;
 
     if (volume->missed_checks >= 2 || !volume->checked)
         volumes_set_state(volume, VOLUME_DOWN, "health checks get no response");
-    else if (is_port_closed)
+    else if (report->is_port_closed)
         volumes_set_state(volume, VOLUME_DOWN, "its port is closed");
     else if (volume->state == VOLUME_UP)
         volumes_set_state(volume, VOLUME_SLOW, "a health check got no response");
@@ -728,8 +728,10 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     bool had_identity = facts->id[0] != '\0';
 
     volume->missed_checks = 0;
+    volume->is_frozen = false;
     volume->responded = true;
     volume->kind = report->kind;
+    volume->release = report->release;
     memcpy(volume->host, report->host, sizeof volume->host);
     memcpy(volume->dir, report->dir, sizeof volume->dir);
 
@@ -836,7 +838,7 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
         if (report->responded)
             first = check_succeeded(volumes, volume, report);
         else
-            check_failed(volume, report->why, report->is_port_closed);
+            check_failed(volume, report);
         volume->checked = true;
         volumes_update_digest(volumes, volume);
     }

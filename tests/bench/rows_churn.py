@@ -109,7 +109,8 @@ def private_mib(server):
     return int(status.partition("RssAnon:")[2].split()[0]) / 1024
 
 
-# The rows without a target are limited by something other than the contents; see README.md.
+# Two rows have no target. The master's memory includes caches that a new store has not filled, and empty
+# directories stay until inodes run short. Among the files, a deleted bucket that had a setting keeps one.
 FIGURES = (
     ("index", "the size of the index", 2, "MiB", AgingStore.index_mib),
     ("master", "the master's private memory", None, "MiB", lambda s: private_mib(s.master)),

@@ -1,5 +1,8 @@
 """What three masters and three members of etcd cost, compared with one master. Most requests are
-signed S3 requests for 4 KiB objects with three replicas. CPU time is that of all servers, including etcd."""
+signed S3 requests for 4 KiB objects with three replicas. CPU time is that of all servers, including etcd.
+
+All servers run on this machine, without TLS. The `cluster-forward-` rows instead compare a native PUT at a
+follower with one at the leader."""
 import os
 import time
 

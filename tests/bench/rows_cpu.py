@@ -1,7 +1,12 @@
 """Compares the CPU time per operation of this build with that of an earlier build (BASE=).
 
 Each row starts a new store for each build. In every turn, both stores receive the same number of
-operations on the same keys from this build's load generator. See README.md for the method."""
+operations on the same keys from this build's load generator.
+
+The servers' user and system time counts from idle to idle, so it includes background work. A row passes if
+the median of its turns' ratios is within its limit. The `cpu12-` rows use 12 volumes instead of three, which
+makes the master's batches smaller. Only the `cpu-synced-` rows sync; see parent_directory() for the others.
+"""
 import ctypes
 import json
 import math

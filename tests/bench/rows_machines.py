@@ -1,5 +1,9 @@
 """Rows for several machines of `larder server`: the bytes on their links, their rates on limited links, and
-their CPU time compared with an earlier build's. The machines and the load generator are those of peers/."""
+their CPU time compared with an earlier build's. The machines and the load generator are those of peers/.
+
+The `links-` rows use four S3 clients per machine, and objects of 1 MiB. Their bytes include TLS and etcd. For
+the rates, each link is limited in both directions. The `cpu-machines-` rows count all processes of three
+machines, and `cpu-machines-put` stops counting at the last response."""
 import contextlib
 import math
 import os
@@ -50,7 +54,7 @@ def with_clusters(b, size, builds, rows, measure_rows):
         return
     need = switch.missing() or b.space(math.ceil(4 * max(1, b.seconds) * max(1, b.turns / 9)))
     if not shutil.which("go"):
-        need = "the load generator needs Go 1.22"
+        need = "the load generator needs Go 1.27"
     try:
         if not need:
             with running(b, size, builds) as started:

@@ -1,6 +1,10 @@
 """Measures how fast records move between shards, how a move affects clients, and how three shards compare
 with one master. Both stores are synced. They have a million records with metadata, or ten million with
-FULL=1."""
+FULL=1.
+
+The keys have 17 bytes and three replicas. To estimate a larger store's index, multiply `shards-bytes` by the
+keys per shard, and double the result, because moved records take space until LevelDB compacts them. For the
+time of a join, divide the keys to move by `shards-join`."""
 import json
 import os
 import time

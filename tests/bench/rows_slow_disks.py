@@ -2,7 +2,8 @@
 measurement begins.
 
 The `paused-` rows check that a download keeps its rate. The `hard-` rows compare larder with MinIO, or with
-an earlier build, on four hard disks."""
+an earlier build, on four hard disks. larder keeps three replicas, and MinIO two data and two parity
+fragments."""
 import contextlib
 import os
 import random

@@ -149,7 +149,7 @@ def all_rows(b):
     if not b.wants(*RATE_ROWS):
         return
     if not shutil.which("go"):
-        b.row(Row(RATE_ROWS[0], "a lone PUT", "", None, ""), need="the load generator needs Go 1.22")
+        b.row(Row(RATE_ROWS[0], "a lone PUT", "", None, ""), need="the load generator needs Go 1.27")
         return
     with contextlib.ExitStack() as stack:
         try:

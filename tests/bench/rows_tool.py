@@ -1,14 +1,15 @@
-"""Compares `larder put -r` of a folder of small files with the load generator."""
+"""The rows of the `larder` command. `larder put -r` of small files is compared with the load generator."""
 import os
 import time
 
 import means
+import rows_sync
 from rows import Row
 
 FILES, FOLDERS, JOBS = 10000, 100, 32
 
 
-def all_rows(b):
+def put_row(b):
     if not b.wants("tool-put-r"):
         return
     top = b.folder("tool-files")
@@ -31,3 +32,8 @@ def all_rows(b):
               turns=None if b.full else 1, after=lambda: None)
     finally:
         store.stop(remove=False)
+
+
+def all_rows(b):
+    put_row(b)
+    rows_sync.all_rows(b)

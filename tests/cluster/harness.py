@@ -326,7 +326,8 @@ class Cluster:
     """A master and volumes. Everything is below `self.dir` and goes away with close()."""
 
     def __init__(self, volumes=3, replicas=None, subvolumes=None, master_options=(),
-                 volume_options=(), nginx=False, start=True):
+                 volume_options=(), nginx=False, start=True, release=None):
+        """`release` is a directory from build_release(), if the store starts with an earlier release."""
         self.dir = tempfile.mkdtemp(prefix="larder-cluster.", dir=http11.temp_root())
         self.problems = []
         self.client = Client()
@@ -336,6 +337,7 @@ class Cluster:
         self.volume_options = list(volume_options)
         self.volumes = []
         self.master = None
+        self.programs = BIN  # run_larder() finds the command here.
         self.port = free_port()
         self.url = scheme(self.master_options) + "127.0.0.1:%d" % self.port
         atexit.register(self._remove)
@@ -343,10 +345,12 @@ class Cluster:
         try:
             for _ in range(volumes):
                 self.new_volume(nginx=nginx, start=False)
-            if start:
+            if start and not release:
                 start_together(self.volumes)
             self.master = self.new_master()
-            if start:
+            if release:
+                self.restart_as(release)
+            elif start:
                 self.start_master()
         except BaseException:
             print(self.logs(), file=sys.stderr)
@@ -402,12 +406,31 @@ class Cluster:
         elif ready:
             self.catch_up()
 
+    def switch_to(self, programs):
+        """Stops all masters and volume servers, and replaces them and the command with those of another
+        release. `programs` is a directory from build_release(), or BIN for the release under test."""
+        self.client.close()
+        self.programs = programs
+        for server in self.all_masters() + self.volumes:
+            server.stop()
+            server.argv = from_release(programs, server.argv)
+
+    def restart_as(self, programs):
+        """Calls switch_to(), and starts all servers."""
+        self.switch_to(programs)
+        start_together(self.volumes)
+        self.start_master()
+        start_together([master for master in self.all_masters() if not master.running()])
+
     def first_masters(self):
         """Returns the masters that start_master() starts, in that order."""
         return [self.master]
 
+    def all_masters(self):
+        return [server for server in self.servers() if "--db" in server.argv]
+
     def running_masters(self):
-        return [s for s in self.servers() if s.running() and "--db" in s.argv]
+        return [master for master in self.all_masters() if master.running()]
 
     def _survey(self):
         masters = [settling.master_at(m.name, m.url, m.option("--secret"), m.option("--credentials"))
@@ -501,7 +524,7 @@ class Cluster:
         """Runs `larder` with this store's address; see command_runner.py. `master` may also be another URL,
         such as a relay's, or false for no address."""
         variables = {"LARDER_MASTER": self.url if master is True else master or None, **(variables or {})}
-        finished = run_larder(*args, variables=variables, **{"programs": BIN} | options)
+        finished = run_larder(*args, variables=variables, **{"programs": self.programs} | options)
         if finished.exit_status == 0 and settling.follows(args):
             self.catch_up()
         return finished

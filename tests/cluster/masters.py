@@ -28,7 +28,7 @@ class Etcd(Server):
         """Publishes a position for a master that has not started yet. The leader would otherwise trim the
         log after a few seconds, and a master that starts later than that needs a checkpoint."""
         entry = {"key": base64_of(("%s/positions/%s" % (prefix, master.address)).encode()),
-                 "value": base64_of(b"0 versions")}
+                 "value": base64_of(b"0 release=1.7.0")}
         answer = fetch("POST", self.url + "/v3/kv/put", json.dumps(entry).encode())
         assert answer.status == 200, answer
 
@@ -160,6 +160,15 @@ class Masters(Cluster):
             return None
         return poll("there is a writer", seconds * SLOW, find)
 
+    def upgrade_to_sole_leader(self, master):
+        """Stops all servers, and starts the volume servers and this master with the release under test.
+        The master must get what it lacks from the log in etcd. The test's requests then go to it."""
+        self.switch_to(BIN)
+        start_together(self.volumes)
+        master.start()
+        self.wait_master_ready()
+        self.url = self.writer().url
+
     def followers(self):
         writer = self.writer()
         return [m for m in self.masters if m is not writer and m.running()]
@@ -225,7 +234,8 @@ class Load(threading.Thread):
                 time.sleep(0.02)
                 continue
             if answer.status == 201:
-                self.taken[key] = (value, int(answer.headers["larder-sequence"]))
+                # A shard with a single master sends no sequence number.
+                self.taken[key] = (value, int(answer.headers.get("larder-sequence", 0)))
 
     def __enter__(self):
         self.start()

@@ -9,7 +9,7 @@ To take a new sample:
 1. Ask a reader who has not seen the tests for 20 realistic bugs. The reader saves each bug with
    'git diff > ~/bugs/NAME.patch', and then undoes it.
 2. Run 'make coverage'. If you edit a file afterwards, a bug in that file takes longer to judge.
-3. Run this script with ~/bugs/*.patch, and record its figure in tests/README.md.
+3. Run this script with ~/bugs/*.patch.
 4. Add a test for each kind of bug that was missed, and plant those bugs again.
 """
 import argparse

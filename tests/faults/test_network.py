@@ -8,6 +8,7 @@ import copies
 from network import FlippingProxy, Hosts
 from store import FaultTest
 from timing import real_timeouts
+from waiting import wait_for_log
 
 
 # What happens to a volume's link. Where only the master is cut off from it, clients still reach it.
@@ -16,10 +17,8 @@ FAULTS = ("drop-in", "drop-out", "reset", "loss", "slow", "drop-in from the mast
 
 
 class FlipTest(FaultTest):
-    def test_flipped_bits(self):
-        """One byte of some values changes on its way to a volume: it must not be taken for stored."""
-        rounds = means.rounds(40, 400)
-        rng = random.Random(self.seed)
+    def store_with_proxy(self, rng):
+        """Returns a store of three volumes, and the proxy through which the master reaches the first."""
         store = self.new_store(volumes=3)
         proxy = FlippingProxy(store.volumes[0].port, rng)
         self.addCleanup(proxy.close)
@@ -34,6 +33,13 @@ class FlipTest(FaultTest):
         store.volumes[0].start()
         store.start_again()
         store.wait_master_ready()
+        return store, proxy
+
+    def test_flipped_bits(self):
+        """One byte of some values changes on its way to a volume: it must not be taken for stored."""
+        rounds = means.rounds(40, 400)
+        rng = random.Random(self.seed)
+        store, proxy = self.store_with_proxy(rng)
         client = store.new_client("one")
         for number, _ in means.until_enough(range(5 * rounds), rounds,
                                             lambda: proxy.flipped > rounds // 5):
@@ -46,6 +52,25 @@ class FlipTest(FaultTest):
         self.end(store, "a byte flipped on the way to a volume", proxy.flipped,
                  "%d PUTs" % (number + 1))
         self.assertGreater(proxy.flipped, rounds // 5)
+
+    def test_a_repair_through_a_bad_link_keeps_its_sources(self):
+        store, proxy = self.store_with_proxy(random.Random(self.seed))
+        client = store.new_client("one")
+
+        # The first volume gets wrong bytes from the PUT, and then from two repairs.
+        proxy.flips = True
+        client.put("/f/0", 300)
+        wait_for_log(store.master, "warn spread request=janitor", count=2)
+        proxy.flips = False
+
+        # No source is blamed, and the volume has refused the repairs' bytes instead of storing them.
+        log = store.master.log_text()
+        self.assertNotIn("the replica is corrupt", log)
+        self.assertNotRegex(log, "request=janitor .*the stored replica has the wrong MD5")
+
+        client.get("/f/0")
+        client.close()
+        self.end(store, "a byte flipped during a repair", proxy.flipped, "1 PUT")
 
 
 @real_timeouts

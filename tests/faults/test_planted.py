@@ -1,6 +1,7 @@
 """Is the suite blind? Each fault that is planted in larder itself (common/base/planted.h) must make the test
 that is there for it fail, and the same build without the fault must pass it."""
 import os
+import sys
 import unittest
 
 import means  # first: it says where the harness is
@@ -8,17 +9,22 @@ import harness
 import secure
 import table
 
+sys.path.append(harness.ROOT + "/tests/cluster/recovery")
+
 TRIES = 3  # what is seen only by chance gets so many
 # A run sees this fault only if one of its four cuts hits the right moment, as about half of the runs do.
 MORE_TRIES = {"skip-write-out": 15}
 POWER_LOSS = [("test_power.PowerTest", "test_last_word_ext4"),
               ("test_power.PowerTest", "test_last_word_xfs")]
+PRUNING = [("test_offsite_pruning.Pruning", "test_every_kept_state_can_be_restored_and_the_rest_is_pruned")]
 WATCHERS = {
     "skip-fsync": POWER_LOSS,
     "skip-dir-fsync": POWER_LOSS,
     "skip-index-sync": POWER_LOSS,
     "skip-write-out": [("test_write_cache.WriteCacheTest", "test_power_cuts_lose_nothing_on_ext4"),
                        ("test_write_cache.WriteCacheTest", "test_power_cuts_lose_nothing_on_xfs")],
+    "rename-batch-early": [("test_batches.BatchTest", "test_a_power_cut_tears_no_file_on_ext4"),
+                           ("test_batches.BatchTest", "test_a_power_cut_tears_no_file_on_xfs")],
     "skip-md5": [("test_network.FlipTest", "test_flipped_bits")],
     "ack-before-commit": [("test_kill.KillTest", "test_slow_index")],
     "forget-tombstone": [("test_away.AwayTest", "test_rebuild_at_once")],
@@ -32,6 +38,9 @@ WATCHERS = {
     "trust-clock": [("test_bad_days.BadDaysTest", "test_locks_hold_while_the_clock_jumps")],
     "close-reserve": [("test_bad_days.BadDaysTest",
                        "test_versions_and_locks_can_be_changed_in_a_full_store")],
+    "prune-too-early": PRUNING,
+    "prune-revived-file": PRUNING,
+    "prune-held-night": PRUNING,
 }
 
 
@@ -80,6 +89,7 @@ class PlantedTest(unittest.TestCase):
     def test_no_fault(self):
         """A name that nothing asks for: the build itself passes."""
         self.assertEqual(self.play("test_kill.KillTest", "test_slow_index", "nothing"), "")
+        self.assertEqual(self.play(*PRUNING[0], "nothing"), "")
 
 
 def _add(fault):

@@ -13,6 +13,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
+#include "master/accounts/links.h"
 #include "tests/fuzz/fuzz.h"
 
 #define START                                                                                      \
@@ -85,6 +86,28 @@ static void try_groups(const struct buf *input, struct buf *why)
     wire_memory_free(&memory);
 }
 
+static void try_link(const struct buf *input, struct buf *why)
+{
+    struct account_table table = {0};
+    const struct link_accounts accounts = {&table, &(struct account_table){0}, .now_ms = 2000};
+    struct link_change change;
+    struct link_list added = {0}, listed = {0};
+    struct wire_memory memory = {0};
+    check(account_table_parse(&table, START), "the first table is valid");
+
+    bool accepted = !link_change_parse(&change, input, &memory) &&
+                    !links_add(&accounts, &change, NULL, &added, why);
+    links_list(&table, &listed);
+    check(!accepted || (listed.count == 1 && !listed.memory.failed &&
+                        !strcmp(listed.links[0].key, added.links[0].key)),
+          "a new link is listed with its key");
+
+    finish(&table, accepted);
+    wire_memory_free(&listed.memory);
+    wire_memory_free(&added.memory);
+    wire_memory_free(&memory);
+}
+
 static void try_import(const struct buf *input, bool force, struct buf *why)
 {
     struct account_table table = {0};
@@ -121,6 +144,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     finish(&table, !account_request_parse(&request, &input) &&
                        !account_request_apply(&request, &table, &(struct account_table){0}, &why));
     try_groups(&input, &why);
+    try_link(&input, &why);
     try_import(&input, false, &why);
     try_import(&input, true, &why);
     check(!secret_decrypt(&opened, "fuzz", buf_text(&input), len),

@@ -5,7 +5,7 @@
 FUZZERS := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/*.c))
 FUZZ_SECONDS ?= 10
 FUZZ_CC ?= clang
-FUZZ_FLAGS := -std=c11 -g -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread
+FUZZ_FLAGS := $(STANDARD) -g -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread
 build/fuzz/obj/%.o: %.c Makefile tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)
 	$(if $(Q),@echo "  CC   $< (fuzz)")
@@ -17,16 +17,23 @@ build/fuzz/libbuckets.a: $(patsubst %.c,build/fuzz/obj/%.o,$(call lib_sources,ma
 	@rm -f $@
 	$(Q)$(AR) rcs $@ $^
 build/fuzz/settings build/fuzz/policy build/fuzz/acl build/fuzz/claim_text: build/fuzz/libbuckets.a
+build/fuzz/accounts: build/fuzz/obj/master/accounts/links.o
 build/fuzz/receipt: build/fuzz/obj/master/s3/objects/receipt.o
 build/fuzz/oidc_token build/fuzz/oidc_keys build/fuzz/oidc_discovery: \
 	$(patsubst %,build/fuzz/obj/master/oidc/%.o,token jws discovery)
 build/fuzz/callback: build/fuzz/obj/tools/larder/console/callback.o
-build/fuzz/offsite_list: build/fuzz/obj/tools/larder/offsite/list/list.o
+build/fuzz/offsite_list: build/fuzz/obj/tools/larder/offsite/mirror/old_list.o
+build/fuzz/offsite_lines: $(patsubst %,build/fuzz/obj/tools/larder/offsite/copy/%.o,catalog changes head line list_file tag) \
+	$(patsubst %,build/fuzz/obj/tools/larder/%.o,offsite/medium/scratch terminal/interrupt terminal/output terminal/control_filter)
+build/fuzz/version_request: build/fuzz/obj/tools/larder/offsite/restore/version_request.o
 build/fuzz/offsite_token: build/fuzz/obj/tools/larder/offsite/token.o
+build/fuzz/offsite_passphrase: $(patsubst %,build/fuzz/obj/tools/larder/%.o,offsite/passphrase terminal/output \
+	terminal/control_filter)
 build/fuzz/saved_settings: $(patsubst %,build/fuzz/obj/tools/larder/%.o,offsite/restore/restore_rules import/digest import/minio_policy)
 build/fuzz/mc_admin: build/fuzz/obj/master/s3/mc_admin/mc_body.o
 build/fuzz/import_page: build/fuzz/obj/tools/larder/import/page.o
-build/fuzz/minio_policy: $(patsubst %,build/fuzz/obj/tools/larder/import/%.o,policy_translation minio_policy)
+build/fuzz/number_tags: build/fuzz/obj/tools/larder/import/number_tags.o
+build/fuzz/minio_policy: $(patsubst %,build/fuzz/obj/tools/larder/import/%.o,policy_translation minio_policy digest)
 build/fuzz/users_export: $(patsubst %,build/fuzz/obj/tools/larder/import/users_%.o,export canonical)
 build/fuzz/answer: build/fuzz/obj/tools/larder/bench/response_parser.o
 build/fuzz/compact_attribute: build/fuzz/obj/volume/objects/attribute_fields.o

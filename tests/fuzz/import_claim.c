@@ -14,7 +14,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         return 0;
 
     check(!claim.runs[strspn(claim.runs, " x0123456789")], "the runs have only numbers");
-    check(!*claim.etag == !*claim.runs, "an ETag comes with its runs");
+    check(*claim.etag || !*claim.runs, "runs come with an ETag");
+    check(!*claim.etag || *claim.runs || strchr(buf_text(&text), '?'),
+          "an ETag comes with its runs, or says that they are unknown");
     check(!*claim.etag || import_claim_count_parts(claim.etag), "the ETag names its parts");
     return 0;
 }

@@ -1,22 +1,30 @@
-/* Whatever lines a copy's list has, each of its entries has a state, and is found by its name. */
+/* Whatever a mirror's list has, each entry has a state and a name, and no line exceeds the limit.
+ */
 #include <string.h>
 
 #include "tests/fuzz/fuzz.h"
-#include "tools/larder/offsite/list/list.h"
+#include "tools/larder/offsite/mirror/old_list.h"
+
+static void parse_line(void *list, const char *line)
+{
+    struct old_entry entry;
+    const char *name = old_list_parse_line(list, line, &entry);
+    check(strlen(line) <= OLD_LINE_MAX, "the line is limited");
+    if (!name)
+        return;
+
+    SCOPED_BUF key = BUF_INIT;
+    old_name_decode(&key, name);
+    check(entry.state != OLD_UNLISTED, "it has a state");
+    check(!*entry.md5 || strlen(entry.md5) == MD5_HEX, "its MD5 is complete");
+    check(key.len && key.len == strlen(key.data), "its key is not empty, and has no NUL");
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
-    struct copy_list list = {0};
-    buf_add(&text, bytes, len);
-    for (char *rest = text.data; rest;)
-        list_parse_line(&list, strsep(&rest, "\n"));
-
-    for (size_t i = 0; i < list.count; i++) {
-        const struct list_entry *entry = &list.entries[i];
-        check(entry->state != LIST_UNLISTED, "it has a state");
-        check(list_find(&list, list_name(&list, entry)) == entry, "it is found");
-    }
-    list_free(&list);
+    struct old_list list = {0};
+    struct old_lines lines = {.each = parse_line, .arg = &list};
+    (void)!old_lines_add(&lines, (const char *)bytes, len);
+    md5_free(list.digest);
     return 0;
 }

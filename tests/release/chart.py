@@ -475,8 +475,21 @@ def an_upgrade_is_refused_while_a_pod_is_down(store, _ledger):
     for policy in ("rolloutPolicy=false", "rolloutPolicy=true"):
         refusal = store.start_upgrade("podAnnotations.step=refused", policy, exit_status=1).stderr
         assert "while larder-0 is not ready" in refusal, refusal
+    assert store.live_pod_ids() == old_ids
 
-    # The refusal names a value that forces the next upgrade, and no later one.
+    # Once the pod is back, the upgrade gives every pod the settings of today's chart.
+    store.kubectl("delete", "pod", "larder-0")
+    store.await_rollout(replaced={old_ids["larder-0"]})
+    store.start_upgrade("pods=3")
+    store.await_rollout(replaced=set(old_ids.values()))
+    store.await_redundancy()
+
+
+def a_forced_upgrade_forces_no_later_one(store, _ledger):
+    store.take_down("larder-0")
+    old_ids = store.live_pod_ids()
+
+    refusal = store.start_upgrade("podAnnotations.step=refused", exit_status=1).stderr
     force = f"forceRevision={store.revision() + 1}"
     assert force in refusal, refusal
     store.start_upgrade(force)  # This changes no pod.
@@ -764,6 +777,7 @@ STORES = {
     "earlier": [
         the_earlier_chart_installs,
         an_upgrade_is_refused_while_a_pod_is_down,
+        a_forced_upgrade_forces_no_later_one,
         an_upgrade_can_undo_a_bad_image,
         a_rollout_waits_while_a_pod_is_down,
         a_rollout_pauses_when_a_pod_fails,

@@ -8,5 +8,6 @@ import sys
 if __name__ == "__main__":
     sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "cluster"))
     import run as cluster_runner
-    on_disk = {"test_image", "test_compose", "test_apt_upgrade", "test_offsite_drill", "test_manual_stores"}
+    on_disk = {"test_image", "test_image_emergencies", "test_compose", "test_apt_upgrade",
+               "test_offsite_drill", "test_manual_stores"}
     sys.exit(cluster_runner.main(__file__, on_disk=on_disk))

@@ -180,8 +180,8 @@ class AptUpgradeTest(ContainerTest):
             systemctl start larder-server && exit 1
             larder disk replace --allow-shared --allow-loss /srv/a
 
-            # The number of replicas is in the configuration, and the objects are intact.
-            larder config | grep '^replicas .*server.conf'
+            # The store keeps the number of replicas, and the objects are intact.
+            larder config | grep "^replicas *2 .*store, from 'larder config'"
             larder get photos/large | cmp large
             larder verify --deep""")
         self.assertRegex(output, r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")
@@ -319,7 +319,7 @@ class CopyJobUpgradeTest(BootedTest):
 
         store.larder("put", "photos/late", "-", data="late")
         self.copy_again(store, unit)
-        wait_for("the new object is copied", lambda: "late\n" in store.run("ls", target / "photos"), every=1)
+        wait_for("the new object is copied", lambda: "late~" in store.run("ls", target / "photos"), every=1)
         return store
 
     def test_a_continuous_copy_continues(self):

@@ -108,6 +108,59 @@ class StoreTest(ContainerTest):
             self.stop()
 
 
+class BackupTest(StoreTest):
+    """The container has a read-only root, and a volume for the backup."""
+
+    def start(self):
+        self.shell("""docker run -d --name larder --hostname larder --read-only --tmpfs /tmp --cap-drop ALL \
+            -v larder:/var/lib/larder -v backup:/backup \
+            -e LARDER_ROOT_USER=app -e LARDER_ROOT_PASSWORD=long-enough-to-encrypt-keys larder""")
+        self.await_store()
+
+    def larder(self, words, **options):
+        return self.run_script(f"docker exec larder larder {words} </dev/null", **options).output
+
+    def run_from_manual(self, line, more=""):
+        return self.larder(re.sub(r"^docker compose exec larder +larder ", "", line) + more)
+
+    def test_the_procedure_in_the_manual(self):
+        (set_up,), (restore, take_over) = procedures.steps(PAGE, "Back up and restore")
+        self.start()
+        self.larder("put photos/version /etc/debian_version")
+        content = self.larder("get photos/version")
+        self.larder("key add reader --bucket photos")
+
+        for lost in "/export/copy", "/tmp/copy":
+            self.assertIn("not on a volume", self.larder(f"offsite setup {lost}", exit_status=FAILURE))
+        self.assertIn("1 object copied", self.run_from_manual(set_up))
+
+        # The job of a new container makes the night that a repeated setup asks for.
+        self.stop()
+        self.start()
+        self.assertRegex(self.larder("offsite status"), r"(?s)Log: .*\[offsite\].*Result: +complete")
+        self.run_from_manual(set_up)
+        self.assertEqual(self.shell("docker logs larder 2>&1").count("The copy is complete"), 1)
+
+        # The store's volume is lost.
+        self.stop()
+        self.shell("docker volume rm larder")
+        self.start()
+        self.run_from_manual(restore, " --yes")
+        self.assertEqual(self.larder("get photos/version"), content)
+        self.assertIn("reader", self.larder("key list"))
+        self.run_from_manual(take_over)
+        self.assertNotRegex(self.larder("offsite status"), "systemctl|journalctl")
+
+    def test_rclone_encrypts_and_restores_a_copy(self):
+        self.start()
+        self.larder("put photos/version /etc/debian_version")
+        self.shell("docker exec larder sh -c 'umask 077; openssl rand -hex 20 >/tmp/passphrase'")
+        self.larder("offsite setup /backup --nightly --passphrase-file /tmp/passphrase")
+
+        self.larder("offsite restore --to /tmp/restored")
+        self.shell("docker exec larder cmp /tmp/restored/photos/version /etc/debian_version")
+
+
 class ImageTest(StoreTest):
     def test_kubernetes_can_tell_that_it_does_not_run_as_root(self):
         self.assertEqual(self.shell("docker image inspect -f '{{.Config.User}}' larder"), "900:900\n")

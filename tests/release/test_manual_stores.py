@@ -132,6 +132,14 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
             key = "/unversioned/through-" + name
             self.assertEqual(self.curl(store, f"https://{name}:3000{key}"), key)
 
+    def restore_with_keys(self, new, host, former_password, target, *variables, token=None):
+        """Runs the one restore on `host`, after which the application's access key must work."""
+        host.run("tee", "former-password", data=former_password)
+        output = host.run("env", *variables, "larder", "offsite", "restore", "--from", target, "--yes",
+                          "--root-password-file", "former-password", data=token)
+        self.assert_curl_reads(new)
+        return output
+
     def test_one_machine_with_a_usb_disk(self):
         store = self.set_up_one_machine()
         target = self.safe / "copy"
@@ -142,8 +150,7 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         self.lose_everything()
         new = self.set_up_one_machine()
 
-        self.recover(new, lambda: new.larder("offsite", "restore", "--from", target, "--yes"))
-        self.assert_curl_reads(new)
+        self.recover(new, lambda: self.restore_with_keys(new, new, store.s3.account[1], target))
         new.larder("verify", "--deep")
 
     def test_three_machines_with_a_second_site(self):
@@ -158,11 +165,14 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         self.lose_everything()
         new = self.set_up_three_machines()
 
+        # The token cannot add access keys, so the second site also needs the new root access key.
         token = new.token("--restore")
-        self.recover(new, lambda: site.larder("offsite", "restore", "--from", target, "--yes", data=token))
-        self.assert_curl_reads(new)
+        as_owner = "LARDER_ACCESS_KEY=owner", "LARDER_SECRET_KEY=" + new.s3.account[1]
+        self.recover(new, lambda: self.restore_with_keys(new, site, store.s3.account[1], target, *as_owner,
+                                                         token=token))
         new.larder("verify", "--deep")
 
         # The new store continues the copy that the lost store began.
         site.larder("offsite", "setup", target, "--take-over", data=new.token())
-        self.assertEqual(site.run("cat", target / "unversioned/new"), "new")
+        site.larder("offsite", "restore", "unversioned/new", "--to", self.safe / "files")
+        self.assertEqual(site.run("cat", self.safe / "files/unversioned/new"), "new")

@@ -59,12 +59,16 @@ class OffsiteDrillTest(Drill, BootedTest):
         target = self.safe / "copy"
         store.larder("put", "photos/first", "-", data="first")
         # This wrapper holds the copy until /run/go exists, so that the hangup comes in the middle of it.
+        store.run("rclone", "config", "create", "disk", "alias", f"remote={target}")
         store.run("install", "/dev/stdin", "/usr/local/bin/rclone", data="""#!/bin/sh
-            case " $* " in *" copy "*) touch /run/copying; until [ -e /run/go ]; do sleep 0.1; done; esac
+            if [ -n "$INVOCATION_ID" ]; then  # Only the unit has this variable.
+                touch /run/copying
+                until [ -e /run/go ]; do sleep 0.1; done
+            fi
             exec /usr/bin/rclone "$@" """)
 
-        store.shell(f"""
-            larder offsite setup {target} --local &
+        store.shell("""
+            larder offsite setup disk: --local &
             until [ -e /run/copying ]; do kill -0 $!; sleep 0.1; done
             kill -HUP $!
             wait $! || touch /run/go""")
@@ -72,10 +76,11 @@ class OffsiteDrillTest(Drill, BootedTest):
         wait_for("the copy continues", lambda: "copy/photos/late" in store.run("find", target), every=1)
 
         # Setup shows the unit's result, without its log.
-        said = store.larder("offsite", "setup", target, "--nightly")
+        said = store.larder("offsite", "setup", "disk:", "--nightly")
         self.assertIn("The copy is complete", said)
         self.assertNotIn("event=", said)
 
-        # This name is too long for a file.
-        store.larder("put", "photos/" + "y" * 300, "-", data="long")
-        self.assertIn("not copied: /photos/y", store.larder("offsite", "setup", target, exit_status=1))
+        # Setup also shows why the unit's copy has failed.
+        store.run("install", "/dev/stdin", "/usr/local/bin/rclone", data="""#!/bin/sh
+            [ -z "$INVOCATION_ID" ] && exec /usr/bin/rclone "$@" """)
+        self.assertIn("cannot run rclone", store.larder("offsite", "setup", "disk:", exit_status=1))

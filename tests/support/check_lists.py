@@ -35,7 +35,7 @@ def cited_name_problems(top):
     """Yields the unknown tests that the planted faults or the full suite's steps name."""
     planted = top / "faults/test_planted.py"
     for owner, method in re.findall(r'\("(test_\w+\.\w+)",\s+"(test_\w+)"\)', planted.read_text()):
-        if not inventory.exists(top / "faults", f"{owner}.{method}"):
+        if not any(inventory.exists(top / suite, f"{owner}.{method}") for suite in inventory.SUITES):
             yield f"{planted} names {owner}.{method}, which does not exist. Correct that name."
 
     script = top.parent / "tools/test.sh"

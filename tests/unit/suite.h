@@ -1,8 +1,15 @@
-/* Runs the suite of a unit test program, and returns its exit status. */
+/*
+ * Defines and runs the tests of a C test program.
+ *
+ * Define each test with TEST() or LOOP_TEST(), and let main() return run_tests(). A program that
+ * needs several fixtures, another timeout or an expected signal builds its suite with check's own
+ * functions instead.
+ */
 #ifndef LARDER_TESTS_UNIT_SUITE_H
 #define LARDER_TESTS_UNIT_SUITE_H
 
 #include <check.h>
+#include <errno.h>
 #include <stdio.h>
 
 /* check records the location of every assertion that passes, which costs a system call. A property
@@ -43,6 +50,42 @@ static inline int suite_run(Suite *suite)
     int failed = srunner_ntests_failed(runner);
     srunner_free(runner);
     return failed != 0;
+}
+
+/* Returns the case that has this program's tests. */
+static inline TCase *suite_registered(void)
+{
+    static TCase *tcase;
+    if (!tcase) {
+        tcase = tcase_create(program_invocation_short_name);
+        tcase_set_timeout(tcase, 60);
+    }
+    return tcase;
+}
+
+/* Defines a test that runs `times` times, with `_i` counting from 0. */
+#define LOOP_TEST(name, times)                                                                     \
+    static const TTest *name;                                                                      \
+    __attribute__((constructor)) static void register_##name(void)                                 \
+    {                                                                                              \
+        tcase_add_loop_test(suite_registered(), name, 0, times);                                   \
+    }                                                                                              \
+    START_TEST(name)
+
+#define TEST(name) LOOP_TEST(name, 1)
+
+/* Runs each test between `setup` and `teardown`, which may be NULL. Returns the exit status. */
+static inline int run_tests_with_fixture(void (*setup)(void), void (*teardown)(void))
+{
+    Suite *suite = suite_create(program_invocation_short_name);
+    tcase_add_checked_fixture(suite_registered(), setup, teardown);
+    suite_add_tcase(suite, suite_registered());
+    return suite_run(suite);
+}
+
+static inline int run_tests(void)
+{
+    return run_tests_with_fixture(NULL, NULL);
 }
 
 #endif

@@ -9,8 +9,8 @@ These forms are checked, also if they are wrapped over lines, comments or adjace
     'Terms' in larder-concepts(7)
 
 In a Markdown file, a link must lead to a file and to its anchor, and any other text in single quotes outside
-code must be a heading of that file. The manual's index must link to every page. Only cited.txt may refer to
-a page by a former name from moved.txt.
+code must be a heading of that file. If a link's text is `NAME()`, its file must define that C function. The
+manual's index must link to every page.
 """
 
 import argparse
@@ -27,8 +27,6 @@ SOURCES = ("README.md", "Makefile", "common", "master", "tests", "tools", "volum
 MANUAL = ROOT / "tools/manual"
 INDEX = MANUAL / "README.md"
 INDEX_NAME = "larder-manual.7"
-MOVED = MANUAL / "moved.txt"
-CITED = MANUAL / "cited.txt"
 
 # A quotation may contain apostrophes, as in 'The master's disk'.
 QUOTED = r"(?<!\w)'(?:[^'\n]|(?<=\w)'(?=\w))+'(?!\w)"
@@ -40,6 +38,7 @@ REFERENCE = re.compile(
 )
 LINK = re.compile(r"\]\(([^)\s]+)[^)]*\)")
 WHOLE_LINK = re.compile(r"\[[^]]*\]\([^)]*\)")
+FUNCTION_LINK = re.compile(r"\[`(?P<function>\w+)\(\)`\]\((?P<file>[^)#]+)\)")
 CODE_BLOCK = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 CODE_SPAN = re.compile(r"`[^`\n]*`")
 COMMENT_MARK = re.compile(r"^(?:/?\*+|//|#+)(?: +|$)")
@@ -102,20 +101,17 @@ def page_file(name: str) -> Path:
         # The options of `larder server` are part of its guide, which is in section 8.
         if not (MANUAL / f"larder-{command[1]}.8.md").exists():
             candidates.append(generated)
+    if server := re.fullmatch(r"(larder-.+)\.8", name):
+        candidates.append(MANUAL / "commands" / f"{server[1]}.md")
     return next(filter(Path.exists, candidates), candidates[0])
 
 
-def successors() -> dict[str, str]:
-    return dict(re.findall(r"^(larder\S+) +(\S+)$", MOVED.read_text(encoding="utf-8"), re.MULTILINE))
-
-
 def check_references(path: Path, source: Unwrapped) -> Iterator[Problem]:
-    renamed = successors() if path == CITED else {}
     for match in REFERENCE.finditer(source.text):
         line = source.line(match.start("name"))
         title = f"{match['name']}({match['section']})"
         name = f"{match['name']}.{match['section']}"
-        page = page_file(renamed.get(name, name))
+        page = page_file(name)
         if not page.is_file():
             yield line, f"there is no page {title}"
             continue
@@ -146,6 +142,16 @@ def check_links(path: Path, prose: Unwrapped) -> Iterator[Problem]:
             yield prose.line(match.start()), f"{target.name} has no anchor #{anchor}"
 
 
+def check_function_links(path: Path, prose: Unwrapped) -> Iterator[Problem]:
+    for match in FUNCTION_LINK.finditer(prose.text):
+        target = path.parent / match["file"]
+        if not target.is_file():
+            continue  # check_links() reports it.
+        definition = rf"^\w.*\b{match['function']}\("
+        if not re.search(definition, target.read_text(encoding="utf-8"), re.MULTILINE):
+            yield prose.line(match.start()), f"{match['file']} does not define {match['function']}()"
+
+
 def check_bare_references(prose: Unwrapped) -> Iterator[Problem]:
     for match in REFERENCE.finditer(blank(WHOLE_LINK, blank(CODE_SPAN, prose.text))):
         yield prose.line(match.start("name")), f"make {match['name']}({match['section']}) a link"
@@ -158,19 +164,6 @@ def check_index(text: str) -> Iterator[Problem]:
             yield 1, f"the index has no link to {name}"
 
 
-def check_moved(text: str) -> Iterator[Problem]:
-    for line, row in enumerate(text.splitlines(), 1):
-        names = row.partition("#")[0].split()
-        if not names:
-            continue
-        if len(names) != 2:
-            yield line, "expected the name of a former page and that of its successor"
-        elif page_file(names[0]).exists():
-            yield line, f"the page {names[0]} still exists"
-        elif not page_file(names[1]).exists():
-            yield line, f"there is no page {names[1]}"
-
-
 def check_file(path: Path, links_only: bool) -> Iterator[Problem]:
     try:
         text = path.read_text(encoding="utf-8")
@@ -181,13 +174,12 @@ def check_file(path: Path, links_only: bool) -> Iterator[Problem]:
     if markdown:
         prose = Unwrapped(blank(CODE_BLOCK, text), markdown)
         yield from check_links(path, prose)
+        yield from check_function_links(path, prose)
         yield from check_own_headings(path, prose)
         if links_only and path.is_relative_to(MANUAL):
             yield from check_bare_references(prose)
     if path == INDEX:
         yield from check_index(text)
-    if path == MOVED:
-        yield from check_moved(text)
 
 
 def main() -> int:

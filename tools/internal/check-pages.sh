@@ -17,7 +17,6 @@ tools/internal/man.sh "$formatted" || exit 1
 # A program's real output may be wider than a page, so text, console and json blocks are exempt.
 sed -snE '/^ *```(text|console|json)$/,/^ *```$/s/^ *//p' tools/manual/{,*/}*.md >"$formatted/output"
 for page in "$formatted"/*/*; do
-    ! grep -q '^\.so ' "$page" || continue
     # On a terminal of 80 columns, man formats for 78. groff does not warn of long lines in examples.
     groff -K utf8 -t -man -T utf8 -ww -r LL=78n -P -cbou "$page" 2>&1 >"$formatted/text" |
         sed "s|^|${page##*/}: |" | grep . && bad=1

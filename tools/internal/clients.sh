@@ -56,8 +56,7 @@ install_from_npm()
 
 if [ "${1:-}" = full ] && command -v npm >/dev/null; then
     install_from_npm "$cache/javascript" minio@8 aws-sdk@2 @aws-sdk/client-s3@3
-    # Version 9 needs a later Node.js than Debian has.
-    install_from_npm "$cache/oidc-provider" oidc-provider@8.8.1
+    install_from_npm "$cache/oidc-provider" oidc-provider@9
 fi
 
 # Usage: install_keycloak VERSION SHA256

@@ -163,6 +163,8 @@ def command_page(name: str, summary: str, lines: list[str], common: Options) -> 
     # man.sh appends the sections to the guide, and leaves out the sentence that precedes them.
     guides = [f"Explanations and more examples are in [the guide to this command](../{guide.name})."
               for guide in MANUAL.glob(f"{name}.[18].md")]
+    if name in SERVERS:
+        guides = ["[Run the servers separately](../internals/larder-services.7.md) explains the setup."]
     sections = [*usage(lines[:end]), *examples(lines[end + 1 : split])]
     return page(name, summary, [*guides, *sections, *options(parse_options(lines), common)])
 

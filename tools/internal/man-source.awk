@@ -50,7 +50,9 @@ function citation(path,    name) {
     name = path
     if (path ~ /^\.\.\// || !sub(/\.md$/, "", name))
         return ""
-    if (sub(/^commands\/(larder-)?/, "larder-", name))
+    if (sub(/^commands\/larder-/, "larder-", name))
+        return name "(8)"
+    if (sub(/^commands\//, "larder-", name))
         return name (exists(manual "/" name ".8.md") ? "(8)" : "(1)")
     sub(/^.*\//, "", name)
     sub(/\./, "(", name)

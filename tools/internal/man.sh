@@ -1,7 +1,8 @@
 #!/bin/bash
 # Converts tools/manual to manual pages, which `man -M DIR` can then find, or removes them from DIR. The index
-# becomes larder-manual(7), and each name in moved.txt leads to its successor. A file in commands/ is appended
-# to the guide of the same name, or becomes a page of its own if there is none. Converting needs lowdown.
+# becomes larder-manual(7). A file in commands/ is appended to the guide of the same name, or becomes a page of
+# its own if there is none. The servers, whose files there begin with "larder-", are in section 8. Converting
+# needs lowdown.
 # Usage: man.sh [--remove] DIR
 set -euo pipefail
 remove=
@@ -48,13 +49,10 @@ for file in "$manual"/{,internals/}*.[1-8].md; do
 done
 for file in "$manual"/commands/*.md; do
     read -r _ name _ <"$file"
-    [ "${guides[$name.8]-}" ] && name=$name.8 || name=$name.1
+    [[ ${guides[$name.8]-} || $file == */commands/larder-* ]] && name=$name.8 || name=$name.1
     references[$name]=$file
     [ "${guides[$name]-}" ] || place "$name" convert "$name" "$file"
 done
 for name in "${!guides[@]}"; do
     place "$name" convert "$name" "${guides[$name]}" ${references[$name]:+"${references[$name]}"}
-done
-sed '/^#/d; /^$/d' "$manual/moved.txt" | while read -r name successor; do
-    place "$name" echo ".so man${successor##*.}/$successor"
 done

@@ -1,5 +1,5 @@
 # A store in one container, with credentials and TLS; see larder-containers(7), 'Run the image'.
-# To start it, run:
+# It generates the access key `admin`. `docker compose down --volumes` destroys its data. To start it, run:
 #   docker compose -f tools/package/compose-server.yaml up -d --wait
 name: larder-server
 

@@ -37,7 +37,9 @@ printf 'larder (%s) unstable; urgency=medium\n\n  * Built from the source.\n\n -
 gzip -9n "$doc/changelog" "$root"/usr/share/man/*/*
 
 touch "$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -O debian/larder/usr/bin/*)
+# Search Debian's libraries first, because a compiler from elsewhere brings a libstdc++ that has no package.
+system=/usr/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)
+libraries=$(cd "$work" && dpkg-shlibdeps --warnings=0 -l"$system" -O debian/larder/usr/bin/*)
 (
     cd "$root"
     find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles

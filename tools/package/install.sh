@@ -45,11 +45,12 @@ unit()
     render "$1" larder.service.in | sed "s/@TITLE@/$2/; s/@CONFIG@/$3/"
 }
 
-# document FILE: prints a Markdown file. The tests are not installed, so a link into tests/ becomes text.
+# document FILE: prints a Markdown file. The source is not installed, so a link into it becomes text.
 document()
 {
-    sed -E -e 's@\[`?(tests/[^]`]*)`?\]\((\.\./)*tests/[^)]*\)@`\1` in the source tree@g' \
-        -e 's@\[([^]]*)\]\((\.\./)*(tests/[^)#]*)[^)]*\)@\1 (`\3` in the source tree)@g' "$1"
+    local folder='(common|master|tests|volume|tools/larder|tools/README)'
+    sed -E -e 's@\[`?('"$folder"'[/.][^]`]*)`?\]\((\.\./)*'"$folder"'[/.][^)]*\)@`\1` in the source tree@g' \
+        -e 's@\[([^]]*)\]\((\.\./)*('"$folder"'[/.][^)#]*)[^)]*\)@\1 (`\3` in the source tree)@g' "$1"
 }
 
 for program in larder larder-master larder-volume; do

@@ -424,15 +424,15 @@ enum status parents_open(struct parents *p, struct subvolume *sub, int root, con
     return p->result ? p->result : st;
 }
 
-/* Syncs the directories whose entries have changed, and records for each whether the whole file
- * system was synced. */
+/* Syncs the directories whose entries have changed, unless the whole file system has been synced
+ * since. Records for each whether that is so afterwards. */
 static void sync_changed(struct parents *const *list, unsigned count)
 {
     struct disk_sync files[PARENTS_BATCH];
     struct parents *owners[PARENTS_BATCH];
     unsigned n = 0;
     for (unsigned i = 0; i < count; i++)
-        if (list[i]->changed && !planted("skip-dir-fsync")) {
+        if (list[i]->changed && !list[i]->whole_fs && !planted("skip-dir-fsync")) {
             files[n] = (struct disk_sync){.fd = list[i]->fd, .is_committed = list[i]->is_committed};
             owners[n++] = list[i];
         }

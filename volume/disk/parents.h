@@ -40,7 +40,7 @@ struct parents {
     LIST_ENTRY(parents) link; /* in the list `users` or `removers` */
     bool changed;             /* the directory's entries have changed and must be synced */
     bool is_committed;        /* the sync of a file has just committed that change (disk_queue.h) */
-    bool whole_fs;            /* the whole file system has been synced */
+    bool whole_fs;            /* the whole file system has been synced since that change */
     enum status result;       /* set by parents_close_many() */
 };
 

@@ -37,7 +37,7 @@ enum {
     SKIP_MASTER_MS = 10000,
     SKIP_FILE_MS = 60000,
     SKIPS = 64 * 1024,
-    NOT_SUPPORTED = 404 /* returned by older masters; also used if no master is known */
+    NOT_SUPPORTED = 404 /* also used if no master is known */
 };
 
 struct lookups {
@@ -174,7 +174,7 @@ static int send_to(const struct master_request *request, const struct http_call_
         log_event(LOG_WARN, "lookup",
                   "url=%.*s status=%d error=\"files without an MD5 attribute are not verified, "
                   "because the master does not supply their MD5\" advice=\"check that it responds, "
-                  "has the same --secret, and is not an older release\"",
+                  "and has the same --secret\"",
                   (int)len, url, status);
     }
     return status;

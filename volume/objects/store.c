@@ -30,7 +30,6 @@
 #include "volume/disk/parents.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
-#include "volume/fence.h"
 #include "volume/objects/attribute_fields.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/fragment_file.h"
@@ -70,8 +69,6 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum
     return subvolume_enter(*sub, with_reserve, op->request, st);
 }
 
-/* owners_begin_change() rejects a replaced master by its epoch. Masters of older releases send a
- * term but no epoch, so the term is checked as well (volume/fence.h). */
 enum status store_begin_change(const struct store_op *op, int root)
 {
     const struct owners_change change = {.disks = op->disks,
@@ -81,8 +78,6 @@ enum status store_begin_change(const struct store_op *op, int root)
                                          .file = op->file,
                                          .request = op->request,
                                          .exclusive = op->converts};
-    if (op->fence && !fence_allows(op->fence, op->term, loop_now_ms()))
-        return ST_NOT_LEADER;
     return owners_begin_change(&change);
 }
 

@@ -24,7 +24,6 @@
 #include "common/format/owner.h"
 #include "volume/disk/subvolume.h"
 
-struct fence;
 struct subvolumes;
 struct stat;
 struct verified_cache;
@@ -33,14 +32,12 @@ struct verified_cache;
  * caller owns the strings. */
 struct store_op {
     struct subvolumes *disks;
-    unsigned subvolume;        /* The number of the disk; see struct path. */
-    const char *file;          /* The path, relative to the disk's root. */
-    const char *request;       /* The request ID, for the log. */
-    const struct fence *fence; /* The fence to check before a change, or NULL to skip that check. */
-    uint64_t term;             /* The master's term; see volume/fence.h. */
-    struct epoch epoch;        /* The master's epoch; see volume/disk/owner.h. */
-    bool has_intent;           /* The master removes the file unless it is acknowledged. */
-    bool converts;             /* The write is part of a conversion (volume/requests/pull.c). */
+    unsigned subvolume;  /* The number of the disk; see struct path. */
+    const char *file;    /* The path, relative to the disk's root. */
+    const char *request; /* The request ID, for the log. */
+    struct epoch epoch;  /* The master's epoch; see volume/disk/owner.h. */
+    bool has_intent;     /* The master removes the file unless it is acknowledged. */
+    bool converts;       /* The write is part of a conversion (volume/requests/pull.c). */
 };
 
 /* Returns the kind of write that gives the file as much of the reserve as it may use. This computes

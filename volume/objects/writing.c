@@ -14,12 +14,12 @@
  * A crash before the rename leaves a temporary file, which the next start removes. A crash after
  * the rename leaves either the old or the new object, and never a partial one.
  *
- * Those steps commit the file system's journal twice. A lone file with a new name needs only one
- * commit, if the journal flushes the disk's cache before it commits (volume/disk/journal.h):
+ * Those steps commit the file system's journal twice. A group of files with new names needs only
+ * one commit, if the journal flushes the disk's cache before it commits (volume/disk/journal.h):
  *
- *     write_out          waits until the disk has the data, if only in its cache
- *     publish            renames the file
- *     sync_files         commits the file and its name
+ *     write_out_all      waits until the disk has all files' data, if only in its cache
+ *     publish            renames each file
+ *     sync_files         commits the files and their names
  *     close_parents      finds nothing left to commit
  *
  * When write_out() returns, the file's size, extents and attributes are in the journal, ahead of
@@ -617,6 +617,11 @@ static void sync_files(struct writing_item *list, unsigned count)
 
     for (unsigned i = 0; i < n; i++) {
         struct writing *w = items[i]->writing;
+
+        /* A file that was written out has been renamed, so a syncfs has covered its directory. */
+        if (w->written_out)
+            w->parents.whole_fs = files[i].whole_fs;
+
         if (files[i].err)
             items[i]->result =
                 subvolume_sync_error(w->sub, w->op->request, "fsync", w->op->file, files[i].err);
@@ -640,6 +645,15 @@ static bool may_sync_after_rename(const struct writing *w)
     return w->disk->stat_at(w->root, w->op->file, &info) && errno == ENOENT;
 }
 
+/* If one file must be synced before its rename, the others can share that commit. */
+static bool may_sync_all_after_rename(const struct writing_item *list, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++)
+        if (!list[i].result && !may_sync_after_rename(list[i].writing))
+            return false;
+    return true;
+}
+
 /* Makes the file ready for its rename without flushing the disk's cache. */
 static enum status write_out(struct writing *w)
 {
@@ -655,6 +669,33 @@ static enum status write_out(struct writing *w)
     note_inode(w);
     w->ready = w->written_out = true;
     return ST_OK;
+}
+
+static enum status start_write_out(struct writing *w)
+{
+    int err = disk_queue_start_write_out(subvolume_queue(w->sub), w->disk, w->fd);
+    if (err)
+        return subvolume_sync_error(w->sub, w->op->request, "sync_file_range", w->op->file, err);
+    return ST_OK;
+}
+
+/* Starts all writes before it waits for any, so that the disk can sort them. */
+static void write_out_all(struct writing_item *list, unsigned count)
+{
+    if (count > 1 && planted("rename-batch-early")) {
+        for (unsigned i = 0; i < count; i++)
+            list[i].writing->ready = list[i].writing->written_out = !list[i].result;
+        return;
+    }
+
+    bool starts_early = count > 1 && !planted("skip-write-out");
+    for (unsigned i = 0; starts_early && i < count; i++)
+        if (!list[i].result)
+            list[i].result = start_write_out(list[i].writing);
+
+    for (unsigned i = 0; i < count; i++)
+        if (!list[i].result)
+            list[i].result = write_out(list[i].writing);
 }
 
 /*
@@ -861,8 +902,8 @@ void writing_finish_many(struct writing_item *list, unsigned count)
             item->result = set_time(item->writing, item->end->time_ms);
     }
 
-    if (count == 1 && !list->result && may_sync_after_rename(list->writing))
-        list->result = write_out(list->writing);
+    if (may_sync_all_after_rename(list, count))
+        write_out_all(list, count);
     else
         sync_files(list, count);
     publish_all(list, count);

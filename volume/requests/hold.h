@@ -4,7 +4,7 @@
  *
  * A gatherer asks for a hold with the header `Larder-Hold: 1`. If the server agrees, the response
  * has the same header with the hold's number. A GET of the same path with `?release=NUMBER` lets
- * the response continue, and gets 204. An older server ignores the header.
+ * the response continue, and gets 204.
  */
 #ifndef LARDER_VOLUME_HOLD_H
 #define LARDER_VOLUME_HOLD_H

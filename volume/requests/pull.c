@@ -27,7 +27,7 @@
  *
  * The response to a join has the block digest in Larder-Digest, and no Content-MD5 if the MD5 is
  * left pending. `Larder-MD5: later` has no effect on a single part, on an object of up to 1 MiB, or
- * on a disk without extended attributes. A server that is too old to join parts returns 405.
+ * on a disk without extended attributes.
  *
  * Erasure coding creates its files with ordinary pulls. A data fragment is
  * pulled as a range of a replica. A file that must be computed is pulled from a URL with a plan
@@ -571,8 +571,7 @@ static enum status begin_writing(struct pull *pull, uint64_t size)
 }
 
 /* Checks that the source has sent exactly the wanted range of the right object. A range cannot be
- * compared with the MD5 here, so the source must have verified it. Older releases do that only for
- * small objects. */
+ * compared with the MD5 here, so the source must have verified it. */
 static enum status check_range_response(const struct pull *pull, const struct http_call *source)
 {
     const char *range = http_call_header(source, "Content-Range");

@@ -510,8 +510,11 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
         items[n++] = put;
     }
 
+    const struct disk_turn turn = disk_queue_begin_turn(queue, count);
     disk_queue_yield(queue);
     writing_finish_many(list, n);
+    disk_queue_end_turn(queue, turn);
+
     for (unsigned i = 0; i < n; i++) {
         items[i]->writing = NULL;
         items[i]->flow.result = list[i].result;

@@ -6,6 +6,7 @@
 #include "common/access/accounts/account_links.h"
 #include "common/access/accounts/account_merge.h"
 #include "common/access/accounts/account_overrides.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/access/accounts/offsite_key.h"
 #include "common/access/accounts/restore_key.h"
 #include "common/access/web_session.h"
@@ -32,8 +33,8 @@ static bool has_word(const char *line, const char *word)
 static bool is_omitted(const struct account_entry *entry)
 {
     return !entry->line || strcmp(entry->name, WEB_SECRET_ENTRY) == 0 ||
-           account_line_is_root(entry->line) || has_word(entry->line, OFFSITE_KEY_MARK) ||
-           has_word(entry->line, RESTORE_KEY_MARK);
+           link_entry_name(entry->name) || account_line_is_root(entry->line) ||
+           has_word(entry->line, OFFSITE_KEY_MARK) || has_word(entry->line, RESTORE_KEY_MARK);
 }
 
 static bool is_same_text(const char *a, const char *b)
@@ -75,6 +76,16 @@ struct importing {
     struct account_table used; /* What the store's own entries refer to. */
     struct account_table same, different; /* The policies and groups that have been compared. */
 };
+
+static void importing_free(struct importing *importing)
+{
+    account_table_free(&importing->saved);
+    account_table_free(&importing->comments);
+    account_table_free(&importing->guards);
+    account_table_free(&importing->used);
+    account_table_free(&importing->same);
+    account_table_free(&importing->different);
+}
 
 static size_t line_length(const char *line)
 {
@@ -222,8 +233,9 @@ static bool check_entry(struct importing *importing, const char *name, enum kind
                         const struct account_text *account, struct buf *why)
 {
     const char *document = account->details[DETAIL_DOCUMENT];
-    if (document && strcasestr(document, "ExistingObjectTag") && !importing->import->force) {
-        buf_adds(why, "it depends on the tags of objects, which an offsite copy does not restore. "
+    bool may_read_tags = importing->import->force || importing->import->has_tags;
+    if (document && strcasestr(document, "ExistingObjectTag") && !may_read_tags) {
+        buf_adds(why, "it depends on the tags of objects, which this store may lack. "
                       "Once the objects have their tags, add --force");
         return false;
     }
@@ -232,6 +244,65 @@ static bool check_entry(struct importing *importing, const char *name, enum kind
         return check_parent(importing, account->details[DETAIL_PARENT], why);
     return check_name_is_unused(importing, name, why) &&
            check_policies_and_groups(importing, account, why);
+}
+
+/* --- Leaving out what no longer works --- */
+
+static bool has_expired(const struct account_table *saved, const char *name, uint64_t now_ms)
+{
+    SCOPED_ACCOUNT_TEXT account = {0};
+    if (account_request_find(saved, name, &account))
+        return false;
+
+    /* A member expires with its groups. */
+    char entry[GROUP_ENTRY_SIZE];
+    for (const char *list = account.details[DETAIL_GROUPS]; groups_next(&list, entry);) {
+        SCOPED_ACCOUNT_TEXT group = {0};
+        if (!account_request_find(saved, entry, &group) && group.expires_ms &&
+            group.expires_ms <= now_ms)
+            return true;
+    }
+    return account.expires_ms && account.expires_ms <= now_ms;
+}
+
+static bool is_valid(const struct importing *importing, const char *name, uint64_t now_ms)
+{
+    const struct account_table *saved = &importing->saved;
+    SCOPED_ACCOUNT_TEXT account = {0};
+    if (account_request_find(saved, name, &account) || has_expired(saved, name, now_ms))
+        return false;
+
+    const char *parent = account.details[DETAIL_PARENT];
+    if (!parent || was_root(importing, parent))
+        return true;
+    return account_table_line(saved, parent) && !has_expired(saved, parent, now_ms);
+}
+
+bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *out,
+                               struct account_table *kept)
+{
+    SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
+    struct importing importing = {0};
+    buf_adds(&file, export);
+    list_comments(export, &importing.comments);
+    bool ok = !account_merge(&importing.saved, &file, SOURCE_SEPARATE, &why) &&
+              account_table_find(&importing.comments, EXPORT_END);
+
+    for (const struct account_entry *line = importing.comments.first; line; line = line->next)
+        if (strcmp(line->name, EXPORT_END) != 0)
+            buf_addf(out, "%s\n", line->name);
+
+    for (const struct account_entry *entry = importing.saved.first; entry; entry = entry->next) {
+        if (is_omitted(entry) || !is_valid(&importing, entry->name, now_ms))
+            continue;
+        buf_addf(out, "%s\n", entry->line);
+        account_table_set(kept, entry->name, entry->line);
+    }
+    buf_adds(out, EXPORT_END "\n");
+
+    ok &= !importing.comments.failed && !kept->failed && buf_ok(out);
+    importing_free(&importing);
+    return ok;
 }
 
 /* --- Importing --- */
@@ -261,9 +332,10 @@ static void import_entry(struct importing *importing, const struct account_entry
     const struct account_entry *known = account_table_find(importing->table, entry->name);
     SCOPED_BUF why = BUF_INIT;
 
-    /* The name counts too, because a credentials file can remove an access key without revoking its
-     * secret key. */
-    bool was_removed = known && !known->line && kind >= USER;
+    /* The name counts too, because a credentials file can remove an entry without revoking its
+     * secret key. A policy or group may also have been removed to make way for the file's. */
+    bool was_removed = known && !known->line;
+    bool is_revoked = account_table_revoked_at(importing->table, entry->line);
 
     if (known && known->line) {
         import->report.kept++;
@@ -271,9 +343,13 @@ static void import_entry(struct importing *importing, const struct account_entry
                                    : account_overrides_match(known->line, entry->line);
         if (!is_same)
             note(import, "Kept", entry->name, "this store already has a different one");
-    } else if (was_removed || account_table_revoked_at(importing->table, entry->line)) {
+    } else if (is_revoked || (was_removed && kind >= USER)) {
         import->report.revoked++;
         note(import, "Skipped", entry->name, "it was removed from this store");
+    } else if (was_removed && !import->force) {
+        import->report.refused++;
+        note(import, "Refused", entry->name,
+             "it was removed from this store. To create it again, add --force");
     } else if (!check_entry(importing, entry->name, kind, account, &why)) {
         import->report.refused++;
         note(import, "Refused", entry->name, buf_text(&why));
@@ -323,8 +399,9 @@ static bool check_file(const struct importing *importing, struct buf *why)
         if (guard && !account_table_find(&importing->guards, line->name)) {
             buf_addf(why,
                      "the access keys could do more than before, because this store lacks %s. "
-                     "Run 'larder offsite restore' first. If you have removed that setting or its "
-                     "bucket on purpose, add --force",
+                     "Restore that setting first, as 'larder offsite restore' does for a missing "
+                     "bucket. If you have removed it or its "
+                     "bucket on purpose, import a file with 'larder key import --force'",
                      guard);
             return false;
         }
@@ -347,16 +424,6 @@ static enum status import_text(struct importing *importing, const char *text, st
     for (enum kind kind = 0; !st && kind < KINDS; kind++)
         st = import_kind(importing, kind);
     return st;
-}
-
-static void importing_free(struct importing *importing)
-{
-    account_table_free(&importing->saved);
-    account_table_free(&importing->comments);
-    account_table_free(&importing->guards);
-    account_table_free(&importing->used);
-    account_table_free(&importing->same);
-    account_table_free(&importing->different);
 }
 
 enum status account_import(struct account_import *import, struct account_table *table,

@@ -21,6 +21,12 @@ struct wire;
  * `larder offsite token`. */
 void account_export(const struct account_table *table, const char *guards, struct buf *out);
 
+/* Appends an export without the access keys and groups that have expired at `now_ms`, and without
+ * the service accounts of omitted access keys other than the root's. `kept` is an empty table, and
+ * receives the other entries. Returns false if the text is invalid, or if memory runs out. */
+bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *out,
+                               struct account_table *kept) MUST_CHECK;
+
 /* An entry is an access key, a group or a policy. */
 struct account_import_report {
     uint64_t added, kept, revoked, refused;
@@ -31,7 +37,9 @@ void wire_account_import_report(struct wire *wire, struct account_import_report 
 struct account_import {
     const struct buf *file;
     const char *guards; /* The guards that the store has now. */
-    bool force;         /* Missing guards, and policies that depend on tags, are accepted. */
+    /* Accepts missing guards, policies that depend on tags, and removed policies and groups. */
+    bool force;
+    bool has_tags; /* The objects were restored with their tags, so policies may depend on those. */
     /* The remaining members are the results, and start as zeros. The caller frees the buffers. */
     struct account_import_report report;
     struct buf notes;

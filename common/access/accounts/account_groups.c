@@ -62,7 +62,7 @@ bool account_groups_list(const struct account_table *table, struct group_list *l
 {
     const struct account_entry *entry;
     size_t count = 0;
-    *list = (struct group_list){.is_supported = true};
+    *list = (struct group_list){0};
 
     for (entry = table->first; entry; entry = entry->next)
         count += entry->line && group_entry_name(entry->name);

@@ -17,6 +17,7 @@
 #include "common/access/accounts/account_rotation.h"
 #include "common/access/accounts/account_text.h"
 #include "common/access/accounts/credentials.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/access/accounts/revision_line.h"
 #include "common/access/web_session.h"
 #include "common/base/text.h"
@@ -280,6 +281,12 @@ static void mirror_absence(const struct merge *merge, const struct account_entry
 
 /* --- Any file --- */
 
+/* Returns whether no file can add, change or remove this entry. */
+static bool is_beyond_files(const char *name)
+{
+    return !strcmp(name, WEB_SECRET_ENTRY) || link_entry_name(name);
+}
+
 /* Returns whether the mirror has changes that the store has lost. */
 static bool replaces_table(const struct merge *merge)
 {
@@ -445,7 +452,7 @@ static void merge_account(void *arg, const struct account_line *given)
     SCOPED_ACCOUNT_TEXT account = {0};
     SCOPED_BUF line = BUF_INIT;
     bool was_root_key = account_line_is_root(account_table_line(table, name));
-    if (!strcmp(name, WEB_SECRET_ENTRY))
+    if (is_beyond_files(name))
         return;
 
     merge->accounts++;
@@ -479,7 +486,7 @@ static void merge_account(void *arg, const struct account_line *given)
 static void merge_absences(const struct merge *merge, bool of_overrides)
 {
     for (struct account_entry *entry = merge->table->first; entry; entry = entry->next) {
-        if (!strcmp(entry->name, WEB_SECRET_ENTRY) ||
+        if (is_beyond_files(entry->name) ||
             policy_entry_has_builtin_name(entry->name) != of_overrides)
             continue;
 
@@ -509,6 +516,7 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
     if (replaces_table(merge)) {
         if (account_table_line(table, WEB_SECRET_ENTRY))
             account_table_set(table, WEB_SECRET_ENTRY, NULL);
+        account_table_remove_links(table);
         table->revision = table->horizon = merge->revision_line.revision;
         table->changed = table->follows_mirror = true;
     }

@@ -11,7 +11,8 @@
  *
  * No file sets the sign-in secret (web_session.h), because an old file could otherwise revive
  * sessions that have been ended. A mirror that replaces the table removes that secret, because the
- * table may have missed the end of its sessions too.
+ * table may have missed the end of its sessions too. The same holds for lasting links
+ * (link_entry.h).
  */
 #ifndef LARDER_COMMON_ACCOUNT_MERGE_H
 #define LARDER_COMMON_ACCOUNT_MERGE_H

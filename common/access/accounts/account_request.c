@@ -7,6 +7,7 @@
 #include "common/access/accounts/account_links.h"
 #include "common/access/accounts/account_overrides.h"
 #include "common/access/accounts/credentials.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/access/web_session.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -242,21 +243,14 @@ static enum status edit(const struct account_request *request, struct account_ta
     return st;
 }
 
-/* Checks the entry's new line, if it has one. The reason omits the line's number, because the user
- * has edited no file. */
+/* Checks the entry's new line, if it has one. */
 static enum status check_line(const struct account_table *table, const char *name, struct buf *why)
 {
     SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF fault = BUF_INIT;
     const char *line = account_table_line(table, name);
     if (table->failed)
         return ST_NO_MEMORY;
-    if (!line || account_request_read_line(&account, line, &fault))
-        return ST_OK;
-
-    const char *cause = strstr(buf_text(&fault), ": ");
-    buf_adds(why, cause ? cause + strlen(": ") : buf_text(&fault));
-    return ST_BAD_REQUEST;
+    return !line || account_request_read_line(&account, line, why) ? ST_OK : ST_BAD_REQUEST;
 }
 
 /* Returns NULL, or why the request is invalid. It need not stem from account_request_parse(), so
@@ -272,6 +266,8 @@ static const char *check_request(const struct account_request *request)
         return "that name is reserved for the sign-in secret; see 'larder key end-sessions'";
     if (group_entry_name(name))
         return "that name is reserved for a group; see 'larder key group list'";
+    if (link_entry_name(name))
+        return "that name is reserved for a lasting link; see 'larder share --list'";
     if (request->action == ACCOUNT_REMOVE)
         return NULL;
     if (request->action == ACCOUNT_CHECK)

@@ -6,6 +6,7 @@
 #include "common/access/accounts/account_marks.h"
 #include "common/access/accounts/account_text.h"
 #include "common/access/accounts/credentials.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/access/web_session.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -114,6 +115,7 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
                                    const struct account_table *others, size_t limit,
                                    struct buf *why)
 {
+    account_table_remove_links(table);
     if (!is_current(request, table, others)) {
         buf_adds(why, "the access keys have changed since they were listed");
         return ST_CONDITION;

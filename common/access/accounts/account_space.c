@@ -5,20 +5,38 @@
 
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/credentials.h"
+#include "common/access/accounts/link_entry.h"
 
 #define EXPIRED_MS (UINT64_C(1000) * 60 * 60 * 24 * ACCOUNTS_EXPIRED_DAYS)
 
 enum { GENERATED_SECRET_MAX = 40 }; /* mc generates secret keys of this length. */
 
+static size_t stored_size(const struct account_entry *entry)
+{
+    if (!entry->line)
+        return 0;
+
+    /* The samples stand for the numbers before a stored line (account_table.c), and its newline. */
+    return strlen(entry->line) + sizeof "1234567890123 0 0 " +
+           (entry->imported ? sizeof "234567890123456789" : 0);
+}
+
 unsigned account_space_percent(const struct account_table *table, size_t limit)
 {
     size_t size = 0;
-    /* The samples stand for the numbers before a stored line (account_table.c), and its newline. */
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
-        if (entry->line)
-            size += strlen(entry->line) + sizeof "1234567890123 0 0 " +
-                    (entry->imported ? sizeof "234567890123456789" : 0);
+        if (!link_entry_name(entry->name))
+            size += stored_size(entry);
     return (unsigned)(size * 100 / limit);
+}
+
+size_t account_space_of_links(const struct account_table *table)
+{
+    size_t size = 0;
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+        if (link_entry_name(entry->name))
+            size += stored_size(entry);
+    return size;
 }
 
 static size_t length_if_enabled(const struct account_table *table,
@@ -38,7 +56,7 @@ size_t account_space_demand(const struct account_table *table)
 {
     size_t demand = 0;
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        if (!entry->line)
+        if (!entry->line || link_entry_name(entry->name))
             continue;
 
         size_t secret = account_line_length(entry->line, ACCOUNT_SECRET) - strlen(entry->name) - 1;

@@ -7,8 +7,10 @@
 enum { ACCOUNTS_CROWDED_PERCENT = 80, ACCOUNTS_EXPIRED_DAYS = 30 };
 
 /* Returns how much of `limit` bytes the accounts and policies take, in percent. Removed entries do
- * not count, because a full table forgets them. */
+ * not count, because a full table forgets them. Neither do lasting links (link_entry.h). */
 unsigned account_space_percent(const struct account_table *table, size_t limit);
+/* Returns the bytes that lasting links take in addition. */
+size_t account_space_of_links(const struct account_table *table);
 
 /* Returns the bytes that the accounts and policies would take if all were enabled, and all had
  * secret keys of at least the length that is generated. No revocation raises this *demand*, so a

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/accounts/link_entry.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
 
@@ -145,7 +146,8 @@ void account_table_revoke(struct account_table *table, const char *line, bool is
 void account_table_set(struct account_table *table, const char *name, const char *line)
 {
     const char *old = account_table_line(table, name);
-    if (old && !(line && account_lines_match(old, line, ACCOUNT_SECRET)))
+    bool drops_secret = old && !(line && account_lines_match(old, line, ACCOUNT_SECRET));
+    if (drops_secret && !link_entry_name(name))
         account_table_revoke(table, old, false);
     account_table_import(table, name, line);
 }
@@ -163,6 +165,13 @@ void account_table_add_lines(const struct account_table *table, bool confirmed, 
         if (entry->line && (!confirmed || entry->has_file_secret))
             buf_addf(out, "%s\n", entry->line);
     out->failed |= table->failed;
+}
+
+void account_table_remove_links(struct account_table *table)
+{
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+        if (link_entry_name(entry->name))
+            account_table_set(table, entry->name, NULL);
 }
 
 /* --- The stored form --- */
@@ -215,13 +224,20 @@ bool account_table_parse(struct account_table *table, const char *text)
     return ok;
 }
 
+/* The stored form never has such an entry, so that links push out no other removals. */
+static bool is_removed_link(const struct account_entry *entry)
+{
+    return !entry->line && link_entry_name(entry->name);
+}
+
 /*
  * Returns whether the entry records a removal or a revocation that the stored form may drop. A name
  * that the last imported file had stays, and so does a lasting revocation.
  */
 static bool is_forgettable(const struct account_entry *entry)
 {
-    return !entry->line && !entry->was_listed && !(*entry->name == '#' && entry->imported);
+    return !entry->line && !entry->was_listed && !(*entry->name == '#' && entry->imported) &&
+           !is_removed_link(entry);
 }
 
 size_t account_table_spare_revocations(const struct account_table *table, size_t limit)
@@ -269,7 +285,7 @@ static void format(struct account_table *table, size_t removals, struct buf *out
 
     buf_addf(out, "%" PRIu64 " %" PRIu64 "\n", table->revision, table->horizon);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
-        if (!is_forgettable(entry) || entry->revision > forgotten)
+        if (!is_removed_link(entry) && (!is_forgettable(entry) || entry->revision > forgotten))
             buf_addf(out, "%" PRIu64 " %" PRIu64 " %d %s\n", entry->revision, entry->imported,
                      entry->was_listed, entry->line ? entry->line : entry->name);
 }

@@ -77,6 +77,8 @@ const char *account_table_line(const struct account_table *table, const char *na
 void account_table_set(struct account_table *table, const char *name, const char *line);
 /* Works like that, but revokes nothing, because a file may put back what it has replaced itself. */
 void account_table_import(struct account_table *table, const char *name, const char *line);
+/* Removes all lasting links (link_entry.h). */
+void account_table_remove_links(struct account_table *table);
 /* Revokes the secret key of this line. The table never forgets a lasting revocation. */
 void account_table_revoke(struct account_table *table, const char *line, bool is_lasting);
 /* Returns how many more revocations fit, in a stored form of at most `limit` bytes, before the

@@ -273,7 +273,7 @@ bool account_request_read_line(struct account_text *account, const char *line, s
     if (!buf_ok(&text))
         return false;
 
-    if (credentials_scan_eager(&text, "the access key", read_account, account, why))
+    if (credentials_scan_eager(&text, NULL, read_account, account, why))
         return false;
     return account_text_ok(account) && account->permissions;
 }

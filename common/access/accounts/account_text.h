@@ -56,7 +56,8 @@ void account_text_add_json(struct buf *out, const struct account_text *account);
 const char *account_text_parse_json(struct account_text *account,
                                     const struct json *json) MUST_CHECK;
 
-/* Parses one line into a zeroed struct. Returns false unless it is a valid account. */
+/* Parses one line into a zeroed struct. Returns false unless it is a valid account, and then
+ * appends any cause that the parser has found to `why`. */
 bool account_request_read_line(struct account_text *account, const char *line,
                                struct buf *why) MUST_CHECK;
 /* Reads an entry, or a built-in policy, into a zeroed struct, which the caller frees in any case.

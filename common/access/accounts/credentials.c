@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/access/accounts/account_marks.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/base/buf.h"
 #include "common/base/files/file_advice.h"
 #include "common/base/files/file_writers.h"
@@ -659,6 +660,7 @@ struct parser {
      * prefixes. */
     bool is_unfinished;
     bool has_skipped; /* There was such a line. */
+    bool omits_place; /* The message for an invalid line has only the cause. */
 };
 
 static const char *add_account(struct parser *parser, const char *line, unsigned number)
@@ -713,10 +715,13 @@ static enum status parse_text(struct parser *parser, struct buf *text, const cha
             continue;
 
         const char *error = add_account(parser, line, number);
-        if (error) {
-            buf_addf(why, "%s, line %u: %s", path, number, error);
-            return ST_BAD_REQUEST;
-        }
+        if (!error)
+            continue;
+
+        if (!parser->omits_place)
+            buf_addf(why, "%s, line %u: ", path, number);
+        buf_adds(why, error);
+        return ST_BAD_REQUEST;
     }
     return ST_OK;
 }
@@ -736,8 +741,8 @@ static enum status parse(struct parser *parser, const struct buf *content, const
 enum status credentials_scan_eager(const struct buf *content, const char *path,
                                    account_visitor *visit, void *arg, struct buf *why)
 {
-    struct parser parser = {.visit = visit, .arg = arg};
-    enum status st = parse(&parser, content, path, why);
+    struct parser parser = {.visit = visit, .arg = arg, .omits_place = !path};
+    enum status st = parse(&parser, content, path ? path : "the line", why);
     tdestroy(parser.accounts, release);
     return st;
 }
@@ -860,12 +865,14 @@ static bool join_groups(void *const *tree, struct account *user)
 
 /* Lets a service account inherit from its parent, or disables it if it has no valid parent. It
  * never inherits the keys permission, with which it could add an access key that outlives the
- * parent. */
+ * parent. A lasting link is also disabled if its parent has been rotated. */
 static void link_to_parent(const struct parser *parser, struct account *a)
 {
     struct account *parent = find_in(&parser->accounts, a->details[DETAIL_PARENT]);
-    if (!parent || parent->details[DETAIL_PARENT] || is_named_policy(parent) ||
-        account_is_anonymous(parent))
+    bool has_valid_parent = parent && !parent->details[DETAIL_PARENT] && !is_named_policy(parent) &&
+                            !account_is_anonymous(parent);
+    if (!has_valid_parent ||
+        (link_entry_name(a->name) && !link_secret_matches(a->secret, parent->secret)))
         a->is_disabled = true;
     else
         inherit(a, parent,

@@ -97,7 +97,7 @@ typedef void account_visitor(void *arg, const struct account_line *line);
 
 /* Parses the content of a credentials file, and calls `visit` for each account in the order of the
  * lines. It fails like credentials_open(), except that it accepts a file without accounts. `path`
- * names the file in messages. */
+ * names the file in messages. If it is NULL, the message for an invalid line has only the cause. */
 enum status credentials_scan_eager(const struct buf *content, const char *path,
                                    account_visitor *visit, void *arg, struct buf *why) MUST_CHECK;
 /* Returns whether a line's second word stands for a secret key with spaces. */

@@ -1,6 +1,7 @@
 /*
- * Changes one account in the content of a credentials file. All other lines stay the same, byte for
- * byte, and a new line gets the file's encoding and line ending. These functions do no I/O.
+ * Changes one account in the content of a credentials file. All other lines stay the same, and a
+ * new line gets the file's line ending. UTF-16 becomes UTF-8, and a byte order mark is dropped.
+ * These functions do no I/O.
  */
 #ifndef LARDER_COMMON_CREDENTIALS_EDIT_H
 #define LARDER_COMMON_CREDENTIALS_EDIT_H

@@ -2,7 +2,9 @@
  * Recognizes the access key of `larder offsite token --restore`, and the buckets that it restores.
  *
  * A restore creates each missing bucket with a policy that *closes* it, and replaces that policy in
- * its last step. The access key can configure a bucket only while the bucket is closed.
+ * its last step. Only while a bucket is closed can the access key configure it, set locks and ACLs,
+ * add delete markers, and claim a time for a key that has an object. See
+ * master/buckets/restoring.h and master/objects/import_grant.h.
  */
 #ifndef LARDER_COMMON_RESTORE_KEY_H
 #define LARDER_COMMON_RESTORE_KEY_H

@@ -250,10 +250,9 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
                                  .stale = report->stale,
                                  .ready = report->ready,
                                  .sent_all = sent_all};
-    news->abilities = report->abilities;
+    news->worst_release = report->worst_release;
     news->has_events = report->has_events;
 
-    memcpy(news->old_master, report->old_master, SHARD_ADDRESS);
     memcpy(news->sent, report->map->sent, SHARD_POSITION);
     if (us)
         memcpy(news->taken, us->taken, SHARD_POSITION);

@@ -23,7 +23,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/files/durable.h"
-#include "common/format/abilities.h"
+#include "common/base/release.h"
 #include "common/format/objects/key.h"
 
 struct buf;
@@ -195,16 +195,14 @@ struct shard_report {
     /* False for a follower. A follower's map may be outdated, so the receiver records only the
      * follower's address and does not adopt the map. */
     bool is_leader;
-    bool stale;         /* true if the positions in the map cannot be trusted */
-    bool ready;         /* true if the sender can send and receive keys */
-    unsigned abilities; /* see ABILITIES_OF_SENDER */
-    bool has_events;    /* true if the sender is leaving, and may have undelivered notifications */
-    char old_master[SHARD_ADDRESS]; /* a master of the sender's cluster that is too old, or "" */
+    bool stale;      /* true if the positions in the map cannot be trusted */
+    bool ready;      /* true if the sender can send and receive keys */
+    bool has_events; /* true if the sender is leaving, and may have undelivered notifications */
+    enum release worst_release; /* the worst release among the masters of the sender's cluster */
     /* The digest of the sender's copy of the first shard's volume list, or 0 if it has no copy. */
     uint64_t volumes_digest;
-    uint64_t owning_ms; /* the sender's index_owning_ms() */
-    /* The digest of the sender's bucket settings, or 0 if its release has none. */
-    uint64_t buckets_digest;
+    uint64_t owning_ms;      /* the sender's index_owning_ms() */
+    uint64_t buckets_digest; /* the digest of the sender's bucket settings; 0 from the CLI */
 };
 
 /* Appends the report as the members of a JSON object, without the braces. */
@@ -218,8 +216,7 @@ struct peer_status {
     uint64_t number, volumes_digest, buckets_digest, owning_ms;
     uint64_t our_incarnation; /* this shard's incarnation according to the peer */
     bool stale, ready, sent_all, has_events;
-    unsigned abilities;
-    char old_master[SHARD_ADDRESS];
+    enum release worst_release;
     /* `sent` is the peer's own `sent` position. `taken` is the position up to which the peer has
      * received keys from this shard. */
     char sent[SHARD_POSITION], taken[SHARD_POSITION];

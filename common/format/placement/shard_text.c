@@ -6,6 +6,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/version.h"
 #include "common/format/placement/shard_map.h"
 
 enum { FORMAT = 1 };
@@ -59,6 +60,23 @@ void shard_map_write(const struct shard_map *map, struct buf *out)
     json_close_object(out);
 }
 
+/* "oldest" is a version that all of the sender's masters have reached. It is left out if that is
+ * unknown. Release 1.7.0 turns a feature off while another shard's report lacks its flag. */
+static void write_releases(struct buf *out, enum release worst)
+{
+    static const char *const flags_of_1_7[] = {"versions",   "fragments", "client_keys",
+                                               "conditions", "if_match",  "key_reserve",
+                                               "caller_arns"};
+    for (size_t i = 0; i < sizeof flags_of_1_7 / sizeof *flags_of_1_7; i++)
+        json_put_bool(out, flags_of_1_7[i], true);
+
+    static const char *const versions[] = {[RELEASE_REFUSED] = "0",
+                                           [RELEASE_BEHIND] = RELEASE_PREVIOUS,
+                                           [RELEASE_CURRENT] = LARDER_VERSION};
+    if (versions[worst])
+        json_put_text(out, "oldest", versions[worst]);
+}
+
 void shard_report_write(const struct shard_report *report, struct buf *out)
 {
     json_put_uint(out, "roll", report->volumes_digest);
@@ -73,11 +91,9 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     json_put_bool(out, "astray", report->stale);
     json_put_bool(out, "ready", report->ready);
 
-    abilities_write_members(out, report->abilities);
+    write_releases(out, report->worst_release);
     if (report->has_events)
         json_put_bool(out, "events", true);
-    if (report->old_master[0])
-        json_put_text(out, "old_master", report->old_master);
 
     json_break(out);
     json_open_object(out, "map");
@@ -194,10 +210,8 @@ bool shard_report_read(struct shard_report *report, const struct json *json)
     read_text(&parser, "address", ADDRESS, report->address, SHARD_ADDRESS);
     read_text(&parser, "settings", NULL, report->settings, SHARD_SETTINGS);
 
-    report->abilities = abilities_read_members(json);
+    report->worst_release = release_of_version(json_text(json_member(json, "oldest")));
     report->has_events = json_bool(json_member(json, "events"), false);
-    if (json_member(json, "old_master"))
-        read_text(&parser, "old_master", ADDRESS, report->old_master, SHARD_ADDRESS);
 
     if (!parser.bad && strlen(report->store) == IDENTITY_SIZE &&
         strlen(report->id) == IDENTITY_SIZE)

@@ -176,6 +176,14 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
     return found;
 }
 
+bool http_names_are_resolving(void)
+{
+    (void)pthread_mutex_lock(&lock);
+    bool has_threads = threads > 0;
+    (void)pthread_mutex_unlock(&lock);
+    return has_threads;
+}
+
 void http_names_expire(const char *host)
 {
     uint64_t now = loop_now_ms();

@@ -8,6 +8,8 @@
 #ifndef LARDER_COMMON_HTTP_NAMES_H
 #define LARDER_COMMON_HTTP_NAMES_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 
 enum { HTTP_NAMES_HOST = 256, HTTP_NAMES_ADDRESSES = 512 };
@@ -29,5 +31,9 @@ void http_names_expire(const char *host);
 /* Records that a connection to this address of `host` succeeded. http_names_find() lists it first
  * from then on, for as long as the host has it. */
 void http_names_prefer(const char *host, const char *address);
+
+/* Returns whether a lookup is in progress. A child that is forked now would inherit the lookup
+ * without its thread, and could never resolve that name. */
+bool http_names_are_resolving(void);
 
 #endif

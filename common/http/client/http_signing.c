@@ -10,8 +10,7 @@
 #include "common/http/http_head.h"
 
 static struct http_signer *signers;
-static _Thread_local http_thread_signer *override;
-static _Thread_local void *override_arg;
+static _Thread_local struct http_signing_override override;
 
 void http_signing_add(struct http_signer *signer)
 {
@@ -22,17 +21,18 @@ void http_signing_add(struct http_signer *signer)
     *link = signer;
 }
 
-void http_signing_override(http_thread_signer *sign, void *arg)
+struct http_signing_override http_signing_override(http_thread_signer *sign, void *arg)
 {
-    override = sign;
-    override_arg = arg;
+    struct http_signing_override replaced = override;
+    override = (struct http_signing_override){sign, arg};
+    return replaced;
 }
 
 /* `head` holds the request line and the headers. If a larder server would refuse them, the request
  * is left unsigned. */
 void http_signing_apply(struct buf *head)
 {
-    if ((!signers && !override) || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
+    if ((!signers && !override.sign) || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
         return;
 
     char copy[HTTP_HEAD_MAX];
@@ -45,8 +45,8 @@ void http_signing_apply(struct buf *head)
 
     /* The signers add their headers before the empty line that ends the head. */
     buf_truncate(head, head->len - 2);
-    if (override)
-        override(override_arg, head, &parsed);
+    if (override.sign)
+        override.sign(override.arg, head, &parsed);
     else
         for (const struct http_signer *signer = signers; signer; signer = signer->next)
             signer->sign(head, &parsed);

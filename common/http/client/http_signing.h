@@ -23,12 +23,18 @@ struct http_signer {
 /* Signs like http_signer.sign, with an argument of the caller's choice. */
 typedef void http_thread_signer(void *arg, struct buf *lines, const struct http_head *head);
 
+struct http_signing_override {
+    http_thread_signer *sign;
+    void *arg;
+};
+
 /* Registers a signer, which must stay valid for the life of the process. Call it before starting
  * threads. */
 void http_signing_add(struct http_signer *signer);
 /* Makes `sign` the only signer of the requests that the calling thread starts, so that the thread
- * can act for one user. NULL returns the thread to the registered signers. */
-void http_signing_override(http_thread_signer *sign, void *arg);
+ * can act for one user. NULL returns the thread to the registered signers. Returns the
+ * override that it has replaced. */
+struct http_signing_override http_signing_override(http_thread_signer *sign, void *arg);
 /* Adds the headers of all signers to a complete request head. Check buf_ok() afterwards. */
 void http_signing_apply(struct buf *head);
 

@@ -28,7 +28,7 @@ static const char harmless_headers[] =
     "x-amz-bucket-object-lock-enabled=false "
     /* Clients repeat this one in requests that do not create an object. */
     "x-amz-tagging "
-    /* larder-s3(7) documents that these are accepted and have no effect. */
+    /* These are accepted and have no effect; see larder-api-details(7). */
     "x-amz-acl x-amz-storage-class x-amz-server-side-encryption=AES256 ";
 
 static bool value_is(const struct parameter *item, const char *value, size_t len)

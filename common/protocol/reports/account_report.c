@@ -3,30 +3,24 @@
 
 #include "common/base/json.h"
 
-static void wire_permissions(struct wire *wire, struct prefix_permissions *may, bool admin)
+static void wire_permissions(struct wire *wire, struct prefix_permissions *may)
 {
-    bool has_settings = true;
     wire_text(wire, "prefix", &may->prefix);
     wire_bool(wire, "list", &may->list);
     wire_bool(wire, "download", &may->download);
     wire_bool(wire, "write", &may->write);
-    if (wire_optional(wire, "settings", &has_settings))
-        wire_bool(wire, "settings", &may->settings);
-    else
-        may->settings = admin;
+    wire_bool(wire, "settings", &may->settings);
 }
 
 static void wire_report(struct wire *wire, struct account_report *report)
 {
-    wire_permissions(wire, &report->may, report->admin);
+    wire_permissions(wire, &report->may);
     wire_flag(wire, "has_policies", &report->has_policies);
     wire_bool(wire, "admin", &report->admin);
-    if (wire_optional(wire, "keys", &report->has_keys))
-        wire_bool(wire, "keys", &report->keys);
+    wire_bool(wire, "keys", &report->keys);
     wire_bool(wire, "overwrite", &report->overwrite);
 
-    if (wire_optional(wire, "s3", &report->has_s3))
-        wire_text(wire, "s3", &report->s3);
+    wire_text(wire, "s3", &report->s3);
     if (wire_optional(wire, "s3_direct", &report->has_s3_direct))
         wire_text(wire, "s3_direct", &report->s3_direct);
     if (wire_optional(wire, "name", &report->has_name))
@@ -36,7 +30,7 @@ static void wire_report(struct wire *wire, struct account_report *report)
                                       sizeof *report->prefixes);
     for (size_t i = 0; i < report->prefix_count; i++) {
         wire_open(wire, NULL);
-        wire_permissions(wire, &report->prefixes[i], report->admin);
+        wire_permissions(wire, &report->prefixes[i]);
         wire_close(wire);
     }
     wire_close(wire);
@@ -51,11 +45,7 @@ void account_report_write(struct buf *out, struct account_report *report)
 
 bool account_report_read(struct account_report *report, const struct json *json)
 {
-    /* Read `admin` first, because it is the fallback for a member that precedes it. */
-    *report = (struct account_report){.admin = json_bool(json_member(json, "admin"), false),
-                                      .s3 = "",
-                                      .s3_direct = "",
-                                      .name = ""};
+    *report = (struct account_report){.s3 = "", .s3_direct = "", .name = ""};
     struct wire wire = wire_reader(json, &report->memory);
     wire_report(&wire, report);
     return !report->memory.failed;

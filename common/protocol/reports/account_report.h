@@ -12,23 +12,17 @@
 struct prefix_permissions {
     const char *prefix; /* It is percent-encoded. */
     bool list, download;
-    bool write; /* The account may upload or delete. */
-    /* The account may change the bucket's settings. An older master does not report this, and the
-     * reader then copies `admin`. */
-    bool settings;
+    bool write;    /* The account may upload or delete. */
+    bool settings; /* The account may change the bucket's settings. */
 };
 
 struct account_report {
     struct prefix_permissions may; /* These apply to the request's ?prefix, or to "/". */
     bool has_policies;             /* The account has policies instead of prefixes. */
     bool admin;
-    /* `keys` says that the account may manage access keys. An older master does not report it. */
-    bool has_keys, keys;
+    bool keys;      /* The account may manage access keys. */
     bool overwrite; /* The master runs with --overwrite. */
-    /* `s3` is the URL of the S3 endpoint, or "" if there is none. An older master does not report
-     * it. */
-    bool has_s3;
-    const char *s3;
+    const char *s3; /* The URL of the S3 endpoint, or "" if there is none. */
     /* If `s3` is the master's --s3-url, this is the endpoint's own URL. Otherwise it is "". */
     bool has_s3_direct;
     const char *s3_direct;

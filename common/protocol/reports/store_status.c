@@ -173,10 +173,8 @@ static void wire_room(struct wire *wire, struct status_room *room)
     wire_bool(wire, "at_most", &room->at_most);
     wire_bool(wire, "exact", &room->exact);
 
-    if (wire_optional(wire, "usable", &room->has_usable)) {
-        wire_uint(wire, "used", &room->used);
-        wire_uint(wire, "usable", &room->usable);
-    }
+    wire_uint(wire, "used", &room->used);
+    wire_uint(wire, "usable", &room->usable);
 
     if (wire_optional(wire, "fits", &room->has_fits)) {
         wire_uint(wire, "fits", &room->fits);
@@ -403,12 +401,15 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
         wire_availability(wire, &status->availability);
 
     wire_text(wire, "version", &status->version);
+    wire_text_if_any(wire, "unfinished_upgrade", &status->unfinished_upgrade);
     wire_text(wire, "id", &status->id);
     wire_uint(wire, "sequence", &status->sequence);
     wire_uint(wire, "uptime", &status->uptime);
     wire_bool(wire, "restored", &status->restored);
     wire_uint(wire, "restored_made", &status->restored_made);
     wire_flag(wire, "takeover", &status->takeover);
+    wire_flag(wire, "secured", &status->secured);
+    wire_flag(wire, "lacks_alerts", &status->lacks_alerts);
     wire_break(wire);
 
     wire_uint(wire, "replicas", &status->replicas);

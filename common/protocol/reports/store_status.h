@@ -138,7 +138,7 @@ struct status_room {
      * enough zones. They are left out if they are not known, and with ?part. */
     uint64_t fits, fits_replicas, fits_in_zones;
     uint64_t fits_coded; /* The size of the large objects that fit once they are converted. */
-    bool has_usable, has_fits, has_fits_coded; /* Only an old master leaves out `usable`. */
+    bool has_fits, has_fits_coded;
 };
 
 /* --- Background work --- */
@@ -280,7 +280,10 @@ struct store_status {
     struct status_webhook *webhooks;
     size_t webhook_count;
     struct offsite_copies offsite;
-    bool offsite_unknown; /* A master could not read its list of copies in time. */
+    bool offsite_unknown;           /* A master could not read its list of copies in time. */
+    bool secured;                   /* The store has a cluster secret. */
+    bool lacks_alerts;              /* The roster has neither `alert` nor `heartbeat`. */
+    const char *unfinished_upgrade; /* Which running server has an earlier release, or "". */
     struct status_repair repair;
     struct status_sweep sweep;
     struct status_audit audit;

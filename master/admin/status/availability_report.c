@@ -119,8 +119,7 @@ static void note_obstacles(const struct availability *availability, struct store
     }
     if (availability->unlisted_count)
         note(status,
-             "The volumes on %.400s belong to an older release, or not to 'larder server', so no "
-             "master runs there. Upgrade those machines.",
+             "The volumes on %.400s do not belong to 'larder server', so no master runs there.",
              buf_text(&availability->unlisted));
 }
 
@@ -152,7 +151,7 @@ static void note_single(const struct availability *availability, struct store_st
     else if (list_machines(availability, is_offline, " and ", names))
         note(status,
              "A cluster forms when three machines with etcd are up. Start %s, or replace a lost "
-             "machine with 'larder join'.",
+             "machine; see larder-disks(7).",
              names);
     else
         note(status, "A cluster forms when three machines with etcd are up.");
@@ -168,8 +167,8 @@ static void note_machine(const struct machine_state *machine, struct store_statu
     }
     if (is_offline(machine)) {
         note(status,
-             "%s is down. Start it, or replace it with 'larder join'; see "
-             "larder-disks(7), 'Replace a machine'.",
+             "%s is down. Start it, or see 'Replace a machine' in larder-disks(7) (without "
+             "systemd: 'The jobs' in larder-by-hand(7)).",
              address);
         return;
     }

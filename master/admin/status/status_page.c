@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
@@ -39,6 +40,7 @@
 #include "master/repair/census/census.h"
 #include "master/repair/erasure/conversion.h"
 #include "master/repair/janitor.h"
+#include "master/shards/upgrade.h"
 #include "master/shards/view.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/placement/code_fit.h"
@@ -284,6 +286,11 @@ static void add_store(struct master *master, struct store_status *status)
     status->min_replicas = config->min_replicas;
     status->subvolumes = config->subvolumes;
     status->volumes = volumes_members(master->volumes);
+
+    SCOPED_BUF laggard = BUF_INIT;
+    bool is_unfinished = upgrade_check(master, &laggard) == ST_CONFLICT;
+    status->unfinished_upgrade =
+        is_unfinished ? wire_copy(&status->memory, buf_text(&laggard)) : "";
 }
 
 static void add_index(struct master *master, struct store_status *status)
@@ -317,8 +324,7 @@ static void add_room(const struct page_request *request, const struct census_rep
                                  .values_estimate = capacity.object_bytes,
                                  .at_most = capacity.at_most,
                                  .used = capacity.used,
-                                 .usable = capacity.usable,
-                                 .has_usable = true};
+                                 .usable = capacity.usable};
 
     if (!get_forecast(request, &forecast))
         return;
@@ -359,6 +365,14 @@ static void add_offsite(const struct page_request *request, const struct shard_s
     }
 }
 
+/* Only `larder server` sends alerts, so a store without a roster is not said to lack them. */
+static void add_precautions(const struct roster *roster, struct store_status *status)
+{
+    status->secured = secret_is_set();
+    status->lacks_alerts =
+        roster && !roster->options[SHARED_ALERT] && !roster->options[SHARED_HEARTBEAT];
+}
+
 /* Sends the status. `shards` is NULL to describe only this master. */
 static void reply_status(const struct page_request *request, const struct shard_statuses *shards)
 {
@@ -393,6 +407,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     }
 
     health_of_returns(master, request->input.roster, &health);
+    health_of_alerts(request->input.roster, &health);
     status.room.exact = census.exact;
     health_fill_status(&health, part && status.has_shard, &status);
     survival_fill_status(&survival, &census, config, &status);
@@ -408,6 +423,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     totals_page_fill_status(master, shards, &status);
     webhook_status_fill(master, shards, &status);
     add_offsite(request, shards, &status);
+    add_precautions(request->input.roster, &status);
 
     if (!shards)
         janitor_fill_status(master->janitor, &status);

@@ -95,9 +95,7 @@ void survival_merge_shard(struct survival *survival, const struct store_status *
     lower_to(&survival->disks, other->disks);
     lower_to(&survival->volumes, other->volumes);
 
-    if (!shard->has_survives)
-        survival_set_unknown(survival, "not known: a shard's master is too old to report it");
-    else if (survival->volumes < 0 && !survival->unknown)
+    if (survival->volumes < 0 && !survival->unknown)
         survival_set_unknown(survival, "not known yet: a shard has not counted its replicas");
 }
 

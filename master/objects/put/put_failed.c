@@ -14,7 +14,7 @@
 
 enum { RETRY_MS = 100 };
 
-struct release {
+struct key_release {
     struct locked_record entry;
     uint64_t generation, due; /* These identify the intent's entries on the garbage list. */
     unsigned max_retries;
@@ -23,13 +23,13 @@ struct release {
 
 static void release_ended(void *arg, enum status st UNUSED)
 {
-    struct release *job = arg;
+    struct key_release *job = arg;
     locked_record_close(&job->entry);
     free(job);
 }
 
 /* Makes the intent's entries due at once. Returns whether it has found any. */
-static bool clear_due_time(struct release *job)
+static bool clear_due_time(struct key_release *job)
 {
     const struct garbage_list *garbage = &job->entry.rec.garbage;
     bool found = false;
@@ -45,7 +45,7 @@ static bool clear_due_time(struct release *job)
  * anyway, because the client's next attempt may hold the lock throughout a long upload. */
 static void release_try(void *arg)
 {
-    struct release *job = arg;
+    struct key_release *job = arg;
     struct locked_record *entry = &job->entry;
     enum status st = locked_record_open(entry);
     bool is_busy = !entry->locked && !shards_other(entry->worker->master->shards, &entry->key);
@@ -67,14 +67,14 @@ void put_release_intent(const struct put *put)
     if (now >= put->saved_due)
         return;
 
-    struct release *job = malloc(sizeof *job);
+    struct key_release *job = malloc(sizeof *job);
     if (!job)
         return;
 
-    *job = (struct release){.entry = {.worker = put->edit.worker, .key = put->edit.key},
-                            .generation = put->generation,
-                            .due = put->saved_due,
-                            .max_retries = (unsigned)((put->saved_due - now) / RETRY_MS),
-                            .message = {.fn = release_try, .arg = job}};
+    *job = (struct key_release){.entry = {.worker = put->edit.worker, .key = put->edit.key},
+                                .generation = put->generation,
+                                .due = put->saved_due,
+                                .max_retries = (unsigned)((put->saved_due - now) / RETRY_MS),
+                                .message = {.fn = release_try, .arg = job}};
     loop_post(put->edit.worker->loop, &job->message);
 }

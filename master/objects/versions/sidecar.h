@@ -61,8 +61,8 @@ struct sidecar_operation {
 extern const struct edit_flow sidecar_flow;
 
 /* Gives the object that an edit has just committed a sidecar, and then ends the edit. The sidecar
- * gets `tags`, and the other properties among `headers`. It is left out if a server of the store is
- * too old for it. */
+ * gets `tags`, and the other properties among `headers`. It is left out if the store has a WebDAV
+ * volume. */
 void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tags);
 
 /* Checks whether the object lock lets an edit destroy `edit->named`, and calls `done` once with the

@@ -27,7 +27,7 @@
 #include "master/objects/stored.h"
 #include "master/objects/text_source.h"
 #include "master/objects/versions/sidecar.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/webdav_limits.h"
 
 #define LOCK_UNREADABLE                                                                            \
     "the version's object lock cannot be read, so nothing was changed. Try again later; 'larder "  \
@@ -126,8 +126,9 @@ void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tag
 {
     struct master *master = edit->worker->master;
     struct buf lines = BUF_INIT;
-    char why[OLD_SERVERS_WHY];
-    if (!index_has_versions(master->index) && old_servers_check(master, why) == ST_CONFLICT) {
+    char why[VOLUMES_WHY];
+    if (!index_has_versions(master->index) &&
+        webdav_check_versions(master->volumes, why) == ST_CONFLICT) {
         edit_end(edit, ST_OK, NULL);
         return;
     }

@@ -21,7 +21,6 @@ enum { FREEING_MS = 10000 };
 
 struct conversion {
     struct master *master;
-    conversion_masters_check *masters_allow;
     atomic_bool stopped;
     _Atomic uint64_t freeing_until_ms;
     pthread_mutex_t lock; /* Protects the members below. */
@@ -29,14 +28,13 @@ struct conversion {
     struct key failed_key; /* The key of `report.failure`. */
 };
 
-struct conversion *conversion_new(struct master *master, conversion_masters_check *masters_allow)
+struct conversion *conversion_new(struct master *master)
 {
     struct conversion *conversion = calloc(1, sizeof *conversion);
     if (!conversion)
         return NULL;
 
     conversion->master = master;
-    conversion->masters_allow = masters_allow;
     (void)pthread_mutex_init(&conversion->lock, NULL);
     return conversion;
 }
@@ -51,7 +49,6 @@ void conversion_free(struct conversion *conversion)
 bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT])
 {
     const struct config *config = master->config;
-    const struct conversion *conversion = master->conversion;
     why[0] = 0;
     if (!trust_may_maintain(master)) {
         (void)snprintf(why, CONVERSION_TEXT, "the index may be out of date");
@@ -60,8 +57,7 @@ bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEX
 
     if (!config->erasure.data)
         return true;
-    return code_fit_check(master->volumes, config->erasure, config->replicas, why) &&
-           conversion->masters_allow(conversion->master, why);
+    return code_fit_check(master->volumes, config->erasure, config->replicas, why);
 }
 
 bool conversion_repairs_wait(const struct master *master)

@@ -56,14 +56,10 @@ struct conversion_report {
     uint64_t converted, written_bytes, failures, failed_proofs;
 };
 
-/* Returns true if all masters understand fragments, and otherwise writes the cause. */
-typedef bool conversion_masters_check(struct master *master, char why[CONVERSION_TEXT]);
-
-struct conversion *conversion_new(struct master *master,
-                                  conversion_masters_check *masters_allow) MUST_CHECK;
+struct conversion *conversion_new(struct master *master) MUST_CHECK;
 void conversion_free(struct conversion *conversion);
 
-/* Returns true if the masters and volumes allow the form that --erasure asks for. Otherwise, `why`
+/* Returns true if the volumes allow the form that --erasure asks for. Otherwise, `why`
  * gets the cause. */
 bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT]) MUST_CHECK;
 /* Returns true if fragments on working disks await repair, or if that is not known yet. */

@@ -4,6 +4,7 @@
  */
 #include "master/s3/buckets/bucket_settings.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -272,6 +273,8 @@ static void put_read(struct s3 *s3, const char *text)
 {
     struct settings_change change = {0};
     enum setting setting = s3_setting_of(s3);
+    assert(setting < SETTING_COUNT); /* s3_put_setting() has checked this. */
+
     /* As in S3, an empty set of tags deletes the setting. */
     bool no_tags = setting == SETTING_TAGS && !strcmp(text, "<Tagging><TagSet></TagSet></Tagging>");
     change.text[setting] = no_tags ? "" : text;

@@ -39,7 +39,6 @@ struct deletion {
     struct s3 *s3;
     char bucket[KEY_BUCKET_MAX + 1];
     uint64_t mark;       /* The mark that this request may have stored, or DELETION_MARK_NONE. */
-    bool cannot_mark;    /* An earlier release stores the settings. */
     bool touched_marker; /* The bucket marker may have been deleted. */
     struct catalog uploads;
     struct removal removal;
@@ -157,7 +156,7 @@ static void store_mark(struct deletion *deletion);
 
 static bool needs_mark(const struct deletion *deletion)
 {
-    return !deletion->mark && !deletion->cannot_mark && has_settings(deletion->s3);
+    return !deletion->mark && has_settings(deletion->s3);
 }
 
 /*
@@ -255,22 +254,16 @@ static void delete_if_empty(struct s3 *s3, enum status searched)
         abort_uploads(deletion);
 }
 
-/*
- * Searches the bucket again once the mark is stored. If an earlier release stores the settings,
- * there is no mark, and only a bucket without object lock can be deleted.
- */
+/* Searches the bucket again once the mark is stored. */
 static void mark_stored(void *arg, enum status st, const struct setting_error *error)
 {
     struct deletion *deletion = arg;
-    deletion->cannot_mark = !strcmp(error->code, SETTINGS_NO_MARKS);
     if (error->code[0])
         deletion->mark = DELETION_MARK_NONE;
 
     if (!strcmp(error->code, SETTINGS_OVERTAKEN))
         give_up(deletion, ST_BUSY, DELETION_IN_PROGRESS);
-    else if (deletion->cannot_mark && s3_settings(deletion->s3)->text[SETTING_OBJECT_LOCK])
-        give_up(deletion, ST_SHARD_UNAVAILABLE, error->why);
-    else if (st && !deletion->cannot_mark)
+    else if (st)
         give_up(deletion, st, error->why);
     else
         s3_search_contents(deletion->s3, delete_if_empty);

@@ -119,8 +119,7 @@ static void numbered(void *arg, enum status st, const struct setting_error *erro
 static void start(struct s3 *s3, const struct settings_change *change, unsigned required,
                   void (*then)(struct s3 *s3))
 {
-    static const struct settings_change nothing = {.is_conditional = true,
-                                                   .may_drop_condition = true};
+    static const struct settings_change nothing = {.is_conditional = true};
     const struct bucket_settings *settings = s3_settings(s3);
     struct settings_change copy; /* The strings of `change` may belong to the current state. */
     struct guarded *guarded = NULL;
@@ -144,7 +143,6 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
 
     guarded->may_repeat = true;
     guarded->change.is_conditional = true;
-    guarded->change.may_drop_condition = !s3_is_conditional(s3);
     /* Step 1 is needed only if the change stores a document. */
     if (!settings->unknown && settings_change_stores(&copy))
         (void)s3_start_settings_change(s3, &nothing, numbered, guarded);

@@ -11,7 +11,7 @@
  *
  * A DeleteBucket advances the number after it has deleted the marker, so step 3 cannot succeed
  * after that request has ended. Step 4 covers a DeleteBucket that did not advance the number,
- * because the store was full, or its master is of release 1.3.0.
+ * because the store was full.
  */
 #ifndef LARDER_MASTER_S3_GUARDED_CHANGE_H
 #define LARDER_MASTER_S3_GUARDED_CHANGE_H

@@ -32,9 +32,7 @@ static void removed(void *arg, enum status st, const struct setting_error *error
 static void remove_if_missing(struct s3 *s3, enum status st)
 {
     struct leftovers *leftovers = s3->state;
-    struct settings_change change = {.is_conditional = true,
-                                     .if_number = leftovers->number,
-                                     .may_drop_condition = leftovers->ends_deletion};
+    struct settings_change change = {.is_conditional = true, .if_number = leftovers->number};
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (s3_settings(s3)->text[i] && (leftovers->ends_deletion || setting_keeps_bucket(i))) {
             change.text[i] = "";

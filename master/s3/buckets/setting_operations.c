@@ -20,7 +20,6 @@
 #include "master/s3/objects/properties.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/old_servers.h"
 
 /* In S3, deleting most settings needs the permission to put them. */
 #define GET_PUT(name)  ACTION_Get##name, ACTION_Put##name
@@ -219,7 +218,7 @@ static bool repeats_blocked_policy(const struct s3 *s3, const char *text)
 bool s3_check_policy(struct s3 *s3, const char *text)
 {
     bool ok = false;
-    char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY], too_old[OLD_SERVERS_WHY];
+    char bucket[KEY_BUCKET_MAX + 1], why[POLICY_WHY];
     s3_bucket_name(s3, bucket);
     struct policy *policy = policy_parse(bucket, text, strlen(text), why);
 
@@ -229,8 +228,6 @@ bool s3_check_policy(struct s3 *s3, const char *text)
                   "master with --credentials");
     else if (repeats_blocked_policy(s3, text))
         s3_refuse(s3, S3_AccessDenied, BLOCKED_POLICY);
-    else if (!old_servers_allow_policy(s3->worker->master, policy_needs(policy), too_old))
-        s3_refuse(s3, S3_NotImplemented, too_old);
     else if (repeats_policy(s3, text))
         ok = true;
     else

@@ -341,7 +341,7 @@ static void minio_bucket_found(struct s3 *s3, enum status st)
         s3_refuse(s3, S3_InvalidRequest,
                   "Nothing was done, because this request could be meant for MinIO's admin API or "
                   "for the bucket 'minio'. For the admin API, add 'madmin-go' to the User-Agent. "
-                  "See larder-mc-admin(7)");
+                  "See larder-minio-policies(7), 'mc admin'");
 }
 
 void mc_start(struct s3 *s3)

@@ -3,6 +3,7 @@
  * it. */
 #include <string.h>
 
+#include "common/access/accounts/link_entry.h"
 #include "common/base/json_writer.h"
 #include "master/s3/mc_admin/mc_call.h"
 
@@ -20,7 +21,7 @@ bool mc_find_entry(struct mc_call *call, const char *name)
 
 enum mc_kind mc_find_key(struct mc_call *call, const char *name)
 {
-    if (policy_entry_name(name) || !mc_find_entry(call, name))
+    if (policy_entry_name(name) || link_entry_name(name) || !mc_find_entry(call, name))
         return MC_MISSING;
     if (call->found.details[DETAIL_PARENT])
         return MC_SERVICE;

@@ -102,7 +102,7 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
     const char *text = find(buf_text(lines), LABEL);
     struct cipher_label label;
     struct segment_cursor unused;
-    char why[OLD_SERVERS_WHY];
+    char why[VOLUMES_WHY];
     bool is_valid = text && cipher_label_parse(&label, text);
     bool has_name = is_valid && cipher_label_has_name(&label, &s3->key);
     bool is_permitted = text && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);

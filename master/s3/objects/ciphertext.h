@@ -13,7 +13,7 @@
 #include "common/encryption/cipher_label.h"
 #include "common/http/http_source.h"
 #include "master/s3/errors.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/volumes.h"
 
 struct s3;
 
@@ -30,7 +30,7 @@ bool ciphertext_is_label(const char *name, const char *value) MUST_CHECK;
 /* The verdict on a write. `why` explains `error`. A zeroed struct means an ordinary write. */
 struct restore {
     enum s3_error error;
-    char why[OLD_SERVERS_WHY + 64];
+    char why[VOLUMES_WHY + 64];
     bool is_restore;
 };
 

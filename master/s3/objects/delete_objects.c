@@ -106,8 +106,7 @@ static void add_error(struct s3 *s3, const char *key, const char *version, enum 
     buf_adds(&s3->xml, "</Error>");
 }
 
-/* Only the null version can exist in a bucket without versioning. Other IDs are refused here,
- * because a shard of an earlier release would ignore the ID, and delete the current object. */
+/* Only the null version can exist in a bucket without versioning. Other IDs are refused. */
 static bool read_version(const struct deleting *deleting, struct version_id *id)
 {
     return version_id_parse(id, buf_text(&deleting->version)) &&

@@ -16,7 +16,7 @@
 #include "master/s3/objects/versions.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/webdav_limits.h"
 
 struct property_request {
     struct s3 *s3;
@@ -83,14 +83,15 @@ static void changed(void *arg, enum status st, const char *why, const char *md5 
     }
 }
 
-/* An older master would delete an object without its sidecar, which the next object of that key
- * would then inherit. A server that is down is no obstacle, because tags must keep working then.
- * Returns false if the request was refused. */
+/* A sidecar is stored like a version, so a store with a WebDAV volume cannot have its first. A
+ * server that is down is no obstacle, because tags must keep working then. Returns false if the
+ * request was refused. */
 static bool check_sidecar_support(struct s3 *s3)
 {
     struct master *master = s3->worker->master;
-    char why[OLD_SERVERS_WHY];
-    if (index_has_versions(master->index) || old_servers_check(master, why) != ST_CONFLICT)
+    char why[VOLUMES_WHY];
+    if (index_has_versions(master->index) ||
+        webdav_check_versions(master->volumes, why) != ST_CONFLICT)
         return true;
     s3_refuse(s3, S3_InvalidBucketState, why);
     return false;

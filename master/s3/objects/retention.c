@@ -20,7 +20,7 @@
 #include "master/s3/objects/properties.h"
 #include "master/s3/objects/receipt.h"
 #include "master/s3/s3.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/webdav_limits.h"
 
 static bool refuse(struct s3 *s3, enum s3_error error, const char *why)
 {
@@ -138,7 +138,7 @@ bool s3_check_repeated_lock(struct s3 *s3, const struct stored *upload)
 bool s3_initial_lock(struct s3 *s3, struct settings_change *settings)
 {
     const char *wanted = s3_header(s3, S3_BUCKET_LOCK);
-    char why[OLD_SERVERS_WHY];
+    char why[VOLUMES_WHY];
     if (!wanted || strcasecmp(wanted, "true") != 0)
         return true;
 
@@ -147,7 +147,7 @@ bool s3_initial_lock(struct s3 *s3, struct settings_change *settings)
                       "creating a bucket with object lock takes the admin permission");
         return false;
     }
-    enum status st = old_servers_check(s3->worker->master, why);
+    enum status st = webdav_check_versions(s3->worker->master->volumes, why);
     if (st)
         return refuse(s3, st == ST_CONFLICT ? S3_InvalidBucketState : s3_error_of(st), why);
 

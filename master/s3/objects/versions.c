@@ -15,7 +15,7 @@
 #include "master/s3/importing.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/webdav_limits.h"
 
 bool s3_check_version(struct s3 *s3)
 {
@@ -126,15 +126,15 @@ bool s3_bypasses_governance(const struct s3 *s3, const char *key, size_t len)
 }
 
 /*
- * Stores the setting. The first time, all servers must support versions. That is so even for
- * suspending, because such a bucket also gets delete markers, which old servers cannot handle.
+ * Stores the setting. The first time, all volumes must support versions. That is so even for
+ * suspending, because such a bucket also gets delete markers.
  */
 static void versioning_read(struct s3 *s3, const char *text)
 {
-    char why[OLD_SERVERS_WHY];
+    char why[VOLUMES_WHY];
     enum status st = ST_OK;
     if (!s3_is_versioned(s3, &s3->key))
-        st = old_servers_check(s3->worker->master, why);
+        st = webdav_check_versions(s3->worker->master->volumes, why);
 
     if (st)
         s3_refuse(s3, st == ST_CONFLICT ? S3_InvalidBucketState : s3_error_of(st), why);

@@ -301,6 +301,9 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
     if (shards_address(shards, shard, address))
         why = "is not serving requests now; try again, or see 'larder status'";
     const struct shard_map *map = shards_hold(shards);
+    const struct peer *peer = shards_peer(shards, shard);
+    if (peer && peer->release == RELEASE_REFUSED)
+        why = RELEASE_REFUSAL ": " RELEASE_UPGRADE_STEP;
     if (!shard) {
         memcpy(address, shards->address, SHARD_ADDRESS);
         if (shards->map_unreadable)

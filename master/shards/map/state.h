@@ -15,6 +15,8 @@
 struct peer {
     char address[SHARD_ADDRESS]; /* the address in the shard's last report; "" if none yet */
     char hint[SHARD_ADDRESS];    /* the shard's address according to a third shard */
+    enum release release;        /* according to the last response to a heartbeat */
+    bool has_responded; /* true if a master of the shard has responded to the last heartbeat */
     bool down;
     /* True if the shard was marked up because of its own heartbeat, and has not responded to one
      * from this master since. */

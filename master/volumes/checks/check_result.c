@@ -20,6 +20,7 @@
 #include "master/volumes/owners/stale.h"
 #include "master/volumes/owners/votes.h"
 #include "master/volumes/undeclared.h"
+#include "master/volumes/webdav_limits.h"
 
 static void restored_saved(void *arg, enum status st)
 {
@@ -120,10 +121,9 @@ static void warn_if_open(struct check *check, const char *name, struct volume_re
         (void)snprintf(report->why, sizeof report->why, "%s", why);
 }
 
-/* In a store with versions or encrypted objects, makes a volume that does not support them
- * read-only. */
-static void restrict_if_old(const struct master *master, const char *name,
-                            struct volume_report *report)
+/* In a store with versions or encrypted objects, makes a WebDAV volume read-only. */
+static void restrict_if_webdav(const struct master *master, const char *name,
+                               struct volume_report *report)
 {
     if (!report->responded || report->foreign)
         return;
@@ -137,7 +137,7 @@ static void restrict_if_old(const struct master *master, const char *name,
         return;
 
     report->waits = true;
-    volume_explain_lack(name, report->kind, what, report->why, sizeof report->why);
+    webdav_explain_lack(name, what, report->why, sizeof report->why);
 }
 
 /* Marks a disk whose syncs take seconds as stalled, because it would delay every write. But if half
@@ -164,7 +164,7 @@ void check_apply_report(struct check *check, struct volume_report *report)
 
     stall_if_slow(check, report);
     bool ours = judge_owners(check, name, report);
-    restrict_if_old(master, name, report);
+    restrict_if_webdav(master, name, report);
     warn_if_open(check, name, report);
 
     check->unsaved |= volumes_checked(master->volumes, check->volume, report);

@@ -17,6 +17,7 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_client.h"
+#include "common/http/client/http_signing.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -133,6 +134,13 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     if (st == ST_NO_MEMORY)
         return;
 
+    report->release = st ? RELEASE_CURRENT : release_of_version(health.version);
+    if (report->release == RELEASE_REFUSED) {
+        (void)snprintf(report->why, sizeof report->why,
+                       HTTP_REFUSED_FAULT "it " RELEASE_REFUSAL ": " RELEASE_UPGRADE_STEP);
+        return;
+    }
+
     report->responded = true;
     report->kind = st ? VOLUME_WEBDAV : VOLUME_LARDER;
     if (st)
@@ -168,7 +176,6 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
     report->takes_batches = health.takes_batches && report->address &&
                             strcmp(health.batch_base, strchrnul(report->address, '/')) == 0;
     report->features = health.features;
-    report->lacks_shards = !health.has_shards;
     if (report->sharing)
         copy_sharing(report->sharing, &health);
 }
@@ -192,6 +199,7 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
     }
 
     report->is_port_closed = st && http_call_fault(call) == HTTP_FAULT_PORT_CLOSED;
+    report->is_frozen = st == ST_PEER_TIMEOUT;
     if (st == ST_UNAVAILABLE && http_fault_is_rejection(http_call_fault(call)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* A 5xx response reveals neither the server's kind nor its identity. */
@@ -213,8 +221,8 @@ void probe_wake_disks(void)
     wakes_until_ms = loop_now_ms() + WAKE_MS;
 }
 
-/* The term and the epoch are sent only together with the identity of the intended volume. The
- * address may now belong to a volume of another store, which has its own terms. Larder-Master gives
+/* The epoch is sent only together with the identity of the intended volume, because the
+ * address may now belong to a volume of another store. Larder-Master gives
  * the volume an address to which it can redirect readers. */
 struct http_call *probe_start(struct worker *worker, const char *address, const char *id,
                               void (*done)(void *arg, struct http_call *call, enum status st),

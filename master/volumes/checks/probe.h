@@ -20,7 +20,7 @@ struct worker;
  * called as for http_call_start(). Returns NULL, and calls nothing, if memory runs out.
  *
  * `id` is the identity of the volume that is expected at `address`, or NULL if any server may
- * respond. The request carries this master's term and epoch only if `id` is set.
+ * respond. The request carries this master's epoch only if `id` is set.
  */
 struct http_call *probe_start(struct worker *worker, const char *address, const char *id,
                               void (*done)(void *arg, struct http_call *call, enum status st),
@@ -31,8 +31,8 @@ struct http_call *probe_start(struct worker *worker, const char *address, const 
 void probe_wake_disks(void);
 
 /* Reads the response into `report`. Call it from `done`. The report must be zeroed, except for the
- * optional inputs `address` and `sharing`. If there is no usable response, at most `why` is set.
- * The caller frees `subvolumes` and `owners` with free(). */
+ * optional inputs `address` and `sharing`. If there is no usable response, at most `why`, `release`
+ * and `is_port_closed` are set. The caller frees `subvolumes` and `owners` with free(). */
 void probe_read(struct volume_report *report, struct http_call *call, enum status st);
 
 /* Returns true if the response came from a larder master instead of a volume. */

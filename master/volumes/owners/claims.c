@@ -351,7 +351,7 @@ static bool check_disks(struct claims *claims, const char *name, struct volume_r
     char why[OWNERSHIP_WHY];
     struct owner *self = &claims->owner;
 
-    if (!sharing_applies(master, name, report))
+    if (!sharing_applies(master, report))
         return false;
 
     /* There is nothing to claim on a volume that reports no owners, or on a follower. */

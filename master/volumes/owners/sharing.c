@@ -51,7 +51,7 @@ void sharing_free(struct sharing *sharing)
 /* Checks that the report is for this master's shard. It may be for another shard, because this
  * master may have become a shard during the check. A volume that reports no shard has responded for
  * shard 1. */
-bool sharing_applies(const struct master *master, const char *name, struct volume_report *report)
+bool sharing_applies(const struct master *master, struct volume_report *report)
 {
     const struct sharing *found = report->sharing;
     unsigned self = shards_self(master->shards);
@@ -60,12 +60,7 @@ bool sharing_applies(const struct master *master, const char *name, struct volum
     if (self == (found->shard ? found->shard : 1) && !found->failed && buf_ok(&found->list))
         return true;
 
-    if (self > 1 && report->lacks_shards)
-        (void)snprintf(report->why, sizeof report->why,
-                       "the larder-volume at %s is too old for a store with shards: upgrade it",
-                       name);
-    else
-        report->claims = 1; /* This makes writes wait for the next check. */
+    report->claims = 1; /* This makes writes wait for the next check. */
     report->waits = true;
     return false;
 }

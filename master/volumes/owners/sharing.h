@@ -34,7 +34,7 @@ void sharing_free(struct sharing *sharing);
 
 /* Returns false if the report's ownership information does not apply to this shard. The report is
  * then changed so that the volume is only read. */
-bool sharing_applies(const struct master *master, const char *name, struct volume_report *report);
+bool sharing_applies(const struct master *master, struct volume_report *report);
 
 /*
  * Decides whether the other shards restrict this master's use of the volume. Returns OWNERSHIP_OURS

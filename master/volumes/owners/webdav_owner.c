@@ -57,11 +57,38 @@ enum {
 
 enum step { HEALTH, IDENTITY, READ, WRITE };
 
+/* What is known about the server. Each state includes those before it. */
+enum server {
+    UNIDENTIFIED,
+    IDENTIFIED, /* IDENTITY has been done, and `id` has its result, which may be "". */
+    /* The server has returned an owner file. If it rejects the file later, that is a failure, and
+     * no reason to use the server without an owner. */
+    STORES_OWNER
+};
+
+/* This master's hold on the volume. */
+enum hold {
+    NOT_WRITTEN, /* This master has not written the owner file, or has seen another owner since. */
+    WRITTEN,     /* It has written the file, but is neither claiming nor renewing now. */
+    CLAIMING,    /* The pending or last write is a claim that has not been read back. */
+    RENEWING     /* The last read found this master's line, and it is being renewed. */
+};
+
+/* The requests that release the volume. */
+struct releasing {
+    enum { MARK_AS_RELEASED, DELETE_FILE } action; /* What happens to the owner file. */
+    unsigned shard;                                /* The shard whose owner file that is. */
+    unsigned leftovers;     /* The number of files still to be deleted from a removed volume. */
+    struct http_call *call; /* The request in progress, or NULL. */
+};
+
 struct webdav_owner {
     struct worker *worker;
     char address[VOLUME_NAME_MAX + 1]; /* The address to which the state below applies. */
     enum step step;                    /* The step in progress, or the next one. */
-    unsigned shard;                    /* The shard whose owner file is read and written. */
+    enum server server;
+    enum hold hold;
+    unsigned shard; /* The shard whose owner file is read and written. */
     struct webdav_shards shards;
     /* The server denies access to the shard list, and so presumably to the shards' owner files
      * too. */
@@ -71,32 +98,22 @@ struct webdav_owner {
      * normally shard 1's file, and says which store the volume belongs to. If this shard finds it
      * missing, this shard creates it, with a line that names the store but no epoch or master. */
     bool store_marker;
-    unsigned leftovers; /* The number of files still to be deleted from a removed volume. */
-    bool has_id;        /* IDENTITY has been done, and `id` has its result, which may be "". */
-    /* This server has returned an owner file before. If it rejects the file later, that is a
-     * failure, and no reason to use the server without an owner. */
-    bool supports_owner;
     /* The HTTP status with which the server rejected the owner file, or 0. Such a server is used
      * without an owner. */
     int refused;
     bool refusal_logged;
-    bool fresh;    /* The owner was read, and webdav_owner_write() has not acted on it yet. */
-    bool claiming; /* The pending or last write is a claim that has not been read back. */
-    bool ours;     /* The last read found this master's line, and it is being renewed. */
-    bool written;  /* This master has written the file, and has not seen another owner since. */
+    bool fresh; /* The owner was read, and webdav_owner_write() has not acted on it yet. */
     char id[IDENTITY_SIZE + 1];
     struct buf text;     /* The content of the owner file when it was last read. */
     uint64_t changed_ms; /* When `text` last changed (loop_now_ms()). */
     /* These times are from loop_now_ms(): when the last request was sent, when the owner file was
      * last read, when the next request is due, and when the last claim began. */
     uint64_t sent_ms, read_ms, due_ms, claimed_ms;
-    bool slow_read;                 /* The last read of the owner file took longer than FRESH_MS. */
-    bool leaves;                    /* The release deletes the owner file. */
-    unsigned released_shard;        /* The shard whose owner file is being released. */
-    struct owner owner;             /* The owner that this master writes. */
-    unsigned count;                 /* The number of calls of write_body(). */
-    struct buf body;                /* The body of the PUT in progress. */
-    struct http_call *release_call; /* The request that releases the volume, or NULL. */
+    bool slow_read;     /* The last read of the owner file took longer than FRESH_MS. */
+    struct owner owner; /* The owner that this master writes. */
+    unsigned count;     /* The number of calls of write_body(). */
+    struct buf body;    /* The body of the PUT in progress. */
+    struct releasing release;
 };
 
 struct webdav_owner *webdav_owner_new(struct worker *worker)
@@ -111,8 +128,8 @@ void webdav_owner_free(struct webdav_owner *webdav)
 {
     if (!webdav)
         return;
-    if (webdav->release_call)
-        http_call_cancel(webdav->release_call);
+    if (webdav->release.call)
+        http_call_cancel(webdav->release.call);
     webdav_shards_free(&webdav->shards);
     buf_free(&webdav->text);
     buf_free(&webdav->body);
@@ -124,6 +141,20 @@ void webdav_owner_free(struct webdav_owner *webdav)
 static bool may_own(const struct master *master)
 {
     return (!master->cluster || master_term(master)) && shards_self(master->shards);
+}
+
+/* Gives up a claim that has not been read back. */
+static void drop_claim(struct webdav_owner *webdav)
+{
+    if (webdav->hold == CLAIMING)
+        webdav->hold = WRITTEN;
+}
+
+/* Stops claiming or renewing, until claims.c decides to write again. */
+static void stop_writing(struct webdav_owner *webdav)
+{
+    if (webdav->hold != NOT_WRITTEN)
+        webdav->hold = WRITTEN;
 }
 
 /* --- Requests --- */
@@ -174,9 +205,10 @@ static struct http_call *start(struct webdav_owner *webdav, const char *method, 
 static void reset(struct webdav_owner *webdav)
 {
     webdav->step = HEALTH;
-    webdav->has_id = webdav->supports_owner = webdav->claiming = webdav->ours = false;
+    webdav->server = UNIDENTIFIED;
+    webdav->hold = NOT_WRITTEN;
     webdav->refused = 0;
-    webdav->shards_read = webdav->written = webdav->hides_list = false;
+    webdav->shards_read = webdav->hides_list = false;
     webdav->shards.step = WEBDAV_DONE;
     webdav_shards_free(&webdav->shards);
 }
@@ -187,12 +219,12 @@ static void read_for_release(struct webdav_owner *webdav);
  * too, but this shard may have written it once more before it learnt that it had left. */
 static void release_after_leaving(struct webdav_owner *webdav)
 {
-    if (webdav->shard <= 1 || !webdav->written || webdav->release_call)
+    if (webdav->shard <= 1 || webdav->hold == NOT_WRITTEN || webdav->release.call)
         return;
 
-    webdav->leftovers = 0;
-    webdav->leaves = true;
-    webdav->released_shard = webdav->shard;
+    webdav->release.leftovers = 0;
+    webdav->release.action = DELETE_FILE;
+    webdav->release.shard = webdav->shard;
     read_for_release(webdav);
 }
 
@@ -215,20 +247,20 @@ webdav_owner_request(struct webdav_owner *webdav, const char *address, const cha
 
     if (webdav->step >= READ && !may_own(webdav->worker->master)) {
         webdav->step = HEALTH; /* Another master maintains the owner file now. */
-        webdav->claiming = webdav->ours = false;
+        stop_writing(webdav);
     }
 
     /* A write must follow a recent read, so read the file again if that was too long ago. */
     if (webdav->step == WRITE && loop_now_ms() - webdav->read_ms > FRESH_MS) {
         webdav->step = READ;
-        webdav->claiming = false;
+        drop_claim(webdav);
     }
 
     /* Begin the round of webdav_shards.c if this READ needs one. */
     if (webdav->step != READ) {
         webdav->shards_read = false;
         webdav->shards.step = WEBDAV_DONE;
-    } else if (!webdav->shards_read && (sharded || !webdav->ours)) {
+    } else if (!webdav->shards_read && (sharded || webdav->hold != RENEWING)) {
         webdav->shards_read = true;
         webdav_shards_begin(&webdav->shards, sharded ? shard : 0);
     }
@@ -251,7 +283,7 @@ webdav_owner_request(struct webdav_owner *webdav, const char *address, const cha
  * temporary failure. */
 static bool may_be_final(const struct webdav_owner *webdav, int status)
 {
-    return !webdav->supports_owner && status != 408 && status != 429 &&
+    return webdav->server != STORES_OWNER && status != 408 && status != 429 &&
            (status < 500 || status == 501);
 }
 
@@ -259,7 +291,7 @@ static bool may_be_final(const struct webdav_owner *webdav, int status)
  * used without an owner from now on. */
 static void refuse(struct webdav_owner *webdav, int status)
 {
-    webdav->claiming = webdav->ours = false;
+    stop_writing(webdav);
     if (!may_be_final(webdav, status))
         return;
     webdav->refused = status;
@@ -283,7 +315,7 @@ static void log_refusal(struct webdav_owner *webdav, const char *name)
 /* Chooses the step that follows HEALTH or IDENTITY on a WebDAV server. */
 static void step_from_health(struct webdav_owner *webdav, const char *name)
 {
-    if (!webdav->has_id) {
+    if (webdav->server == UNIDENTIFIED) {
         webdav->step = IDENTITY;
     } else if (webdav->refused) {
         log_refusal(webdav, name);
@@ -297,7 +329,7 @@ static void read_id(struct webdav_owner *webdav, const char *text, size_t len)
 {
     bool valid = len >= IDENTITY_SIZE && strspn(text, "0123456789abcdef") == IDENTITY_SIZE;
     (void)snprintf(webdav->id, sizeof webdav->id, "%s", valid ? text : "");
-    webdav->has_id = true;
+    webdav->server = IDENTIFIED;
     webdav->step = HEALTH;
 }
 
@@ -323,22 +355,21 @@ static bool note_content(struct webdav_owner *webdav, const char *text, size_t l
     return confirms || !webdav->slow_read;
 }
 
-/* Handles the response to READ. `ours` stays false until claims.c has judged the owner. If a claim
+/* Handles the response to READ. Nothing is renewed until claims.c has judged the owner. If a claim
  * was written successfully but cannot be read back, the server does not store the file. */
 static void read_owner(struct webdav_owner *webdav, int status, const char *text, size_t len)
 {
     struct owner owner;
-    bool claimed = webdav->claiming;
+    bool claimed = webdav->hold == CLAIMING;
     webdav->fresh = note_content(webdav, text, len);
-    webdav->claiming = webdav->ours = false;
+    stop_writing(webdav);
 
     bool owned = owner_parse(&owner, buf_text(&webdav->text));
-    webdav->written =
-        webdav->written &&
-        (!owned || !strcmp(owner.epoch.id, webdav->owner.epoch.id) || webdav->store_marker);
+    if (owned && strcmp(owner.epoch.id, webdav->owner.epoch.id) != 0 && !webdav->store_marker)
+        webdav->hold = NOT_WRITTEN;
 
     if (owned || (webdav->shard > 1 && webdav_shards_first(&webdav->shards)))
-        webdav->supports_owner = true;
+        webdav->server = STORES_OWNER;
     else if (claimed || (status != 200 && status != 404))
         refuse(webdav, status);
 }
@@ -376,7 +407,8 @@ static bool read_shards(struct webdav_owner *webdav, int status, const char *tex
         return true;
     }
 
-    webdav->shards_read = webdav->claiming = false;
+    webdav->shards_read = false;
+    drop_claim(webdav);
     webdav->shards.step = WEBDAV_DONE;
     return false;
 }
@@ -416,7 +448,7 @@ bool webdav_owner_read(struct webdav_owner *webdav, const char *name, struct vol
         webdav->step = step == WRITE ? READ : step;
         if (status / 100 == 4) /* The server may have been replaced by a larder-volume. */
             webdav->step = HEALTH;
-        webdav->claiming = false;
+        drop_claim(webdav);
         return true;
     } else if (step == IDENTITY) {
         read_id(webdav, text, len);
@@ -425,7 +457,7 @@ bool webdav_owner_read(struct webdav_owner *webdav, const char *name, struct vol
         read_owner(webdav, status, text, len);
     } else {
         webdav->step = READ;
-        if (webdav->claiming && status / 100 != 2)
+        if (webdav->hold == CLAIMING && status / 100 != 2)
             refuse(webdav, status);
     }
 
@@ -440,7 +472,7 @@ bool webdav_owner_read(struct webdav_owner *webdav, const char *name, struct vol
     report->sharing->shard = webdav->shard;
     memcpy(report->id, webdav->id, sizeof report->id);
     if (webdav->step == READ) {
-        webdav->due_ms = loop_now_ms() + (webdav->claiming ? READ_BACK_MS : PERIOD_MS);
+        webdav->due_ms = loop_now_ms() + (webdav->hold == CLAIMING ? READ_BACK_MS : PERIOD_MS);
         report_owner(webdav, report);
     }
     return true;
@@ -454,7 +486,6 @@ void webdav_owner_write(struct webdav_owner *webdav, const struct owner *owner, 
         return;
 
     webdav->fresh = false;
-    webdav->written = true;
     webdav->owner = *owner;
     webdav->store_marker = webdav->shard > 1 && !webdav_shards_first(&webdav->shards);
     if (webdav->store_marker) {
@@ -462,8 +493,7 @@ void webdav_owner_write(struct webdav_owner *webdav, const struct owner *owner, 
         (void)snprintf(webdav->owner.master, sizeof webdav->owner.master, OWNER_RELEASED);
     }
 
-    webdav->claiming = claiming;
-    webdav->ours = !claiming;
+    webdav->hold = claiming ? CLAIMING : RENEWING;
     if (claiming)
         webdav->claimed_ms = loop_now_ms();
     webdav->step = WRITE;
@@ -482,22 +512,22 @@ bool webdav_owner_is_due(const struct webdav_owner *webdav)
 
 bool webdav_owner_has_claim(const struct webdav_owner *webdav)
 {
-    return webdav->claiming && webdav->step == WRITE;
+    return webdav->hold == CLAIMING && webdav->step == WRITE;
 }
 
 /* --- Releasing the volume --- */
 
-/* Handles the response to a release, and deletes the next of the `leftovers`, if any. */
+/* Handles the response to a release, and deletes the next of the release's leftovers, if any. */
 static void released(void *arg, struct http_call *call, enum status st)
 {
     struct webdav_owner *webdav = arg;
     int status = st ? 0 : http_call_status(call);
-    webdav->release_call = NULL;
+    webdav->release.call = NULL;
 
-    if (webdav->leftovers) {
-        webdav->leftovers--;
-        const char *file = webdav->leftovers ? OWNER_FILE : OWNER_LIST_FILE;
-        webdav->release_call = start(webdav, "DELETE", webdav->address, file, released, webdav);
+    if (webdav->release.leftovers) {
+        webdav->release.leftovers--;
+        const char *file = webdav->release.leftovers ? OWNER_FILE : OWNER_LIST_FILE;
+        webdav->release.call = start(webdav, "DELETE", webdav->address, file, released, webdav);
     }
 
     if (status / 100 != 2 && status != 404)
@@ -518,10 +548,10 @@ static void release_if_ours(void *arg, struct http_call *call, enum status st)
     size_t len = 0;
     int status = st ? 0 : http_call_status(call);
     const char *text = status == 200 ? http_call_body(call, &len) : "";
-    webdav->release_call = NULL;
+    webdav->release.call = NULL;
 
     if (status != 200 && status != 404) {
-        webdav->leftovers = 0;
+        webdav->release.leftovers = 0;
         released(webdav, call, st);
         return;
     }
@@ -530,50 +560,52 @@ static void release_if_ours(void *arg, struct http_call *call, enum status st)
         strcmp(text, buf_text(&webdav->text)) != 0)
         return;
 
-    owner_file(webdav->released_shard, file);
+    owner_file(webdav->release.shard, file);
+    bool deletes = webdav->release.action == DELETE_FILE;
     bool is_fresh = note_content(webdav, text, len);
     if (!is_fresh)
         read_for_release(webdav);
-    else if (webdav->leaves || status == 200)
-        webdav->release_call = start(webdav, webdav->leaves ? "DELETE" : "PUT", webdav->address,
-                                     file, released, webdav);
+    else if (deletes || status == 200)
+        webdav->release.call =
+            start(webdav, deletes ? "DELETE" : "PUT", webdav->address, file, released, webdav);
 }
 
 static void read_for_release(struct webdav_owner *webdav)
 {
     char file[OWNER_FILE_SIZE];
-    owner_file(webdav->released_shard, file);
-    webdav->release_call = start(webdav, "GET", webdav->address, file, release_if_ours, webdav);
+    owner_file(webdav->release.shard, file);
+    webdav->release.call = start(webdav, "GET", webdav->address, file, release_if_ours, webdav);
 }
 
 void webdav_owner_end(struct webdav_owner *webdav, bool leaves)
 {
     /* The shards' common files are deleted only if the volume leaves a store with shards, and does
-     * not belong to another store by now. `written` is enough to release a volume that leaves, or
-     * whose last read was too slow to confirm the owner. */
+     * not belong to another store by now. An earlier write is enough to release a volume that
+     * leaves, or whose last read was too slow to confirm the owner. */
     bool shared = leaves && shards_active(webdav->worker->master->shards);
-    bool ours = webdav->ours || (webdav->written && (leaves || webdav->slow_read));
+    bool ours =
+        webdav->hold == RENEWING || (webdav->hold != NOT_WRITTEN && (leaves || webdav->slow_read));
     const struct owner *first = webdav_shards_first(&webdav->shards);
     shared = shared && (!first || strcmp(first->store, webdav->owner.store) == 0);
-    if (!ours || webdav->release_call || !may_own(webdav->worker->master))
+    if (!ours || webdav->release.call || !may_own(webdav->worker->master))
         return;
 
-    webdav->ours = webdav->claiming = webdav->written = false;
+    webdav->hold = NOT_WRITTEN;
     if (!shared)
-        webdav->leftovers = 0;
+        webdav->release.leftovers = 0;
     else if (webdav->shard > 1)
-        webdav->leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
+        webdav->release.leftovers = 2; /* OWNER_FILE, then OWNER_LIST_FILE. */
     else
-        webdav->leftovers = 1; /* Only OWNER_LIST_FILE. */
+        webdav->release.leftovers = 1; /* Only OWNER_LIST_FILE. */
 
     webdav->step = HEALTH;
-    webdav->leaves = leaves;
-    webdav->released_shard = webdav->shard;
+    webdav->release.action = leaves ? DELETE_FILE : MARK_AS_RELEASED;
+    webdav->release.shard = webdav->shard;
     (void)snprintf(webdav->owner.master, sizeof webdav->owner.master, OWNER_RELEASED);
     read_for_release(webdav);
 }
 
 bool webdav_owner_is_idle(const struct webdav_owner *webdav)
 {
-    return !webdav->release_call;
+    return !webdav->release.call;
 }

@@ -7,11 +7,12 @@
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
+#include "master/volumes/webdav_limits.h"
 
 /* --- Single volumes, under the table's lock --- */
 
 /* Returns true if the volume is known not to support fragments. */
-static bool is_old(const struct volume *volume)
+static bool is_webdav(const struct volume *volume)
 {
     return volume->responded && volume->state != VOLUME_FOREIGN &&
            !(volume->features & FEATURE_FRAGMENTS);
@@ -60,7 +61,7 @@ static bool adds_space(const struct volumes *volumes, const struct volume *volum
 static bool is_among(const struct volumes *volumes, const struct volume *volume,
                      enum fragment_volumes which)
 {
-    return !volume->facts.removed && !is_old(volume) &&
+    return !volume->facts.removed && !is_webdav(volume) &&
            (which < FRAGMENT_KEEPING || volumes_keeps_replicas(volume, NULL)) &&
            (which < FRAGMENT_ACCEPTING || has_accepting_disk(volumes, volume));
 }
@@ -96,15 +97,11 @@ static const char *find_member(struct volumes *volumes, bool (*test)(const struc
     return name;
 }
 
-bool code_fit_has_old_volume(struct volumes *volumes, char why[CODE_FIT_WHY])
+bool code_fit_has_webdav(struct volumes *volumes, char why[CODE_FIT_WHY])
 {
-    const char *name = find_member(volumes, is_old);
+    const char *name = find_member(volumes, is_webdav);
     if (name)
-        (void)snprintf(why, CODE_FIT_WHY, "the volume %s %s", name,
-                       volumes_kind(volumes, name) == VOLUME_LARDER
-                           ? "runs a larder-volume that is too old for fragments; upgrade it"
-                           : "is a WebDAV server, such as nginx, which cannot store fragments; "
-                             "replace it with larder-volume");
+        webdav_explain_lack(name, "fragments", why, CODE_FIT_WHY);
     return name != NULL;
 }
 
@@ -143,7 +140,7 @@ bool code_fit_is_possible(struct volumes *volumes, struct code code, unsigned re
                           char why[CODE_FIT_WHY])
 {
     char name[CODE_TEXT];
-    if (code_fit_has_old_volume(volumes, why) ||
+    if (code_fit_has_webdav(volumes, why) ||
         !has_enough(volumes, FRAGMENT_MEMBERS, code, replicas, why))
         return false;
 

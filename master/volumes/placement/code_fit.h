@@ -22,7 +22,7 @@ struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes 
 
 /* Returns true if some volume has responded without FEATURE_FRAGMENTS, and then writes the volume's
  * name and what to do to `why`. */
-bool code_fit_has_old_volume(struct volumes *volumes, char why[CODE_FIT_WHY]) MUST_CHECK;
+bool code_fit_has_webdav(struct volumes *volumes, char why[CODE_FIT_WHY]) MUST_CHECK;
 
 /* Returns true if the store could hold `code` with all its volumes up. Otherwise, it writes the
  * reason and what to do. */

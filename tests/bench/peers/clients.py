@@ -1,4 +1,8 @@
-"""Uploads files with the AWS CLI, mc and rclone. Only the endpoint, its CA and the keys are configured."""
+"""Uploads files with the AWS CLI, mc and rclone. Only the endpoint, its CA and the keys are configured.
+
+The clients read random files from the page cache, and their whole run counts. tools/internal/clients.sh
+installs the AWS CLI and mc, and rclone must be in PATH. larder computes the MD5 of a multipart object after
+the upload, which raises the rate but saves no work, so the row's CPU time includes that MD5."""
 import os
 import random
 import shutil

@@ -1,4 +1,15 @@
-"""larder and MinIO on simulated machines, with TLS. Each machine has its own disks."""
+"""larder and MinIO on simulated machines, with TLS. Each machine has its own disks.
+
+A machine is a network namespace, and a disk is a new file system on a loop device with direct I/O. All
+machines and the load generator share the cores and one real disk, and the links have no limit or delay.
+Requests and parts go to the machines in turn, even with one client, so two thirds of them reach one of
+larder's followers. A row's CPU time is that of all processes on all machines, including etcd.
+
+larder runs with its defaults: three replicas, the console, the access log, and on three machines failover
+with etcd. MinIO runs without its console. With its default parity, it writes each byte twice.
+
+The disks of a slow layout are simulated in memory below XFS, and need /dev/fuse. They delay only flushes, so
+they model no seeks. Both stores get the same disks, and nearly every PUT waits for the slower ones."""
 import base64
 import contextlib
 import http.client

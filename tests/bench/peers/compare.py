@@ -17,6 +17,7 @@ import clients
 import idle
 import limits
 import load
+import slow_changes
 import stores
 import switch
 import usage
@@ -105,7 +106,7 @@ class Comparison:
             if reason := switch.missing():
                 raise Failure(reason)
             self.switch = switch.Switch()
-            rows, xfs_rows = workload.cluster_rows(seconds, keys, self.large), []
+            rows, xfs_rows = workload.cluster_rows(seconds, keys, self.large) + slow_changes.rows(seconds), []
         else:
             rows = workload.small_rows(seconds, keys) + workload.large_rows(seconds, self.large)
             xfs_rows = workload.xfs_rows(self.xfs_size)

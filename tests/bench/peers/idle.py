@@ -1,4 +1,8 @@
-"""Measures the CPU time and the disk accesses of idle clusters. All of them are watched at the same time."""
+"""Measures the CPU time and the disk accesses of idle clusters. All of them are watched at the same time.
+
+The stores are nearly empty. The `idle-disks-` rows count the accesses to the busiest disk that is not a
+machine's first, because the first has the index and never sleeps. The figures are means, because some of
+MinIO's work recurs only once a minute. BENCH_SECONDS does not change the times."""
 import time
 
 from servers import cpu_seconds_of, retry

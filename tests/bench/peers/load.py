@@ -12,14 +12,14 @@ JOB_TIMEOUT = 120  # seconds
 
 def build(binary):
     if not shutil.which("go"):
-        raise Failure("cannot build the load generator, because `go` is not in PATH. Install Go 1.22 or "
+        raise Failure("cannot build the load generator, because `go` is not in PATH. Install Go 1.27 or "
                       "later, for example from https://go.dev/dl/ or conda-forge's package `go`.")
     try:
         run("go", "build", "-buildvcs=false", "-o", binary, ".", timeout=600,
             cwd=Path(__file__).resolve().parent / "s3load",
             env=os.environ | {"GOTOOLCHAIN": "local", "GOPROXY": "off", "CGO_ENABLED": "0"})
     except Failure as error:
-        raise Failure(f"cannot build the load generator, which needs Go 1.22 or later: {error}") from None
+        raise Failure(f"cannot build the load generator, which needs Go 1.27 or later: {error}") from None
 
 
 class Load:

@@ -1,4 +1,9 @@
-"""How each store of the comparison is configured and started."""
+"""How each store of the comparison is configured and started.
+
+Each store starts empty and runs alone, on loopback. All its copies share one file system. Its memory is the
+sum of its processes' peak resident sizes, so a shared library counts once for each process. Its CPU time
+includes the background work after a row that writes, but not kernel threads. SeaweedFS syncs nothing, so
+compare it with `larder-nosync`."""
 import json
 import re
 import socket

@@ -8,7 +8,7 @@ from servers import MIB, Failure
 from stores import STORES
 from workload import (CLUSTER_TARGETS, IDLE_BASE, IDLE_CPU, IDLE_DISKS, IDLE_TARGETS, LATENCY, MEMORY_TARGET,
                       MULTIPART_TARGET, ONE_DISK, PUT_CPU_TARGET, READ_TARGET, SYSCALL_TARGET,
-                      TWO_REPLICA_TARGETS, WRITTEN_TARGET, XFS_TARGET)
+                      TWO_REPLICA_TARGETS, WRITER_TARGETS, WRITTEN_TARGET, XFS_TARGET)
 
 SETUPS = ("one", "redundant")
 CLUSTER = "cluster"  # This setup has its own rows and targets.
@@ -20,6 +20,10 @@ def figure(number):
     if number is None:
         return "-"
     return f"{number:,.0f}" if number >= 100 else f"{number:.3g}"
+
+
+def writers_rate(result):
+    return result["beside"]["ops"] / result["beside"]["seconds"]
 
 
 def table(headings, lines):
@@ -121,7 +125,7 @@ class Results:
                 lines.append(milliseconds(row, "Complete, ms", lambda r: r["complete"]))
             if "Beside" in row.job:
                 lines.append(detail(row, "GETs/s", lambda r: r["ops"] / r["seconds"]))
-                lines.append(detail(row, "PUTs/s", lambda r: r["beside"]["ops"] / r["beside"]["seconds"]))
+                lines.append(detail(row, "PUTs/s", writers_rate))
             else:
                 lines.append(milliseconds(row, "CPU, ms/op", lambda r: r["cpu"] / r["ops"]))
             if row.counts_bytes:
@@ -136,9 +140,9 @@ class Results:
         lines.append(line("turns", "", lambda c: str(self.turns(c))))
         return table(["Row", "Unit", *(heading(*column) for column in self.columns)], lines)
 
-    def ratio(self, row, store, setup, larder="larder"):
+    def ratio(self, row, store, setup, larder="larder", value=None):
         """Returns larder's figure divided by that of the other store, or None if either is missing."""
-        own, other = (self.average((name, setup), row) for name in (larder, store))
+        own, other = (self.average((name, setup), row, value) for name in (larder, store))
         return own / other if own is not None and other else None
 
     def ratios(self, others):
@@ -164,6 +168,10 @@ class Results:
                            f"at most {target}", lambda ratio, target=target: ratio <= target)
             elif target:
                 yield line(f"{row.title}, ratio to MinIO", self.ratio(row, "minio", column[1]),
+                           f"at least {target}", lambda ratio, target=target: ratio >= target)
+            if target := WRITER_TARGETS.get(row.name):
+                yield line(f"{row.title}, ratio to MinIO's PUTs",
+                           self.ratio(row, "minio", column[1], value=writers_rate),
                            f"at least {target}", lambda ratio, target=target: ratio >= target)
             if (TWO_REPLICAS, column[1]) in self.columns and (target := TWO_REPLICA_TARGETS.get(row.name)):
                 yield line(f"{row.title}, with two replicas, ratio to MinIO",

@@ -1,4 +1,10 @@
-"""Measures the memory of simulated machines, and the system calls of processes."""
+"""Measures the memory of simulated machines, and the system calls of processes.
+
+A machine's memory is the proportional set size that it would have with its own kernel: the anonymous memory
+of its processes, plus each resident page of their mapped files, counted once. The rest of the page cache does
+not count. The reported peak leaves out idle stores, other layouts, and the conversion to fragments.
+
+If perf cannot count system calls, strace does, which slows the servers down and can thus change the count."""
 import contextlib
 import mmap
 import os

@@ -12,9 +12,10 @@ XFS_TARGET = 0.5  # seconds
 # The ratios to MinIO on simulated machines. A rate must be at least this, and a latency at most.
 CLUSTER_TARGETS = {"put-large": 0.9, "get-large": 2.0, "multipart": 0.8, "get-coded": 0.65,
                    "get-beside-1": 0.5, "get-beside-8": 0.25, "delete-4K": 0.95,
-                   "hard-put-one": 0.8, "hard-put-three": 0.7,
+                   "hard-put-one": 0.8, "hard-put-three": 0.7, "hard-put-eight": 0.75, "put-4K-c32": 2.5,
                    "upload-aws": 1.1, "upload-mc": 1.1, "upload-rclone": 1.0, "upload-files": 1.1,
                    "upload-long": 1.2}
+WRITER_TARGETS = {"get-beside-8": 0.8}  # These are for the rate of the PUTs beside the GETs.
 TWO_REPLICA_TARGETS = {"put-large": 1.1, "multipart": 1.0}  # That store runs only these rows.
 WRITTEN_TARGET, READ_TARGET = 1.15, 0.1  # bytes per uploaded byte, on one disk
 SYSCALL_TARGET = 350  # per uploaded MiB, on three machines
@@ -157,9 +158,13 @@ def slow_disk_rows(seconds):
            "Seconds": 3 * seconds}
     hard = {"flush_ms": (1, 8), "before": put | {"Name": "before-single"} | exactly(2 * MACHINES)}
     title, three = "PUT 4 KiB, 1 client, hard disks, ", Layout(slow=True)
+    one = Layout(1, 4, slow=True)
+    eight = put | {"Name": "eight", "Clients": 8, "Min": 16}
     return [Row("hard-put-three", title + "three machines", "/s", put, layout=three, **hard),
             beside_row(8, "8 writers, flushes of 5 ms", seconds, layout=three, flush_ms=(5, 5)),
-            Row("hard-put-one", title + "one machine", "/s", put, layout=Layout(1, 4, slow=True), **hard)]
+            Row("hard-put-one", title + "one machine", "/s", put, layout=one, **hard),
+            Row("hard-put-eight", "PUT 4 KiB, 8 clients, flushes of 8 ms, one machine", "/s", eight,
+                layout=one, flush_ms=(8, 8), before=eight | {"Name": "before-eight"} | exactly(16))]
 
 
 def client_row(name, title, client, sizes):

@@ -18,23 +18,21 @@ import time
 
 from command_runner import FAILURE, run_command
 from following import SAME_MTIME, SAME_TIME, FollowCase
-from harness import build_release, from_release, quote
+from harness import BIN, build_release, quote
 from kinds import OLD_MS, import_claim
 from s3 import endpoint_of
 from waiting import wait_for
 
-# These are commits.
-RELEASE_1_1 = "48906a19"
-RELEASE_1_3 = "bcd1197c"
+RELEASE_1_3 = "bcd1197c"  # This is a commit.
 
 EXIT_SOURCE_IS_EMPTY = 2
 
 
 class DisasterTest(FollowCase):
-    def start_copy(self, *options, objects, **how):
+    def start_copy(self, *options, objects, source_release=None, **how):
         """Starts both stores, writes the objects old/0, old/1 and so on, and returns a running follower
         that has copied them."""
-        self.start_stores()
+        self.start_stores(source_release=source_release)
         for number in range(objects):
             self.put_photo(f"old/{number}")
         return self.follow_until_complete(*options, "store:", "copy:", **how)
@@ -70,11 +68,6 @@ class DisasterTest(FollowCase):
     def put_and_wait_for_copy(self, follower, name):
         self.put_photo(name)
         follower.wait("the new object is copied", lambda: self.count_copies(name))
-
-    def downgrade_to_master_without_history(self):
-        self.source.master.stop()
-        self.source.master.argv = from_release(build_release(RELEASE_1_1), self.source.master.argv)
-        self.source.start_master()
 
     def forget_history(self):
         shutil.rmtree(self.home / ".local/state/larder")
@@ -183,7 +176,8 @@ class DisasterTest(FollowCase):
 
     def test_the_history_that_an_earlier_release_has_saved(self):
         """That history still vouches for deletions that the follower has not seen."""
-        self.start_copy(objects=3, programs=build_release(RELEASE_1_3)).stop()
+        self.start_copy(objects=3, source_release=build_release(RELEASE_1_3)).stop()
+        self.source.restart_as(BIN)
         self.delete_photo("old/0")
         self.delete_photo("old/1")
 
@@ -303,26 +297,6 @@ class DisasterTest(FollowCase):
         self.replace_source_with_empty_store()
         self.start_follower("--allow-deletions", "1", "store:", "copy:").assert_exits(EXIT_SOURCE_IS_EMPTY)
         self.assertEqual(self.contents(self.target), {"photos/third": b"3"})
-
-    def test_allow_empty_that_was_left_in_a_service_erases_nothing(self):
-        """The history is unknown, because the new store has an older master."""
-        arguments = "--allow-empty", "store:", "copy:"
-        self.start_stores()
-        self.put_photo("a")
-        self.copy_and_stop(*arguments)
-        self.wait_for_next_second()
-        self.replace_source_with_empty_store()
-        self.downgrade_to_master_without_history()
-
-        # The empty store deletes nothing.
-        follower = self.start_follower(*arguments)
-        wait_for("the follower stamps or exits", lambda: follower.stamp_time() or follower.process.poll())
-        self.assertEqual(self.count_copies(), 1)
-        follower.assert_exits(EXIT_SOURCE_IS_EMPTY)
-
-        # Its first object overwrites nothing.
-        self.expect(self.source.put("/photos/a", b"replaced"), 201)
-        self.assert_new_follower_withholds(*arguments, message="overwrites_withheld")
 
     def test_a_running_rclone_cannot_read_a_replaced_source(self):
         self.start_stores()
@@ -493,22 +467,6 @@ class DisasterTest(FollowCase):
         self.delete_photo("old/0")
 
         self.assert_new_follower_withholds_one_deletion(masters=wrong_master)
-
-    def test_an_older_master(self):
-        """Without a history from the master, the follower makes only the deletions that it has seen."""
-        follower = self.start_copy(objects=3)
-        self.downgrade_to_master_without_history()
-        self.catch_up(follower)
-
-        # The running follower sees a deletion and an overwrite.
-        self.delete_photo("old/0")
-        self.put_photo("old/1")
-        self.assert_copy_catches_up(follower)
-
-        # The stopped follower misses a deletion.
-        follower.stop()
-        self.delete_photo("old/1")
-        self.assert_new_follower_withholds_one_deletion()
 
     def test_a_restored_index(self):
         """The restored index lacks `newer` until a repair, so not even --allow-deletions deletes its copy."""

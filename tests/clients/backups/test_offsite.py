@@ -268,8 +268,7 @@ class OffsiteTest(ServerTest):
         self.assertEqual(self.contents(new), before)
 
     def check_that_offsite_setup_adopts_the_copy(self, source):
-        """The setup keeps the record that proves that the source is the same store, so it may copy a
-        deletion that happened since the last run."""
+        """The setup converts the copy without copying an object again."""
         self.expect(source.s3().delete("/files/by-day"), 204)
         setup = "LARDER_CONFIG_DIR=/etc/larder larder offsite setup vault: --nightly"
 
@@ -281,4 +280,4 @@ class OffsiteTest(ServerTest):
         # The unit no longer needs the access key that was made by hand.
         self.run_lines("larder key remove reader", "echo x | larder put files/by-day", store=source)
         self.start_service("larder-offsite-nightly").assert_exits(0)
-        self.assertEqual(self.run_lines("rclone cat vault:files/by-day").stdout, "x\n")
+        self.assertEqual(self.run_lines("rclone cat vault:files --include 'by-day~*'").stdout, "x\n")

@@ -15,6 +15,7 @@ from availability import await_status
 from clocks import DAY, Clock
 from command_runner import ANY
 from console import Console
+from copy_reader import current_objects
 from failover import FailoverTest, status
 from following import Follower
 from harness import fetch
@@ -26,10 +27,6 @@ from waiting import wait_for
 MINUTE = 60
 HOUR = 3600
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
-
-
-def copied(target):
-    return {f"/photos/{path.name}": path.read_bytes() for path in target.glob("photos/*")}
 
 
 def decode_token(token):
@@ -89,12 +86,12 @@ class Night(ServerTest):
         self.await_attempt(service, "no master responds")
 
         store.start("a", env=ROOT_KEY)
-        self.assertEqual(copied(target), early_objects)
+        self.assertEqual(current_objects(target), early_objects)
 
         clock.shift(12 * MINUTE)  # It is 03:15, and a failed night is retried after 15 minutes.
         self.await_attempt(service, "The copy is complete", count=2)
         service.stop()
-        self.assertEqual(copied(target), early_objects | late_objects)
+        self.assertEqual(current_objects(target), early_objects | late_objects)
 
 
 @needs_rclone
@@ -152,7 +149,7 @@ class LostLeader(FailoverTest):
             others[0].run_larder("rm", "photos/0")
             del self.stored["/photos/0"]
             self.assertIn("1 object copied, 1 deleted", site.larder("offsite", "run", "--once"))
-            self.assertEqual(copied(target), self.stored)
+            self.assertEqual(current_objects(target), self.stored)
             for machine in others:
                 self.await_metric(machine, overdue=0)
 
@@ -160,7 +157,7 @@ class LostLeader(FailoverTest):
             token = self.token_from(others[1])
             target = new_directory(self)
             output = Host(self).larder("offsite", "setup", target, "--name", "second", data=token)
-            self.assertEqual(copied(target), self.stored)
+            self.assertEqual(current_objects(target), self.stored)
             self.assertIn("The copy is complete", output)
             self.assertNotIn("will not show", output)
             self.await_status(others[0], "second (continuous) last succeeded")

@@ -1,9 +1,8 @@
 """A copy keeps running through routine administration and an upgrade, and a failure shows at once.
 
 `larder offsite setup` configures a continuous copy to the directory `self.target`, or with --nightly a daily
-one. A *night* is one run of a nightly copy, and also the state of that run, which the target can keep. The
-copy's *history*, in ~/.local/state/larder, proves that the store is still the one that was copied. Without
-that proof, the copy withholds deletions.
+one. A *night* is one run of a nightly copy, and also the state of that run, which the target keeps. If the
+store may have lost objects, the copy *holds* its last night before that.
 
 start_store() creates `self.store` with the objects `self.stored`, which are /photos/0 to /photos/2, and
 `self.host`, which runs commands on the store's machine and returns their output.
@@ -12,9 +11,12 @@ import base64
 import json
 import os
 import re
+from pathlib import Path
 
+from access_logs import lines
 from block_devices import works
-from command_runner import run_command
+from command_runner import ANY, run_command
+from copy_reader import current_objects, nights_of
 from following import Follower
 from harness import build_release, free_port
 from offsite_drill import Host, needs_rclone, new_directory
@@ -23,7 +25,7 @@ from tcp_relay import TcpRelay
 
 RELEASE_1_6 = "dd3da6e7"  # This is a commit.
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
-NIGHT = r"(?m)^  (\d{4}-\S+Z)$"  # This is how `larder offsite status` lists a night that it has kept.
+NIGHT = r"(?m)^  (\d{4}-\S+Z) "  # This is how `larder offsite status` lists a night that it has kept.
 S3_PORT_OFFSET = 10  # A test machine's S3 endpoint is this many ports above its master.
 READ_ONLY = {"GET": 200, "PUT": 403, "DELETE": 403}
 LOCKED_OUT = {"GET": 403, "PUT": 403, "DELETE": 403}
@@ -93,7 +95,7 @@ class CopyTest(ServerTest):
         return service
 
     def copied(self):
-        return {f"/photos/{path.name}": path.read_bytes() for path in self.target.glob("photos/*")}
+        return current_objects(self.target)
 
     def delete_one_object_and_add_another(self):
         oldest = next(iter(self.stored))
@@ -149,6 +151,58 @@ class Credentials(CopyTest):
         self.assertIn("get a new token", site.larder("offsite", "run", "--once", exit_status=1))
         self.assertNotIn("offsite-", site.larder("key", "list"))
 
+    def test_the_status_changes_no_secret_key(self):
+        self.start_store()
+        self.set_up_copy("--nightly")
+        access_key, _ = self.saved_key()
+        self.rotate_all()
+        configuration = (self.host.home / "offsite.json").read_text()
+        rotated_secret_key = re.search(rf"(?m)^{access_key} +(\S+)", (self.host.home / "keys").read_text())[1]
+
+        output = self.copy_status(exit_status=1)
+
+        self.assertIn("next attempt renews", output)
+        self.assertEqual((self.host.home / "offsite.json").read_text(), configuration)
+        self.assertEqual(self.statuses_for((access_key, rotated_secret_key)), READ_ONLY)
+
+        # The access key was due for a renewal, which the job makes.
+        self.assertIn("larder has renewed it", self.run_night())
+        self.assertEqual(self.statuses_for((access_key, rotated_secret_key)), LOCKED_OUT)
+        self.copy_status()
+
+    def test_one_job_talks_to_two_stores_with_different_cas(self):
+        """When a copy fails, its job asks the store on its own machine whether that is the copied store."""
+        self.start_store()
+        site = Host(self).start_store()
+        site.server.stop()
+        site.server.start("disk", "--access-log", "all", env=ROOT_KEY)
+        token = self.store.run_larder("offsite", "token").stdout
+        site.larder("offsite", "setup", self.target, "--name", "far", data=token)
+        configuration = (site.home / "offsite.json").read_text()
+        access_key = re.search(r"offsite-\w+", self.store.run_larder("key", "list").stdout)[0]
+        self.assertNotEqual(Path(site.ca).read_text(), Path(self.store.settings["tls-ca"]).read_text())
+
+        def site_has_told_its_id():
+            """The ID is in the response to a listing of @larder."""
+            requests = lines(site.server.home / "access-log")
+            return any(request["bucket"] == "@larder" and request["status"] == 200 for request in requests)
+
+        # The token fails, so the job connects with the CA and the cluster secret of the site's store.
+        self.assertFalse(site_has_told_its_id())
+        self.store.run_larder("key", "add", access_key, "--update", "--status", "disabled")
+        service = Follower(self, [LARDER, "offsite", "run"], site.env, site.home / "stamp")
+        service.wait("the site's store accepts the job's request", site_has_told_its_id)
+
+        # The same process goes on with the other store's CA and access key.
+        self.store.run_larder("key", "add", access_key, "--update", "--status", "enabled")
+        self.store.run_larder("put", "/photos/new", "-", data=b"new")
+        service.wait("the copy continues", lambda: "The copy is complete" in service.log())
+        service.stop()
+
+        self.assertEqual(self.copied(), self.stored | {"/photos/new": b"new"})
+        self.assertEqual((site.home / "offsite.json").read_text(), configuration)
+        self.assertNotIn("offsite", site.larder("key", "list"))
+
     def assert_not_renewed_after(self, *changes):
         """Changes the copy's access key with these options of `larder key add`, and then rotates it."""
         access_key, secret_key = self.saved_key()
@@ -192,8 +246,7 @@ class Credentials(CopyTest):
                          "--root-password-file", self.host.home / "password")
         self.delete_one_object_and_add_another()
         service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
-        names = sorted(map(os.path.basename, self.stored))
-        service.wait("the copy has the change", lambda: sorted(os.listdir(self.target / "photos")) == names)
+        service.wait("the copy has the change", lambda: self.copied() == self.stored)
         service.stop()
 
         self.assertEqual(self.statuses_for(self.saved_key()), READ_ONLY)
@@ -260,32 +313,29 @@ class Status(CopyTest):
 
         self.assertRegex(self.store_status(), "warning: the offsite copy usb .*last attempt failed")
 
-    def test_a_continuous_copy_shows_what_it_withholds(self):
+    def test_a_continuous_copy_holds_what_a_rebuilt_store_lacks(self):
         self.start_store()
         self.set_up_copy()
 
-        # Without its history, the copy does not dare to delete an object that the store lacks.
-        for history in (self.host.home / ".local/state/larder").glob("follow-*"):
-            history.unlink()
+        # After a rebuild, the copy cannot tell a deleted object from a lost one.
         self.store.run_larder("rm", "photos/2")
-
-        service = Follower(self, [LARDER, "offsite", "run"], self.host.env, self.host.home / "stamp")
-        service.wait("the store warns", lambda: "attempt failed" in self.store_status())
-        self.assertRegex(self.copy_status(exit_status=1), "deletions_withheld.*--allow-deletions 1")
+        self.rebuild_index()
+        service = self.start_service()
+        self.assertRegex(self.copy_status(), "(?s)is held.*--allow-deletions 1")
 
         # The errors of an outage disappear when it ends, and the advice stays.
-        outage = "check the history of SOURCE"
         outcome = next(self.host.home.rglob("offsite.outcome"))  # This file has the last attempt's errors.
         self.store.stop()
-        service.wait("the outage is recorded", lambda: outage in outcome.read_text())
+        service.wait("the outage is recorded", lambda: json.loads(outcome.read_text())["messages"])
         self.store.start("a", env=ROOT_KEY)
-        service.wait("the outage is forgotten", lambda: outage not in outcome.read_text())
-        service.wait("the advice is back", lambda: "--allow-deletions 1" in outcome.read_text())
-
-        # When the store has the object again, nothing is left to withhold.
-        self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
-        service.wait("the warning ends", lambda: "attempt failed" not in self.store_status())
+        service.wait("the outage is forgotten", lambda: not json.loads(outcome.read_text())["messages"])
         service.stop()
+        self.assertIn("--allow-deletions 1", self.copy_status(exit_status=ANY))
+
+        # When the store has the object again, nothing is left to hold.
+        self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
+        self.run_night()
+        self.assertNotIn("is held", self.copy_status(exit_status=ANY))
 
     def test_a_rebuilt_store_learns_of_its_continuous_copy(self):
         self.start_store()
@@ -318,7 +368,7 @@ class Status(CopyTest):
         (self.host.home / "offsite.json").write_text('{"name": "usb",\n"nightly": true,}')
         self.assertRegex(self.copy_status(exit_status=1), "not valid JSON.*line 2")
 
-    def test_a_name_that_is_not_utf8_is_reported_and_the_rest_is_copied(self):
+    def test_a_name_that_is_not_utf8_is_copied(self):
         self.start_store()
         files = new_directory(self)
         (files / os.fsdecode(b"M\xfcller")).write_text("Latin-1")
@@ -326,8 +376,9 @@ class Status(CopyTest):
         self.assertIn("/archive/M%FCller is not UTF-8", finished.stderr)
         self.assertIn("M%FCller", self.store.run_larder("ls", "s3://archive/").stdout)
 
-        self.assertRegex(self.set_up_copy("--nightly", exit_status=1), "/archive/M%FCller.*larder mv")
-        self.assertEqual(self.copied(), self.stored)
+        self.set_up_copy("--nightly")
+
+        self.assertEqual(self.copied(), self.stored | {os.fsdecode(b"/archive/M\xfcller"): b"Latin-1"})
 
 
 class Export(CopyTest):
@@ -367,22 +418,6 @@ class TwoDisks(CopyTest):
         self.unplug()
         run_command("mount", "--bind", disk, self.target.parent)
 
-    def reboot(self):
-        """Restarts the store, and makes the saved boot IDs those of an earlier boot.
-
-        A disk's seal repeats the history, and proves that the disk is unchanged since its last night.
-        """
-        with open("/proc/sys/kernel/random/boot_id") as file:
-            this_boot = file.read().strip()
-        earlier_boot = os.urandom(8).hex()
-        histories = (self.host.home / ".local/state/larder").glob("follow-*")
-        seals = [disk / "copy/@larder/seal" for disk in self.disks]
-        for file in *histories, *seals:
-            file.write_text(file.read_text().replace(this_boot, earlier_boot))
-
-        self.store.stop()
-        self.store.start("a", env=ROOT_KEY)
-
     def set_up_disks(self, *options):
         """Starts the store, and sets up the copy on both of `self.disks`. The second stays plugged in."""
         self.disks = self.new_disk(), self.new_disk()
@@ -392,14 +427,16 @@ class TwoDisks(CopyTest):
             self.plug(disk)
             self.set_up_copy(*options)
 
-    def test_they_take_turns_across_reboots(self):
+    def test_they_take_turns_across_restarts_of_the_store(self):
         self.set_up_disks("--nightly")
         first, second = self.disks
 
         for disk in first, second, first:
-            self.reboot()
+            self.store.stop()
+            self.store.start("a", env=ROOT_KEY)
             self.plug(disk)
             self.assert_next_night_copies_a_change()
+            self.assertNotIn("is held", self.copy_status())
 
     def test_a_setup_without_either_disk_is_refused(self):
         self.set_up_disks("--nightly")
@@ -436,15 +473,16 @@ class Upgrade(CopyTest):
             self.restore()
             self.assert_readable(self.store, self.stored)
 
-        with self.subTest("it keeps its history, and survives a rotation"):
+        with self.subTest("it is converted, and survives a rotation"):
             self.rotate_all()
             self.assert_next_night_copies_a_change()
 
-        with self.subTest("it keeps nights only when asked"):
+        with self.subTest("it keeps more than two nights only when asked"):
+            self.run_night()
             self.set_up_copy("--nightly")
-            self.assertEqual(list(self.target.glob("@larder/nights/*")), [])
+            self.assertEqual(len(nights_of(self.target)), 2)
 
-            # The status advises a command that turns the nights on.
+            # The status advises a command that keeps more.
             advice = re.search("run: larder (.*)", self.copy_status())[1]
             self.host.larder(*advice.replace("TARGET", str(self.target)).split())
 

@@ -1,9 +1,7 @@
 """`larder offsite` sets up, runs and removes a copy, and no mistake makes it delete anything.
 
-The copy is the directory `self.target`. Its *marker*, @larder/copy.json, names the store that was copied. The
-copy's *history*, in ~/.local/state/larder, proves that the store is still that one. Without that proof, the
-copy withholds deletions. A *token* has the store's addresses, its CA and an access key, for a copy at another
-site.
+The copy is the directory `self.target`. Its *marker*, @larder/copy.json, names the store that was copied. A
+*token* has the store's addresses, its CA and an access key, for a copy at another site.
 """
 import base64
 import json
@@ -16,6 +14,7 @@ import unittest
 
 import procedures
 from command_runner import run_command
+from copy_reader import contents_of_files, current_objects, lists_of, read_list
 from failover import FailoverTest
 from following import Follower
 from harness import BIN, COMPLAINTS
@@ -68,7 +67,7 @@ class Site:
         self.assertEqual(snapshot(self.target), before)
 
     def copied(self):
-        return {f"/photos/{path.name}": path.read_bytes() for path in self.target.glob("photos/*")}
+        return current_objects(self.target)
 
     def install_rclone_script(self, script):
         """With PATH=$HOME:$PATH, this script runs instead of rclone. It can call the real one as $rclone."""
@@ -76,15 +75,14 @@ class Site:
         wrapper.write_text(f"#!/bin/sh\nrclone={shutil.which('rclone')}\n{script}\n")
         wrapper.chmod(0o755)
 
-    def run_night_that_is_killed_before_any_object(self):
-        self.install_rclone_script("""
-            case " $* " in *" copy "*)
-                kill -KILL $PPID
-                exit
-            esac
-            exec $rclone "$@"
-            """)
-        self.run_at_site("PATH=$HOME:$PATH larder offsite run --once", exit_status=1)
+    def settings_that_arrived_with(self, key):
+        """Returns the buckets' settings as of the first list that has the key."""
+        settings = None
+        for head, lines in map(read_list, lists_of(self.target)):
+            settings = head.get("buckets", settings)
+            if any(line.get("key") == key for line in lines):
+                return settings
+        self.fail(f"no list has {key}")
 
     def set_bucket_policy(self, statement):
         """Gives the source's bucket photos a policy with one statement, and returns the policy's text."""
@@ -107,19 +105,17 @@ class Setup(Site, ServerTest):
         self.create_site(self.start_store(objects(3)))
 
     def test_a_nightly_copy_from_setup_to_removal(self):
-        # This key is in no bucket, so the copy cannot include it.
-        self.fill(self.source, {"/greeting": b"hello"})
+        outside_buckets = self.fill(self.source, {"/greeting": b"hello"})
 
-        # The setup works despite AWS_CA_BUNDLE, which breaks rclone 1.60, and explains what it has done.
-        setup = self.run_at_site("AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb")
-        self.assertIn("lacks 1 object outside any bucket", setup.stdout)
-        for part in "night for 30 days", "larder key export", "3 objects copied, 0 deleted", "offsite run":
+        # The setup explains what it has done.
+        setup = self.run_at_site("larder offsite setup ./copy --nightly --name usb")
+        for part in "night for 30 days", "access keys", "4 objects copied, 0 deleted", "offsite run":
             self.assertIn(part, setup.stdout)
         self.assertEqual((self.home / "etc/offsite.json").stat().st_mode & 0o777, 0o600)
         status = self.run_at_site("larder offsite status")
         self.assertIn("usb (nightly) last succeeded", status.stdout)
 
-        # A second setup keeps the history, and replaces the access key.
+        # A second setup continues the copy, and replaces the access key.
         self.source.run_larder("rm", "photos/2")
         setup = self.run_at_site("larder offsite setup ./copy/ --nightly")
         self.assertIn("0 objects copied, 1 deleted", setup.stdout)
@@ -132,62 +128,42 @@ class Setup(Site, ServerTest):
         self.assertNotIn("offsite-", self.source.run_larder("key", "list").output)
         status = self.run_at_site("larder offsite status", exit_status=1)
         self.assertIn("knows of no copy", status.stdout)
-        self.assertEqual(self.copied(), objects(2))
+        self.assertEqual(self.copied(), objects(2) | outside_buckets)
 
-    def reboot(self, history):
-        """Restarts the store, and makes the saved boot IDs those of an earlier boot.
+    def test_a_restart_of_the_store_holds_no_night(self):
+        self.run_at_site("larder offsite setup ./copy --nightly")
+        self.source.run_larder("rm", "photos/2")
 
-        The target's seal repeats the history. If the two match, no snapshot has hidden a later copy.
-        """
-        self.source.stop()
         # While the store is down, a run must exit with 1. The unit would not retry after exit status 2.
+        self.source.stop()
         self.run_at_site("larder offsite run --once", exit_status=1)
-        boot = json.loads(history.read_text())["boot"]
-        for file in history, self.target / "@larder/seal":
-            file.write_text(file.read_text().replace(boot, "earlier"))
         self.source.start("a", env=ROOT_KEY)
 
-    def test_a_reboot_withholds_deletions_only_if_a_snapshot_may_have_returned(self):
-        self.run_at_site("larder offsite setup ./copy --nightly")
-        (history,) = (self.home / ".local/state/larder").iterdir()
-
-        # After an ordinary reboot, the deletion is copied.
-        self.source.run_larder("rm", "photos/2")
-        self.reboot(history)
         night = self.run_at_site("larder offsite run --once")
         self.assertIn("1 deleted", night.stdout)
+        self.assertEqual(list(self.target.glob("@larder/lists/*-held")), [])
 
-        # The history returns from a snapshot that precedes a copy, which was killed while it wrote.
-        snapshot_of_history = history.read_text()
-        self.run_night_that_is_killed_before_any_object()
-        history.write_text(snapshot_of_history)
-        self.source.run_larder("rm", "photos/1")
-        self.reboot(history)
-        night = self.run_at_site("larder offsite run --once", exit_status=1)
-        self.assertIn("deletions_withheld", night.stderr)
-        self.assertEqual(self.copied(), objects(2))
-
-    def test_an_incomplete_copy_has_the_deny_that_protects_its_objects(self):
+    def test_the_first_list_with_an_object_has_the_deny_that_protects_it(self):
         self.run_at_site("larder offsite setup ./copy --nightly")
         policy = self.set_bucket_policy({"Effect": "Deny", "Principal": {"AWS": "app"},
                                          "Action": "s3:GetObject", "Resource": "arn:aws:s3:::photos/*"})
+        self.fill(self.source, {"/photos/secret": b"private"})
 
-        self.run_night_that_is_killed_before_any_object()
+        self.run_at_site("larder offsite run --once")
 
-        saved_settings = json.loads((self.target / "@larder/settings.json").read_text())
-        self.assertEqual(saved_settings, [{"bucket": "photos", "policy": policy}])
+        self.assertEqual(self.settings_that_arrived_with("/photos/secret"),
+                         [{"bucket": "photos", "policy": policy}])
 
     def test_a_bucket_is_closed_in_the_copy_before_its_next_object_arrives(self):
         self.source.run_larder("bucket", "photos", "--public", "on")
         self.run_at_site("larder offsite setup ./copy")
-        settings = self.target / "@larder/settings.json"
-        self.assertIn("Allow", settings.read_text())
+        self.assertIn("Allow", str(self.settings_that_arrived_with("/photos/0")))
         service = self.start_service()
 
         self.source.run_larder("bucket", "photos", "--public", "off")
         self.fill(self.source, {"/photos/secret": b"private"})
-        service.wait("the object is copied", (self.target / "photos/secret").exists)
-        self.assertNotIn("Allow", settings.read_text())
+        service.wait("the object is copied", lambda: "/photos/secret" in self.copied())
+        self.assertNotIn("Allow", str(self.settings_that_arrived_with("/photos/secret")))
 
     def test_a_deny_for_everyone_must_exempt_the_token(self):
         def allow_only(*names):
@@ -203,43 +179,40 @@ class Setup(Site, ServerTest):
         self.run_at_site("larder offsite setup ./copy <token")
         self.assertEqual(self.copied(), objects(3))
 
-    def test_objects_that_a_directory_cannot_hold_are_named_last(self):
+    def test_objects_whose_names_no_file_can_have_are_copied(self):
         below_a_file = "/photos/0/child"
         with_empty_component = "/photos/a//b"
         too_long = "/photos/" + "y" * 300
-        self.fill(self.source, dict.fromkeys([below_a_file, with_empty_component, too_long], b"x"))
+        odd = self.fill(self.source, dict.fromkeys([below_a_file, with_empty_component, too_long], b"x"))
 
-        setup = self.run_at_site("larder offsite setup ./copy", exit_status=1)
+        self.run_at_site("larder offsite setup ./copy")
 
-        self.assertRegex(setup.stderr, "(?s)logged as 'skipped'.*TARGET cannot hold.*not copied: /photos/y")
-        self.assertRegex(setup.stderr, "not copied: /photos/0")
-        self.assertNotIn("doesn't belong", setup.output)
-
-        status = self.run_at_site("larder offsite status", exit_status=1)
-        self.assertRegex(status.stderr, "(?s)TARGET cannot hold.*copied: /photos/y")
+        self.assertEqual(self.copied(), objects(3) | odd)
 
     def test_no_client_can_plant_a_setuid_file(self):
-        """rclone would apply the metadata `mode` to the file. In Go, 0o60000000 means setuid and setgid."""
+        """rclone can apply the metadata `mode` to a file. In Go, 0o60000000 means setuid and setgid."""
         for content in b"new", b"replaced":
             self.expect(self.source.s3().put("/photos/sh", content, {"x-amz-meta-mode": "60000755"}), 200)
             self.run_at_site("larder offsite setup ./copy --nightly")
             self.assertEqual(self.copied()["/photos/sh"], content)
-            self.assertFalse((self.target / "photos/sh").stat().st_mode & (stat.S_ISUID | stat.S_ISGID))
+
+        modes = [file.stat().st_mode for file in self.target.glob("photos/sh~*")]
+        self.assertEqual([mode & (stat.S_ISUID | stat.S_ISGID) for mode in modes], [0, 0])
 
     def test_a_killed_setup_can_be_run_again(self):
         # The command dies just after rclone has written the marker.
         self.install_rclone_script("""
             $rclone "$@" || exit
-            case "$*" in *copyto*)
-                kill -KILL $PPID
-            esac""")
+            [ ! -e copy/@larder/copy.json ] || kill -KILL $PPID""")
+        self.run_at_site(f"rclone config create disk alias remote={self.home}")
         # With "|| exit", the shell survives the command, and reports its signal as a status.
-        self.run_at_site("PATH=$HOME:$PATH larder offsite setup ./copy || exit",
+        self.run_at_site("PATH=$HOME:$PATH larder offsite setup disk:copy || exit",
                          exit_status=128 + signal.SIGKILL)
         self.assertTrue((self.target / "@larder/copy.json").exists())
 
-        self.run_at_site("larder offsite setup ./copy")
+        self.run_at_site("larder offsite setup disk:copy")
         self.assertEqual(self.copied(), objects(3))
+        self.assertTrue((self.target / "README.txt").exists())
 
     def test_a_token_can_only_read(self):
         text = self.run_at_site("larder offsite token").stdout
@@ -273,11 +246,6 @@ class Setup(Site, ServerTest):
         self.run_at_site(f"mkdir volume; cp -r {self.source.home}/volume/.larder volume")
         self.assert_target_is_refused("./volume/copy", "inside the store")
 
-    def test_a_file_system_that_ignores_case_is_refused(self):
-        # The link imitates such a file system.
-        self.run_at_site("mkdir -p exfat/@larder; ln -s @larder exfat/@LARDER")
-        self.assert_target_is_refused("./exfat", "upper from lower case")
-
     def test_a_remote_that_is_the_source_itself_is_refused(self):
         self.run_at_site(f"rclone config create same s3 provider=Other endpoint={self.source.settings['s3']} "
                          "access_key_id=owner secret_access_key=for-this-test")
@@ -300,15 +268,16 @@ class Setup(Site, ServerTest):
         stored = self.fill(other, {"/photos/0": b"of the other store"})
         self.assert_refused_at_site("larder offsite setup ./copy", "copy of another store", store=other)
 
-        # Even a user who insists loses nothing without a further option.
-        refusal = self.run_at_site("larder offsite setup ./copy --take-over", exit_status=1, store=other)
-        self.assertEqual(self.copied(), objects(3))
-
-        # The command that the refusal advises does replace the copy.
-        advice = re.search(r"run '([^']*)' once with (--allow-deletions \d+)", refusal.stderr)
-        command, option = advice.groups()
-        self.run_at_site(f"{command} {option}")
+        # Even a user who insists, and keeps no past, loses nothing without a further option.
+        takeover = self.run_at_site("larder offsite setup ./copy --take-over --keep 0", store=other)
+        self.run_at_site("larder offsite run --once; larder offsite run --once", store=other)
         self.assertEqual(self.copied(), stored)
+        self.assertLess(set(objects(3).values()), contents_of_files(self.target))
+
+        # The command that the takeover advises does give the first store's objects up.
+        advice = re.search("larder offsite run --allow-deletions 3", takeover.stdout)[0]
+        self.run_at_site(advice, store=other)
+        self.assertEqual(contents_of_files(self.target), set(stored.values()))
 
     def test_a_continuous_copy_waits_for_its_disk(self):
         self.run_at_site("larder offsite setup ./copy")
@@ -325,21 +294,46 @@ class Setup(Site, ServerTest):
         service.stop()
         self.assertEqual(self.copied(), objects(4))
 
-    def test_the_manual_copies_to_a_second_site_and_replaces_the_store(self):
+    def prepare_second_site(self):
+        """Starts a second store, and runs the manual's steps that define the remote offsite: for it."""
         second = self.start_store({})
-        create_bucket, create_remotes, set_up = scripts_of("Copy to a second site")
-
-        # The manual's steps copy the source to a bucket with versions in the second store.
+        create_bucket, create_remote, _ = scripts_of("Copy to a second site")
         created = self.run_at_site(create_bucket, store=second)
         secret_key = re.search(r"Secret key: +(\S+)", created.stdout)[1]
-        create_remotes = create_remotes.replace("OFFSITE_URL", second.settings["s3"])
-        create_remotes = create_remotes.replace("WRITER_SECRET", secret_key)
-        self.run_at_site(create_remotes)
-        setup = self.run_at_site(set_up, store=second)
-        self.assertIn("TARGET keeps old versions", setup.stdout)
+        create_remote = create_remote.replace("OFFSITE_URL", second.settings["s3"])
+        self.run_at_site(create_remote.replace("WRITER_SECRET", secret_key))
+        return second
+
+    def replace_source(self):
+        self.source.stop()
+        self.source = self.start_store({})
+
+    def test_the_manual_copies_to_a_second_site_and_replaces_the_store(self):
+        second = self.prepare_second_site()
+        *_, set_up = scripts_of("Copy to a second site")
+
+        # The setup works despite AWS_CA_BUNDLE, which breaks rclone 1.60.
+        setup = self.run_at_site("export AWS_CA_BUNDLE=/dev/null\n" + set_up, store=second)
+        self.assertIn("each night for 30 days", setup.stdout)
 
         # The service has no LARDER_STORE, and must still find the CA.
         self.run_at_site("env -u LARDER_STORE larder offsite run --once")
+
+        # A machine of a new, empty store restores it, and the site then takes the copy over.
+        self.replace_source()
+        _, restore, _, take_over = scripts_of("Replace a lost store")
+        new_machine = f"export LARDER_CONFIG_DIR=$HOME/new SSL_CERT_FILE={second.settings['tls-ca']}\n"
+        self.run_at_site(new_machine + restore)
+        self.assert_readable(self.source, objects(3))
+        setup = self.run_at_site(take_over, store=second)
+        self.assertIn("0 objects copied, 0 deleted", setup.stdout)
+        self.assertNotIn("is held", setup.stdout)
+
+    def test_the_commands_of_release_1_7_use_a_crypt_remote_and_tokens(self):
+        second = self.prepare_second_site()
+        self.run_at_site("rclone config create vault crypt remote=offsite:copy password=PHRASE --obscure")
+        set_up = "ssh store1 larder offsite token | larder offsite setup vault:"
+        self.run_at_site(set_up, store=second)
 
         # A setup with a wrong passphrase writes nothing to the second site.
         before = second.run_larder("ls", "--versions", "copy/").stdout
@@ -348,13 +342,12 @@ class Setup(Site, ServerTest):
         self.assertIn("passphrase is wrong", refusal.stderr)
         self.assertEqual(second.run_larder("ls", "--versions", "copy/").stdout, before)
 
-        # A new, empty store is restored from the copy, and then takes the copy over.
-        self.source.stop()
-        self.source = self.start_store({})
-        _, restore, _, take_over = scripts_of("Replace a lost store")
-        self.run_at_site(restore, store=second)
+        # A new, empty store is restored from the site, and then takes the copy over.
+        self.replace_source()
+        self.run_at_site("ssh store1 larder offsite token --restore | larder offsite restore --from vault:",
+                         store=second)
         self.assert_readable(self.source, objects(3))
-        setup = self.run_at_site(take_over, store=second)
+        setup = self.run_at_site(set_up + " --take-over", store=second)
         self.assertIn("0 objects copied, 0 deleted", setup.stdout)
 
 
@@ -369,7 +362,7 @@ class ThreeMachines(Site, FailoverTest):
 
         first.stop()
         self.assert_serves(second)
-        service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
+        service.wait("the copy continues", lambda: self.copied() == self.stored)
         service.stop()
         self.run_at_site("larder offsite run --once")
         self.assertEqual(self.copied(), self.stored)

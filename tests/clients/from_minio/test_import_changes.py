@@ -225,8 +225,9 @@ class Changes(ImportTest):
         document = json.dumps(policy(deny)).encode()
         self.put_at_source("/plain/key", b"x")
         self.put_at_source("/plain", document, policy="")
+        verbatim = self.ok(self.source.get("/plain", policy="")).body  # MinIO rewrites the document.
         self.ok(self.s3.put("/plain"))
-        self.expect(self.s3.put("/plain", document, policy=""), 200, 204)
+        self.expect(self.s3.put("/plain", verbatim, policy=""), 200, 204)
         self.expect(self.s3.get("/plain"), 403)
 
         self.run_import("--replace-settings", "plain", copied=1)

@@ -350,7 +350,7 @@ class FromMinio(ImportTest):
 
         def start_import_and_wait_for_five_objects():
             enough = min(count_arrived() + 5, len(objects))
-            process = self.start_import("--jobs", "1")
+            process = self.start_import("--jobs", "1", "--copy-deleted")
             wait_for("more objects arrive", lambda: count_arrived() >= enough, every=0.001)
             return process
 
@@ -374,8 +374,8 @@ class FromMinio(ImportTest):
             self.larder.wait_master_ready()
             assert_no_false_success(process)
 
-        # One more run completes the import.
-        self.run_import(kept=0)
+        # One more run completes the import. It needs the option for what the killed one has announced.
+        self.run_import("--copy-deleted", kept=0)
         self.ok(self.s3.get("/photos", policy=""))
         self.assert_arrived(*objects)
         self.run_import(copied=0, unchanged=len(objects))

@@ -2,7 +2,7 @@
 
 Release 1.3.0 copied bucket policies verbatim, although some mean something else in larder. The import now
 translates them. It replaces a policy that is still the verbatim copy, and keeps any other unless it gets
---replace-settings.
+--overwrite-settings.
 
 `self.source` is MinIO, and `self.s3` is larder's root user. run_import() checks the exit status, and its
 other keywords are counts that the import's summary must show.
@@ -11,7 +11,7 @@ other keywords are counts that the import's summary must show.
 import json
 
 from command_runner import run_command
-from harness import build_release
+from harness import BIN, build_release
 from imported_users import policy, statement
 from importing import WITH_LOCK, ImportTest, tagging
 from real_minio import Minio, mc_environment
@@ -21,6 +21,7 @@ from s3_stores import ANN, ROOT, credentials
 RELEASE_1_3 = "bcd1197c"  # This is a commit.
 POLICIES_ONLY = "--bucket-policies-only"
 REPLACE = "--replace-settings"
+OVERWRITE = "--overwrite-settings"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 EXPIRY = (b"<LifecycleConfiguration><Rule><ID>r</ID><Status>Enabled</Status>"
           b"<Filter><Prefix></Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule>"
@@ -39,8 +40,12 @@ class Policies(ImportTest):
     def setUp(self):
         self.minio = Minio(self)
         self.source = self.minio.s3
-        self.master_url = self.start_s3_store(*credentials(self), account=ROOT, volumes=1).url
+
+    def start_larder(self, release=None):
+        store = self.start_s3_store(*credentials(self), account=ROOT, volumes=1, release=release)
+        self.master_url = store.url
         self.anonymous = S3(self.s3.port)
+        return store
 
     def create_in_minio(self, name, *statements):
         """Creates a bucket with the object `key`, and with a policy if there are statements."""
@@ -50,7 +55,10 @@ class Policies(ImportTest):
             self.put_at_source("/" + name, document(*statements), policy="")
 
     def import_with_1_3(self):
-        self.run_import(*self.minio.import_options, programs=build_release(RELEASE_1_3))
+        """Starts a store of release 1.3.0, imports into it, and upgrades it."""
+        store = self.start_larder(release=build_release(RELEASE_1_3))
+        self.run_import(*self.minio.import_options, programs=store.programs)
+        store.restart_as(BIN)
 
     def block_public_access(self, bucket, setting):
         body = f"<PublicAccessBlockConfiguration><{setting}>true</{setting}></PublicAccessBlockConfiguration>"
@@ -62,6 +70,7 @@ class Policies(ImportTest):
         return response.body if response.status == 200 else None
 
     def test_the_summary_names_refused_locks(self):
+        self.start_larder()
         self.put_at_source("/vault", b"", WITH_LOCK)
         self.put_at_source("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
         self.run_import()
@@ -71,6 +80,7 @@ class Policies(ImportTest):
         self.assertIn("vault: anonymous requests that set a lock", output)
 
     def test_mc_closes_a_translated_policy(self):
+        self.start_larder()
         self.create_in_minio("site", for_all("Allow", "GetObject", "site/*"),
                              for_all("Deny", "GetObject", "site/private"))
         self.put_at_source("/site/private", b"secret")
@@ -127,7 +137,7 @@ class Policies(ImportTest):
         output = self.run_import(POLICIES_ONLY, "--dry-run", status=1, to_replace=len(verbatim),
                                  kept=len(changed_in_larder), unchanged=1)
         self.assertIn("would replace the policy of /site/\n  old: " + before["/site"].decode(), output)
-        output = self.run_import(POLICIES_ONLY, REPLACE, "--dry-run", to_replace=len(before))
+        output = self.run_import(POLICIES_ONLY, OVERWRITE, "--dry-run", to_replace=len(before))
         self.assertRegex(output, "would replace the policy of /closed/\n  old: none\n  new: .*Allow")
         self.assertEqual({name: self.policy_of(name) for name in before}, before)
 
@@ -144,8 +154,9 @@ class Policies(ImportTest):
         for name in changed_in_larder:
             self.assertEqual(self.policy_of(name), before[name])
 
-        # With --replace-settings it replaces the others too, but still touches nothing else.
-        self.run_import(POLICIES_ONLY, REPLACE, replaced=len(changed_in_larder))
+        # Only with --overwrite-settings does it replace the others too. It still touches nothing else.
+        self.run_import(POLICIES_ONLY, REPLACE, status=1, replaced=0, kept=len(changed_in_larder))
+        self.run_import(POLICIES_ONLY, OVERWRITE, replaced=len(changed_in_larder))
         self.ok(self.anonymous.get("/closed/key"))
         self.assertEqual(self.versions("/site"), versions)
         self.expect(self.s3.head("/gone"), 404)
@@ -167,7 +178,6 @@ class Policies(ImportTest):
         arguments, _, _ = advice.partition("'")
         *options, url, bucket = arguments.split()
         self.assertIn(POLICIES_ONLY, options)
-        self.assertIn("skip it if you have closed the bucket", advice)
 
         self.run_import(*options, bucket, url=url, replaced=1)
         self.ok(self.anonymous.get("/lan/key"))
@@ -229,12 +239,14 @@ class Policies(ImportTest):
         self.assert_import_fails_and_keeps_the_policy("blocked")
 
     def test_the_policy_stays_if_the_source_lacks_the_named_bucket(self):
+        self.start_larder()
         self.ok(self.s3.put("/ours"))
         self.expect(self.s3.put("/ours", document(for_all("Deny", "DeleteObject", "ours/*")), policy=""), 204)
 
         self.assert_import_fails_and_keeps_the_policy("ours")
 
     def test_options_for_objects_and_users_are_refused(self):
+        self.start_larder()
         for option in "--delete", "--overwrite", "--users=/dev/null", "--minio-data=/dev/null":
             output = self.run_import(POLICIES_ONLY, option, status=2)
             self.assertIn("cannot be combined", output)

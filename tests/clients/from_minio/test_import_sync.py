@@ -8,11 +8,12 @@ import re
 import shutil
 from unittest import mock
 
-import old_objects
 from client_store import KEY, SECRET, ClientTest
 from harness import BIN
-from old_objects import BUCKET, OBJECTS
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio
+
+import old_objects  # It needs boto3, which `client_store` puts on the path.
+from old_objects import BUCKET, OBJECTS
 
 JANUARY_2018 = 1514764800
 JANUARY_2023 = 1672531200

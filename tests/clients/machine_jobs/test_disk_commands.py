@@ -19,7 +19,7 @@ support/jobs.py):
     killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
     signalled POINT COMMAND          sends it a hangup and Ctrl-C at a call of systemctl
 """
-from jobs import CONF, KEEP_OLD_DISK, VERIFY, JobsTest
+from jobs import CONF, KEEP_OLD_DISK, NO_JOB_IS_UNFINISHED, VERIFY, JobsTest
 from simulated_machines import on
 from timing import real_timeouts
 
@@ -65,8 +65,9 @@ class Basics(JobsTest):
                 says 'is store1.*You may erase that directory on store1' \\
                     larder disk remove --replicas 2 /mnt/a
 
-                # server.conf has gained only two settings since the start.
-                printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}
+                # server.conf has gained only one setting since the start.
+                says '^replicas +2 +store' eval 'larder config replicas | tail -1'
+                echo 'listen = 0.0.0.0' | cat before - | diff - {CONF}
                 {VERIFY}"""))
 
     def test_a_removed_disk_is_added_again(self):
@@ -184,7 +185,8 @@ class Mistakes(JobsTest):
 
                 # The command is not run by root, or not for the service's store.
                 refuses 'on store1.*sudo' runuser -u nobody -- larder disk add /mnt/disk3/larder
-                refuses 'by hand.*--replace DIR' env LARDER_CONFIG_DIR= larder disk replace /mnt/disk2/larder
+                refuses 'found no store.*--store' env LARDER_CONFIG_DIR= larder disk replace /mnt/disk2/larder
+                refuses 'by hand.*--replace DIR' larder --store /mnt/other disk replace /mnt/disk2/larder
                 refuses 'by hand.*--forget DIR' larder --store /mnt/other disk remove /mnt/disk2/larder
 
                 # A dry run changes nothing.
@@ -236,8 +238,10 @@ class Mistakes(JobsTest):
                 refuses 'must stay for now' larder disk remove --replicas 1 /mnt/disk3/larder
                 refuses 'must stay for now' larder disk replace /mnt/disk3/larder
 
-                # While disk 2 is not refilled, replacing another disk would lose objects.
+                # While disk 2 is not refilled, replacing another disk would lose objects. The setup
+                # carries out the job's request like a start, but refills nothing.
                 killed 'before start' larder disk replace /mnt/disk2/larder
+                runuser -u larder -- larder server --setup-only --config {CONF}
 
                 # That applies to disk 1, while the service is stopped.
                 plug early /mnt/disk1
@@ -426,13 +430,11 @@ class Interruptions(JobsTest):
                 flock {SERVICE_LOCK} bash -c "await 'larder status | grep draining'; kill -INT $job"
                 wait $job || true
 
-                # Its advice has three steps: stop the drain, restore the setting, and restart the service.
+                # Its advice has two steps: stop the drain, and restore the setting.
                 stop_drain=$(grep -o 'larder drain --stop [0-9.:]*' job.log)
-                setting=$(grep -o 'replicas = auto' job.log)
-                restart=$(grep -o 'systemctl restart larder-server' job.log)
+                restore=$(grep -o 'larder config set replicas auto' job.log)
                 $stop_drain
-                sed -i "s/^replicas.*/$setting/" {CONF}
-                $restart
+                $restore
 
                 await 'larder repair --wait && larder status | grep "survives: any one"'
                 {VERIFY}"""))
@@ -460,7 +462,7 @@ class Interruptions(JobsTest):
 
                 # The job has removed its comments and the line `forget`.
                 cmp expected.conf {CONF}
-                expect 1 '' grep Unfinished {CONF}
+                {NO_JOB_IS_UNFINISHED}
                 {VERIFY}"""))
 
 

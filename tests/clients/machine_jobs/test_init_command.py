@@ -40,6 +40,9 @@ class Init(JobsTest):
                 refuses 'on the root file system' larder init /mnt/disk1/larder /mnt/disk3/larder
                 refuses 'same file system' larder init /mnt/disk1/a /mnt/disk1/b
 
+                # The name to be advertised is mistyped.
+                refuses 'stroe1, which this machine cannot resolve' larder init --advertise stroe1 {DIRS}
+
                 # An invalid option has the exit status 2.
                 harmless 2 'without a scheme' larder init --advertise https://store1:9000 {DIRS}
                 harmless 2 'root-user is not valid' larder init --root-user 'a b' {DIRS}"""))
@@ -82,6 +85,33 @@ class Init(JobsTest):
 
                 cmp {CONF} ~/conf
                 says 'my own password' cat /etc/larder/root-password"""))
+
+    def test_a_failed_start_shows_the_end_of_the_log(self):
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                larder init {DIRS}
+                systemctl stop larder-server
+                seq -f 'line %g' 20 >>$TOP/clone/store1-larder-server.log
+
+                # The master needs port 3000, so the start fails.
+                echo 's3 = 3000' >>{CONF}
+                expect 1 'line 19.*line 20.*3000.*could not start' larder init {DIRS}"""))
+
+    def test_a_long_wait_names_its_cause(self):
+        """No machine has the address 192.0.2.9, but init cannot know that no router translates it."""
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                larder init --advertise 192.0.2.9 {DIRS} &>said &
+                await "grep 'advertises 192.0.2.9, which is not one of its addresses' said"
+                kill $!
+                wait $! || true
+                says 'could not ask the store.*192.0.2.9' cat said
+
+                # The advice works.
+                larder config set --yes advertise store1
+                says {READY} larder init {DIRS}"""))
 
     def test_it_never_replaces_a_store(self):
         """The file has-store on the system disk records that the machine has had a store."""
@@ -198,6 +228,25 @@ class ConfigSet(JobsTest):
                 # This machine lacks the file, or a third disk.
                 refuses 'cannot read /root/cert.pem' larder config set tls-cert cert.pem
                 refuses 'requires 3 disks' larder config set replicas 3
+
+                # The name has a typo, or the address is not this machine's.
+                refuses 'stroe1. does not resolve' larder config set advertise stroe1
+                refuses 'not an address of this machine' larder config set --yes listen 192.0.2.99
+
+                # The port belongs to another of larder's servers, or to another program.
+                refuses 'the setting port also takes port 3000' larder config set s3 3000
+                refuses 'volume-port also takes port 3002' larder config set --dry-run console 3002
+                python3 -m http.server --directory "$(mktemp -d)" 9100 &>/dev/null &
+                listener=$!
+                until curl --silent --output /dev/null http://127.0.0.1:9100/; do sleep 0.1; done
+                refuses 'another program listens on port 9100' larder config set s3 9100
+                kill $listener
+
+                # The file or the option is there, but the service could not use it.
+                echo wrong | install -g larder -m 640 /dev/stdin /etc/larder/wrong
+                refuses 'wrong: line 1' larder config set webhooks /etc/larder/wrong
+                refuses 'tls-cert' larder config set tls-cert /etc/larder/wrong
+                refuses 'oidc-issuer' larder config set oidc-issuer ftp://issuer.example
                 intact"""))
 
     def test_fewer_replicas_need_a_confirmation(self):
@@ -217,16 +266,20 @@ class ConfigSet(JobsTest):
         self.run_isolated(
             self.filled_store(),
             on("store1", f"""
-                # The master already has port 3000, so the restart fails.
+                # The file is spoiled after the command has checked it, so the restart fails.
+                hooks=/etc/larder/hooks
+                spoil="echo wrong >$hooks"
+                install -g larder -m 640 /dev/null $hooks
                 cp {CONF} ~/conf
-                expect 1 'was undone' larder config set s3 3000
+                expect 1 'was undone' raced "$spoil" larder config set webhooks $hooks
                 cmp {CONF} ~/conf
                 intact
 
                 # After a kill, the former value is unknown, so the user must set it again.
-                killed 'before restart' larder config set s3 3000
-                expect 1 'cannot be undone' larder config set s3 3000
-                larder config set s3 9000
+                : >$hooks
+                killed 'before restart' larder config set webhooks $hooks
+                expect 1 'cannot be undone' raced "$spoil" larder config set webhooks $hooks
+                larder config set webhooks ''
                 systemctl start larder-server
                 {sign_in(user="owner", port=9000)}"""))
 
@@ -249,6 +302,21 @@ class ConfigSet(JobsTest):
                 says 'name is a.example,b.example' larder config set name 'a.example, b.example' relay yes
                 says 'name is none.*relay is off' larder config set name '' relay off"""))
 
+    def test_unset_undoes_set(self):
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", f"""
+                cp {CONF} ~/conf
+                says 'scrub-days is 7.*zone is rack.*protect is on' \\
+                    larder config set scrub-days 7 zone rack protect on
+
+                refuses 'add --yes' larder config unset zone
+                says 'scrub-days +30 +default' larder config unset --yes scrub-days
+                says 'zone +store1 +default' larder config unset --yes zone
+                says 'protect is off' larder config unset --yes protect
+                cmp {CONF} ~/conf
+                intact"""))
+
     def test_a_stopped_service_stays_stopped(self):
         self.run_isolated(
             self.filled_store(),
@@ -264,15 +332,20 @@ class ConfigSet(JobsTest):
         self.run_isolated(
             self.filled_store(),
             on("store1", f"""
-                # The TLS key does not belong to the certificate, so the service cannot start with them.
                 openssl req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem \\
                     -subj /CN=store1 -addext subjectAltName=DNS:store1
                 openssl genpkey -algorithm ed25519 -out other-key.pem
-                install -g larder -m 640 cert.pem other-key.pem /etc/larder
+                install -g larder -m 640 cert.pem key.pem other-key.pem /etc/larder
                 cp {CONF} ~/conf
 
-                expect 1 'was undone.*former settings' \\
+                # A TLS key that does not belong to the certificate is refused before the restart.
+                refuses 'nothing was changed' \\
                     larder config set tls-cert /etc/larder/cert.pem tls-key /etc/larder/other-key.pem
+
+                # If such a key arrives after the check, the service cannot start.
+                spoil='cp /etc/larder/other-key.pem /etc/larder/key.pem'
+                expect 1 'was undone.*former settings' raced "$spoil" \\
+                    larder config set tls-cert /etc/larder/cert.pem tls-key /etc/larder/key.pem
 
                 # The store serves with a certificate of its own CA again.
                 cmp {CONF} ~/conf
@@ -285,19 +358,20 @@ class ConfigSet(JobsTest):
             self.new_machine("store2", disks=2),
             self.new_machine("store3", disks=2),
 
-            # In a store of two machines, only the first has a master.
+            # In a store of two machines, only the first has a master. The second can change the store too.
             on("store2", f"""
                 {JOIN}
-                refuses 'this machine has no master' larder config set cors https://app.example"""),
+                says 'Done: relay is on' larder config set relay on"""),
 
             # With a third machine, each has a master.
             on("store3", f"""
                 says {HAS_FAILOVER} eval '{JOIN}'
-                refuses 'other machines depend' larder config set advertise other
+                refuses 'other machines depend' larder config set port 4000
                 says 'applies only to this machine' larder config set scrub-days 7
-                says 'other machines adopt it' larder config set cors https://app.example"""),
+                says 'masters will restart in turn' larder config set cors https://app.example"""),
             on("store1", """
                 await 'larder config cors | grep app.example'
+                says 'relay +on' larder config relay
                 await intact"""))
 
     def test_failover_is_turned_off_and_on_without_a_line_in_server_conf(self):
@@ -310,11 +384,13 @@ class ConfigSet(JobsTest):
             on("store2", f"""
                 cp {CONF} ~/conf
 
-                # Turning failover off needs a confirmation, and a second run finishes it after a kill.
+                # Turning failover off needs a confirmation. A run can be repeated, and waits for the result.
                 refuses 'Only one machine will serve' larder config set failover off
-                killed 'after stop' larder config set --yes failover off
-                says 'failover is off.*Failover is turned off' larder config set --yes failover off
+                says 'failover is off' larder config set --yes failover off
+                larder status | grep 'Failover is turned off'
+                says 'failover is off' larder config set --yes failover off
 
-                says {HAS_FAILOVER} larder config set failover on
+                says 'failover is on' larder config set failover on
+                await "larder status | grep -i {HAS_FAILOVER}"
                 cmp {CONF} ~/conf
                 intact"""))

@@ -1,8 +1,8 @@
 """`larder token`, `larder join` and `larder disk` on the services of several machines.
 
 `larder token` prints what a new machine needs to join the store. Failover begins with the third machine.
-storeN has the address 192.0.2.N, and unplug() takes a machine away. An interrupted command leaves a comment
-with the word Unfinished in server.conf.
+storeN has the address 192.0.2.N, and unplug() takes a machine away. An interrupted command leaves a line
+in /etc/larder/unfinished-jobs.
 
 on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
 checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
@@ -19,7 +19,7 @@ support/jobs.py):
     killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
 """
 import by_hand
-from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, KEEP_OLD_DISK, VERIFY, JobsTest
+from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, KEEP_OLD_DISK, NO_JOB_IS_UNFINISHED, VERIFY, JobsTest
 from simulated_machines import HOSTS, START, STOP, on
 from timing import real_timeouts
 
@@ -117,7 +117,7 @@ class Grown(JobsTest):
                 KILL_AT='after start' expect 137 'knows this machine as 192.0.2.1' \\
                     answers y 'ssh store2 larder token | larder join {ONE_DISK}'
                 ssh store2 larder token | says 'volume 192.0.2.7:3001.*'{HAS_FAILOVER} larder join {ONE_DISK}
-                expect 1 '' grep Unfinished {CONF}"""),
+                {NO_JOB_IS_UNFINISHED}"""),
 
             # store3 is retired, and joins again with a new disk.
             self.joined_machine("store3"),
@@ -129,9 +129,11 @@ class Grown(JobsTest):
 
                 # Its system is reinstalled, and it joins with the disk that it has.
                 systemctl stop larder-server
-                rm /etc/larder/*
+                rm /etc/larder/* /var/lib/larder/has-store
                 apt install larder_.deb
+                echo 'max-value = 1G' >>{CONF}
                 ssh store1 larder token | says 'already belong.*volume store3:3001' larder join {ONE_DISK}
+                says 'no limit' larder config max-value
                 {VERIFY}"""))
 
     def test_a_restart_that_stops_the_store_is_announced(self):
@@ -313,9 +315,14 @@ class Grown(JobsTest):
             on("store1", """
                 fill
                 larder disk remove --replicas 1 /mnt/disk1
-                sed -i 's/^replicas.*/replicas = auto/' /etc/larder/server.conf
                 larder token --listen 0.0.0.0 >token"""),
-            self.joined_machine("store2"),
+
+            # The join of store2 says how to get more replicas again.
+            self.new_machine("store2", disks=1),
+            on("store2", f"""
+                ssh store1 larder token | says "fixed at 1.*'larder config set replicas auto'" \\
+                    larder join {ONE_DISK}
+                larder config set replicas auto"""),
             self.joined_machine("store3"),
             on("store3", "larder repair --wait"),
 
@@ -462,8 +469,13 @@ class Founded(JobsTest):
             TAKE_OVER,
 
             on("store2", f"""
-                says 'Done.*still lack replicas, because store3:300. is down' {join}
-                expect 1 '' grep Unfinished {CONF}
+                says Done {join} | tee said
+                {NO_JOB_IS_UNFINISHED}
+
+                # The join names the missing replicas, unless the repair has already put all three on the
+                # four disks that are up.
+                grep 'still lack replicas, because store3:300. is down' said ||
+                    {{ larder status --json || true; }} | grep -E '"below": ?0\\b'
 
                 # store2 has a replica of all 30 objects, although store3 is still missing.
                 # The folder .larder has a volume's own files.

@@ -1,8 +1,7 @@
 """`larder rebuild` and `larder restore` replace the index of the package's service.
 
 The index maps keys to their files, and is a LevelDB on the first disk. A rebuild makes it from the disks, and
-a restore from a backup. After either, the offsite copy withholds deletions, so those tests pass --no-deletion
-to run_night. In a store with failover, --take-over confirms that no machine has an index any more.
+a restore from a backup. In a store with failover, --take-over confirms that no machine has an index any more.
 
 on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
 checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
@@ -62,10 +61,10 @@ class OneMachine(JobsTest):
                 refuses 'nothing was changed' answers n "$advice"
 
                 # The rebuild keeps the corrupt index under another name.
-                says 'withholds deletions.*larder offsite status.*'{SERVING} answers y "$advice"
+                says 'keeps any objects.*larder offsite status.*'{SERVING} answers y "$advice"
                 grep -qx corrupt {FIRST_DISK}/index.old-*/CURRENT
                 {VERIFY}
-                run_night --no-deletion"""))
+                run_night"""))
 
     def test_a_rebuild_that_loses_an_object_fails(self):
         """The test truncates the only file of /corrupt, whose name begins with the base64 of that key."""
@@ -103,7 +102,7 @@ class OneMachine(JobsTest):
                 says 'keys written after the backup.*'{SERVING} larder restore --yes backup
                 test -z "$(find {FIRST_DISK} ! -user larder)"
                 {VERIFY}
-                run_night --no-deletion"""))
+                run_night"""))
 
     def test_a_backup_from_before_two_disks_were_replaced_is_restored(self):
         self.run_isolated(
@@ -226,7 +225,7 @@ class ThreeMachines(JobsTest):
                 says {SERVING} answers y "$advice"
                 {AWAIT_FAILOVER}
                 {VERIFY}
-                run_night --no-deletion"""),
+                run_night"""),
 
             # A backup works too.
             move_every_index_aside(),

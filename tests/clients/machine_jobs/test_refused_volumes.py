@@ -19,7 +19,7 @@ support/jobs.py):
     await COMMAND                    repeats the command until it succeeds
     killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
 """
-from jobs import CONF, HAS_FAILOVER, VERIFY, JobsTest
+from jobs import CONF, HAS_FAILOVER, NO_JOB_IS_UNFINISHED, VERIFY, JobsTest
 from simulated_machines import START, STOP, on
 from timing import real_timeouts
 
@@ -93,7 +93,7 @@ class Refused(JobsTest):
                 says 'Recovered [0-9]+ objects.*You may erase.*Done: {DISK1} is up.*Done: {DISK2} is up' \\
                     answers y "$advice"
                 md5s_in 'volume.old-*' | diff - before
-                expect 1 '' grep Unfinished {CONF}
+                {NO_JOB_IS_UNFINISHED}
                 {VERIFY}
 
                 # While a disk has an old volume, later jobs for that disk mention `larder recover`.
@@ -124,7 +124,7 @@ class Refused(JobsTest):
                 # The last run recovers the objects, and leaves the old files unchanged.
                 says 'You may erase.*Done: {DISK1} is up.*Done: {DISK2} is up' {command}
                 md5s_in 'volume.old-*' | diff - before
-                expect 1 '' grep Unfinished {CONF}
+                {NO_JOB_IS_UNFINISHED}
                 {VERIFY}"""))
 
     def test_a_killed_replacement_is_finished(self):

@@ -100,6 +100,10 @@ class OneMachine(StoreTest):
                 cp /etc/larder/secret first-secret
                 says {UNFINISHED} larder status
 
+                # Configuration management rewrites server.conf without its comments.
+                sed -i '/^#/d' {CONF}
+                says {UNFINISHED} larder status
+
                 # The second run restarts the service, and is killed before it replaces the secret keys.
                 killed 'after restart' {REPLACE} $TOP/new-keys
                 await "grep {KEYS_WORK} <(larder status)"
@@ -242,6 +246,9 @@ class ThreeMachines(StoreTest):
                 {advised_command}
                 await "grep {KEYS_WORK} <(larder status)"
                 [ ! -e $TOP/new-keys ]"""),
+
+            # An old token does not help store1.
+            on("store1", "refuses 'running with other secrets' larder join --token $TOP/old-token"),
 
             # store1 gets the new cluster secret last, and the job on store2 then finishes.
             on("store1", "join_as_advised"),

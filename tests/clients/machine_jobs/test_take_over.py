@@ -1,7 +1,7 @@
 """`larder take-over` on the package's service, and the commands that larder advises around it.
 
 If two of three machines are lost, the survivor has no quorum. A *takeover* makes it the sole master, so that
-the store accepts writes again. The offsite copy then withholds deletions, so run_night gets --no-deletion.
+the store accepts writes again.
 
 on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
 checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
@@ -17,7 +17,7 @@ support/jobs.py):
     killed POINT COMMAND             kills it at a call of systemctl ('before stop') or a line of output
     set_up_copy, run_night           set up a nightly offsite copy, and check that it still works
 """
-from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, VERIFY, JobsTest
+from jobs import AWAIT_FAILOVER, CONF, HAS_FAILOVER, NO_JOB_IS_UNFINISHED, VERIFY, JobsTest
 from simulated_machines import HOSTS, START, STOP, on, runbook
 from timing import real_timeouts
 
@@ -98,7 +98,7 @@ class TakeOver(JobsTest):
                 systemctl restart larder-server
                 {WRITE_AN_OBJECT}
                 status_lacks read-only
-                run_night --no-deletion
+                run_night
 
                 # The other machines return, and the takeover ends once their disks have been checked.
                 ssh store2 {START}
@@ -108,7 +108,7 @@ class TakeOver(JobsTest):
                 larder status --json | grep '"min_replicas":2'
                 says 'with 3 replicas' larder status
                 {VERIFY}
-                run_night --no-deletion"""))
+                run_night"""))
 
     def test_a_killed_takeover_is_finished_by_the_next(self):
         self.run_isolated(
@@ -119,7 +119,7 @@ class TakeOver(JobsTest):
 
                 # The takeover must work even if root's umask hides new files from the service's user.
                 umask 077
-                for point in 'before stop' 'after stop' 'before start' 'after start'; do
+                for point in 'before restart' 'after restart'; do
                     killed "$point" larder take-over --yes
                 done
 
@@ -201,14 +201,18 @@ class TakeOver(JobsTest):
                 ssh store3 heal store1
                 heal store2 store3
                 await_status 'store2 has set old files aside'
-                {AWAIT_FAILOVER}"""),
-            on("store2", """
+
+                # Failover returns, but the store cannot promise availability while it lacks fragments.
+                await_status 'too few fragments to be read'
+                await_status 'another master can take over'"""),
+            on("store2", f"""
                 # The advised recovery reports the object that the index lacks, and --unknown restores it.
                 recover=$(status | grep -A 1 'store2 has set old' | grep -o "larder recover [^']*")
                 expect 1 'unknown +/apart' $recover
                 $recover --unknown apart || true
                 says apart larder get apart
-                intact"""))
+                intact
+                {AWAIT_FAILOVER}"""))
 
     def test_a_fourth_machine_is_stopped_but_not_skipped(self):
         self.run_isolated(
@@ -233,7 +237,7 @@ class TakeOver(JobsTest):
 
                 # The takeover has not skipped the volume of store5, and has finished.
                 expect 1 '' grep store5:3001 said
-                expect 1 '' grep Unfinished {CONF}
+                {NO_JOB_IS_UNFINISHED}
                 intact
                 {WRITE_AN_OBJECT}"""))
 

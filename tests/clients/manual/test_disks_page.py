@@ -12,6 +12,10 @@ from simulated_machines import COMPARE_FILES, HOSTS, START, STORE_FILES, Simulat
 
 CONF = "/etc/larder/server.conf"
 GROW = "Grow from one machine to three"
+# This store listens only on loopback, as does one that an earlier release's package has created.
+CREATE_OPEN_STORE = f"""
+    install -d -o larder /var/lib/larder
+    runuser -u larder -- larder server --setup-only --config {CONF}"""
 # This registers an offsite copy at another site. Growing the store must warn that it is locked out.
 ANNOUNCE_FAR_COPY = "curl -fsS -X PUT 'http://127.0.0.1:3000/admin/offsite?name=far&schedule=nightly'"
 
@@ -104,6 +108,7 @@ class DisksPageTest(SimulatedMachinesTest):
             # The store begins on store1, with one offsite copy there and another at a far site.
             self.boot(HOSTS),
             on("store1", "apt install larder_"),
+            on("store1", CREATE_OPEN_STORE),
             on("store1", START),
             on("store1", STORE_FILES),
             on("store1", "set_up_copy"),
@@ -168,7 +173,7 @@ class DisksPageTest(SimulatedMachinesTest):
             runbook("store1", "Give up a dead machine", MACHINE="store3"),
             on("store1", "larder status"),
             on("store1", COMPARE_FILES),
-            on("store1", "run_night --no-deletion")).stdout  # A takeover makes the copy withhold deletions.
+            on("store1", "run_night")).stdout
 
         after_takeover = output.rpartition("The index is reconciled")[2]
         self.assertRegex(after_takeover, r"(?s)\nready\n.*with 2 replicas")

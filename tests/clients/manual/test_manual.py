@@ -21,7 +21,8 @@ MANUAL = pathlib.Path(ROOT, "tools/manual")
 # This page has every kind of link, list and table.
 EXAMPLE = """# @example - a page for the tests
 
-Read [Disks](@volume.8.md#disks), [this](@volume.8.md#disks), [that](@api.7.md) and `[code](a.md)`.
+Read [Disks](internals/@services.7.md#disks), [this](internals/@services.7.md#disks),
+[that](@api.7.md) and `[code](a.md)`.
 Then read [Steps](#steps), [these options](commands/put.md) and [those](commands/server.md).
 Also read [the tests](../../tests/README.md).
 
@@ -101,28 +102,12 @@ class CommandsTest(TreeTest):
 
 
 class CitationsTest(TreeTest):
-    """cited.txt lists the references that released programs print. moved.txt lists former pages."""
+    def test_a_section_that_a_program_cites_must_stay(self):
+        self.replace("larder-recovery.7.md", "### Extra files\n", "### Leftovers\n")
 
-    FORMER_PAGE = "@runbooks(7)\n"
+        check = self.run_internal("check-links.py", "tools/larder/recovery", exit_status=1)
 
-    def test_a_section_that_a_release_cites_must_stay(self):
-        self.replace("larder-volume.8.md", "## Disks\n", "## Drives\n")
-
-        check = self.run_internal("check-links.py", "tools/manual/cited.txt", exit_status=1)
-
-        self.assertRegex(abbreviated(check.stdout), r"cited.txt:\d+: @volume\(8\) has no heading 'Disks'")
-
-    def test_a_release_may_cite_a_former_page(self):
-        self.write("cited.txt", self.FORMER_PAGE)
-
-        self.run_internal("check-links.py", "tools/manual/cited.txt", exit_status=0)
-
-    def test_no_other_file_may_cite_a_former_page(self):
-        self.write("other.txt", self.FORMER_PAGE)
-
-        check = self.run_internal("check-links.py", "tools/manual/other.txt", exit_status=1)
-
-        self.assertIn("other.txt:1: ", check.stdout)
+        self.assertRegex(abbreviated(check.stdout), r"\.c:\d+: @recovery\(7\) has no heading 'Extra files'")
 
     def test_a_reference_in_the_manual_must_be_a_link_unless_it_is_code(self):
         self.write("a.md", "[@api(7)](@api.7.md) `@api(7)`\n"
@@ -157,7 +142,7 @@ class ManTest(TreeTest):
 
         self.build_man_pages()
 
-        self.assertIn("DESCRIPTION Read 'Disks' in @volume(8), this (see @volume(8), 'Disks'), "
+        self.assertIn("DESCRIPTION Read 'Disks' in @services(7), this (see @services(7), 'Disks'), "
                       "that (see @api(7)) and [code](a.md). "
                       "Then read 'Steps', these options (see @put(1)) and those (see @server(8)). "
                       "Also read the tests (tests/README.md in the source tree). "
@@ -320,7 +305,7 @@ class SiteTest(TreeTest):
             browser.do("url", url=server.url + "/?q=exFAT")
             results = "[...document.querySelectorAll('.md-search-result a')].map(a => a.href).join()"
             browser.until("the search finds the section",
-                          lambda: re.search(r"volume\.8\.html[^,]*#file-systems", browser.value(results)))
+                          lambda: re.search(r"services\.7\.html[^,]*#file-systems", browser.value(results)))
 
     def test_a_directory_with_other_files_is_not_emptied(self):
         build = self.run_internal("site/build.py", "common", exit_status=1)

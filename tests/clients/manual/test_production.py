@@ -5,8 +5,8 @@ script for one machine, and $TOP is a directory that all machines share. runbook
 commands from the manual, and the module by_hand does the jobs of larder-by-hand(7). `boot N NAME` starts a
 machine without disks, and unplug() stops a machine and cuts its network.
 
-The shell function set_up_copy sets up a nightly offsite copy. run_night stores one object, deletes another
-unless it has --no-deletion, runs the copy, and checks that the copy has these changes.
+The shell function set_up_copy sets up a nightly offsite copy. run_night stores one object, deletes another,
+runs the copy, and checks that the copy has these changes.
 """
 import re
 
@@ -231,7 +231,7 @@ class ProductionTest(SimulatedMachinesTest):
             on("store1", COMPARE_FILES),
             on("store1", "larder rebuild --yes"),
             on("store1", "larder verify"),
-            on("store2", "run_night --no-deletion"),  # A rebuild makes the copy withhold deletions.
+            on("store2", "run_night"),
             switch_failover("on"),
             await_failover("store1"),
 

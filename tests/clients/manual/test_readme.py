@@ -1,4 +1,4 @@
-"""The README's commands, tools/start.sh, tools/demo.sh and tools/internal/check-links.py.
+"""The README's commands, tools/start.sh, tools/demo.sh, and the checks of links and layers.
 
 The scripts run in a copy of the source, with a private network, and fail at the first command that fails.
 TERMINAL defines two shell functions: `start COMMAND` runs a store in the background with its output in
@@ -264,6 +264,12 @@ class LinkCheckerTest(unittest.TestCase):
         self.assertEqual(self.problems("a.md", "[a](manual/@a.7.md#use-ls) [b](#b)"),
                          ["tools/a.md:1: a.md has no anchor #b"])
 
+    def test_a_link_that_names_a_function_must_lead_to_its_definition(self):
+        self.TREE = {**self.TREE, "a.c": "static int defined(void)\n{\n    return called();\n}\n"}
+
+        self.assertEqual(self.problems("a.md", "[`defined()`](a.c) [`called()`](a.c)"),
+                         ["tools/a.md:1: a.c does not define called()"])
+
     def test_a_link_that_names_a_page_must_lead_to_that_page(self):
         self.assertEqual(self.problems("a.md", "[@a(7)](a.md)"),
                          ["tools/a.md:1: the link @a(7) leads to a.md"])
@@ -272,11 +278,53 @@ class LinkCheckerTest(unittest.TestCase):
         self.assertEqual(self.problems("manual/@b.7.md", ""),
                          ["tools/manual/README.md:1: the index has no link to @b.7.md"])
 
-    def test_the_successor_of_a_former_page_must_exist(self):
-        """A line of moved.txt names a former page, and then its successor."""
-        self.assertEqual(self.problems("manual/moved.txt", "@b.7 @c.7"),
-                         ["tools/manual/moved.txt:1: there is no page @c.7"])
 
-    def test_a_former_page_must_not_exist(self):
-        self.assertEqual(self.problems("manual/moved.txt", "@a.7 @a.7"),
-                         ["tools/manual/moved.txt:1: the page @a.7 still exists"])
+class LayerCheckerTest(unittest.TestCase):
+    """Runs tools/internal/check-includes.sh in a tree whose master has four folders in three layers."""
+
+    TABLE = "| 1 | `objects/` | |\n| 2 | `health/` | |\n| 2 | `accounts/` | |\n| 10 | `index/` | |\n"
+
+    def problems(self, files):
+        """Returns the lines that the checker prints after these files are added to the tree."""
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        tree = {"master/README.md": self.TABLE, "tools/README.md": "| `larder/` | |\n"}
+        for folder in "objects", "health", "accounts", "index":
+            tree[f"master/{folder}/a.h"] = ""
+        for part in "common", "volume", "tools/larder":
+            tree.update({f"{part}/README.md": "| 1 | `base/` | |\n", f"{part}/base/a.h": ""})
+
+        for name, text in {**tree, **files}.items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(text)
+
+        script = os.path.join(ROOT, "tools/internal/check-includes.sh")
+        done = run_command(script, cwd=root, exit_status=(0, 1))
+        self.assertEqual((done.exit_status, done.stderr), (1 if done.stdout else 0, ""))
+        return done.stdout.splitlines()
+
+    def test_an_include_must_point_to_a_lower_layer_of_the_readme(self):
+        # Each case has a file, the folder from which it includes a header, and whether that is allowed.
+        cases = [("health/b.c", "index", True), ("health/group/b.c", "health", True),
+                 ("main.c", "objects", True), ("index/b.c", "health", False),
+                 ("health/b.c", "accounts", False), ("health/group/b.c", "objects", False),
+                 ("config.c", "index", False)]
+        for file, folder, is_allowed in cases:
+            with self.subTest(file=file, folder=folder):
+                problems = self.problems({f"master/{file}": f'#include "master/{folder}/a.h"\n'})
+
+                refusal = (f"master/{file} includes a file of master/{folder}, "
+                           "which is not below it in master/README.md")
+                self.assertEqual(problems, [] if is_allowed else [refusal])
+
+    def test_a_readme_must_list_exactly_its_folders_in_order(self):
+        cases = {
+            "master/README.md has no row for new/": {"master/new/a.h": ""},
+            "tools/README.md has no row for new/": {"tools/new/a.sh": ""},
+            "master/README.md lists gone/, which does not exist":
+                {"master/README.md": self.TABLE + "| 11 | `gone/` | |\n"},
+            "master/README.md lists new/ after a lower layer":
+                {"master/README.md": self.TABLE + "| 3 | `new/` | |\n", "master/new/a.h": ""},
+        }
+        for problem, files in cases.items():
+            with self.subTest(problem):
+                self.assertEqual(self.problems(files), [problem])

@@ -459,7 +459,7 @@ class SmallStores(SecretsTest):
             install_new_secret(hosts, new_ca=True),
             rotate_all("store1"),
             on("store1", "await larder status"),
-            on("store1", "run_night --no-deletion"),
+            on("store1", "run_night"),
 
             # After a restore of that backup, only the new secrets work.
             restore_index("store1", source="store2"),

@@ -5,8 +5,8 @@ script for one machine, and $TOP is a directory that all machines share. runbook
 these numbered steps of a procedure in the manual, and its other keywords replace the procedure's
 placeholders.
 
-The shell function set_up_copy sets up a nightly offsite copy. run_night stores one object, deletes another
-unless it has --no-deletion, runs the copy, and checks that the copy has these changes.
+The shell function set_up_copy sets up a nightly offsite copy. run_night stores one object, deletes another,
+runs the copy, and checks that the copy has these changes.
 """
 import re
 
@@ -14,7 +14,7 @@ import procedures
 from simulated_machines import (COMPARE_FILES, HOSTS, STORE_FILES, SimulatedMachinesTest, access_runbooks, on,
                                 runbook, section)
 
-SERVICES = "tools/manual/larder-services.7.md"
+SERVICES = "tools/manual/internals/larder-services.7.md"
 DIR = "/var/lib/larder/volume"
 INDEX = "/var/lib/larder/index"
 REBUILD_OPTIONS = ("--volumes store1:3001,store2:3001,store3:3001 --replicas 3 --subvolumes 2 "
@@ -100,9 +100,8 @@ class ServicesTest(SimulatedMachinesTest):
             refill_volume("store1"),
             on("store1", "larder verify"),
 
-            # The copy, the objects and the procedures for access keys still work. A rebuild makes the copy
-            # withhold deletions.
-            on("store2", "run_night --no-deletion"),
+            # The copy, the objects and the procedures for access keys still work.
+            on("store2", "run_night"),
             on("store1", COMPARE_FILES),
             access_runbooks("/etc/larder")).stdout
 

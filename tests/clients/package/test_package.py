@@ -96,29 +96,15 @@ class InstallTest(CloneTest):
         self.run_in_clone("make uninstall DESTDIR=~/root")
         self.assertFalse(doc.exists())
 
-    def assert_man_shows(self, *, tree, name, expected_page):
-        """Checks the title of the page that a name such as larder-disks.7 leads to in ~/tree."""
-        section = name.rpartition(".")[2]
-        # Like man, soelim resolves .so from the top of the manual's tree.
-        source = self.run_in_clone(f"cd ~/{tree}/usr/share/man; soelim man{section}/{name}").stdout
-
-        title = expected_page.rpartition(".")[0]
-        title_pattern = title.replace("-", r"\\?-")  # In roff, a hyphen may be escaped.
-        self.assertRegex(source, rf'(?m)^\.TH "?{title_pattern}"? ')
-
-    def test_the_name_of_a_former_page_leads_to_its_successor(self):
+    def test_the_index_of_the_manual_is_installed_as_a_page(self):
         self.run_in_clone("""
             make deb install DESTDIR=~/root PREFIX=/usr
             dpkg-deb -x larder_*.deb ~/deb
             gunzip ~/deb/usr/share/man/*/*""")
-        table = (self.clone / "tools/manual/moved.txt").read_text()
-        moved = re.findall(r"^(larder\S+) +(\S+)$", table, re.M)
-        self.assertIn(("larder-runbooks.7", "larder-disks.7"), moved)
 
         for tree in "root", "deb":
-            for former_name, successor in moved:
-                self.assert_man_shows(tree=tree, name=former_name, expected_page=successor)
-            self.assert_man_shows(tree=tree, name="larder-manual.7", expected_page="larder-manual.7")
+            source = self.run_in_clone(f"cat ~/{tree}/usr/share/man/man7/larder-manual.7").stdout
+            self.assertRegex(source, r'(?m)^\.TH "?larder\\?-manual"? ')  # In roff, a hyphen may be escaped.
 
     def test_install_and_uninstall_keep_a_changed_configuration(self):
         self.run_in_clone("""
@@ -358,7 +344,8 @@ class InstallTest(CloneTest):
             # Only the master's /etc/hosts has the name volume1.
             echo '127.0.0.1 volume1' >hosts
             unshare --mount sh -ec 'mount --bind hosts /etc/hosts
-                bin/larder-master --db index -r 1 -v volume1:3001 --relay --credentials keys' 2>master.log &
+                bin/larder-master --db index -r 1 -v volume1:3001 --relay --credentials keys \\
+                    --protected-volumes' 2>master.log &
             {AWAIT_READY}
 
             # The program itself serves as a large file.

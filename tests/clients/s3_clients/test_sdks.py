@@ -137,7 +137,7 @@ class SdkCases:
 
 class Java(SdkCases, NetworkTest):
     LANGUAGE = "java"
-    TOOLCHAIN = "a JDK 17 or later and Maven"
+    TOOLCHAIN = "a JDK 25 or later and Maven"
     EXTRA_OBJECTS = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE,
                      "crt": LARGE, "crt-copy": LARGE}
     ENCRYPTED = ["keyed", "keyed-copy", "crt", "crt-copy"]
@@ -164,7 +164,7 @@ class Java(SdkCases, NetworkTest):
 
 class Go(SdkCases, NetworkTest):
     LANGUAGE = "go"
-    TOOLCHAIN = "Go"
+    TOOLCHAIN = "Go 1.27 or later"
 
     def build(self):
         for source in self.sdk / "go.mod", self.sdk / "go.sum", PROGRAMS / "sdk.go":
@@ -179,7 +179,7 @@ class Go(SdkCases, NetworkTest):
 
 class JavaScript(SdkCases, NetworkTest):
     LANGUAGE = "javascript"
-    TOOLCHAIN = "Node.js 20 or later and npm"
+    TOOLCHAIN = "Node.js 26 or later and npm"
 
     def build(self):
         self.env["NODE_PATH"] = str(self.sdk / "node_modules")

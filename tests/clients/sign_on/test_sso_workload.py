@@ -79,7 +79,7 @@ class Job(SsoPageTest):
         self.config.write_text(self.config.read_text().replace(self.issuer.url, first_issuer.url))
 
         # The manual's script adds the job's issuer again. Unlike GitHub, the mock issuer needs its own CA.
-        [(kind, script)] = blocks("Several issuers")
+        (kind, script), _fetch_token = blocks("Jobs on GitHub")
         script = script.replace("audience=", f"ca={self.issuer.ca} audience=")
         self.follow([(kind, script)])
 

@@ -104,6 +104,13 @@ class BrowserCase(ClusterTest):
     def type(self, selector, text):
         self.browser.do(self.element(selector) + "/value", text=text)
 
+    def drop(self, *paths):
+        self.element("body.uploads")
+        for step in ("dragEnter", "dragOver", "drop"):
+            data = {"items": [], "files": paths, "dragOperationsMask": 1}
+            self.browser.do("goog/cdp/execute", cmd="Input.dispatchDragEvent",
+                            params={"type": step, "x": 300, "y": 200, "data": data})
+
     def sign_in(self, name, secret, then):
         self.browser.do("url", url=self.console.url)
         self.type("[name=access-key]", name)

@@ -102,16 +102,12 @@ def swap_disk(test, host, mount):
 
 
 def replace_disk(test, host, mount):
-    """swap_disk() stands for the first two steps of the page's procedure."""
-    replacements = {"larder server": AS_LARDER + "larder server",
-                    "DIR": mount + "/larder",
-                    "OPTIONS": "--config " + CONF}
-    return "".join([
-        swap_disk(test, host, mount),
-        runbook(host, "Replace a disk", steps=[3], page=PAGE, **replacements),
-        on(host, START),
-        runbook(host, "Replace a disk", steps=[4], page=PAGE),
-        on(host, "larder status")])
+    option = quoted_code("Replace a disk without the command", "--replace").replace("DIR", mount + "/larder")
+    return swap_disk(test, host, mount) + on(host, f"""
+        {set_up(option)}
+        {START}
+        {REPAIR}
+        larder status""")
 
 
 def replace_only_disk(test, host):

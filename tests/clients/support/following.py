@@ -12,7 +12,7 @@ import time
 import unittest
 
 from command_runner import run_command
-from harness import BIN, SLOW, patience
+from harness import SLOW, patience
 from prerequisites import version_of
 from s3 import S3Test, endpoint_of, with_endpoint
 from shards import ShardsTest
@@ -104,14 +104,14 @@ class Follower:
 class FollowCase(S3Test, ShardsTest):
     """The rclone remote store: is `self.source`, with the bucket photos, and copy: is `self.target`."""
 
-    def start_stores(self, *master_options):
-        self.source = self.new_store(**with_endpoint(*master_options, volumes=1))
+    def start_stores(self, *master_options, source_release=None):
+        self.source = self.new_store(**with_endpoint(*master_options, volumes=1), release=source_release)
         self.target = self.new_cluster(**with_endpoint(volumes=1))
         self.home = pathlib.Path(self.target.dir)
         self.s3 = endpoint_of(self.source.master)
         self.ok(self.s3.put("/photos"))
 
-    def start_follower(self, *args, masters=None, programs=BIN, **variables):
+    def start_follower(self, *args, masters=None, **variables):
         """Starts `larder follow` without a stamp. It watches `masters`, by default the source's master."""
         env = {
             "HOME": str(self.home),
@@ -130,7 +130,8 @@ class FollowCase(S3Test, ShardsTest):
 
         stamp = self.home / "stamp"
         stamp.unlink(missing_ok=True)
-        return Follower(self, [programs + "/larder", "follow", "--stamp", stamp, *args], env, stamp)
+        command = [self.source.programs + "/larder", "follow", "--stamp", stamp, *args]
+        return Follower(self, command, env, stamp)
 
     def follow_until_complete(self, *args, **options):
         """Starts a follower, waits for its first stamp, and returns it while it keeps running."""

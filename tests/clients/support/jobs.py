@@ -8,6 +8,7 @@ The scripts use the functions of jobs.sh, above all these:
     expect STATUS PATTERN COMMAND...  checks the command's exit status and output
     says PATTERN COMMAND...           expects the status 0
     refuses PATTERN COMMAND...        expects the status 1, and that the machine is unchanged
+    raced SCRIPT COMMAND...           runs a script just before the command restarts the service
     killed POINT COMMAND...           kills the command at a point such as 'before stop'
 """
 import collections
@@ -17,6 +18,7 @@ from simulated_machines import SimulatedMachinesTest, on
 from timing import wants_real_timeouts
 
 CONF = "/etc/larder/server.conf"
+NO_JOB_IS_UNFINISHED = "test ! -e /etc/larder/unfinished-jobs"
 HAS_FAILOVER = "'Availability: the store stays available if any one machine fails'"
 AWAIT_FAILOVER = "await 'larder status | grep \"any one machine fails\"'"
 KEEP_OLD_DISK = "Do not erase an old disk yet"

@@ -97,6 +97,19 @@ END
     PATH=$dir:$PATH expect 1 'larder: interrupted' setsid --wait env --default-signal "${@:2}"
 }
 
+# raced SCRIPT COMMAND...: runs the script after the command's checks, just before each restart of the service.
+raced()
+{
+    local dir
+    dir=$(mktemp -d "$TOP/raced.XXXX")
+    install /dev/stdin "$dir/systemctl" <<END
+#!/bin/sh
+[ "\$1" != restart ] || { $1; }
+exec $(type -P systemctl) "\$@"
+END
+    PATH=$dir:$PATH "${@:2}"
+}
+
 # unread COMMAND...: runs the command with its output in a pipe that has no reader. It must exit with 1.
 unread()
 {

@@ -14,7 +14,8 @@ from command_runner import run_command
 from harness import ROOT
 from transcript import SECRET_KEY, as_typed, fenced
 
-PAGES = ["tools/manual/larder-%s.7.md" % name for name in ("disks", "failover", "recovery", "services")]
+PAGES = ["tools/manual/%s.7.md" % name
+         for name in ("larder-disks", "larder-failover", "larder-recovery", "internals/larder-services")]
 SECURITY = "tools/manual/larder-security.7.md"
 PRODUCTION = "tools/manual/larder-production.7.md"
 HOSTS = ["store1", "store2", "store3"]

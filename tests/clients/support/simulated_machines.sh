@@ -109,9 +109,16 @@ show_property()
     fi
 }
 
+# Prints twelve lines of a unit's log, which all count as recent. As before systemd 254, --since selects
+# the first twelve, unless the order is reversed.
 journalctl()
 {
-    tail -n 12 "$TOP/clone/$HOSTNAME-${!#}.log"
+    local log=$TOP/clone/$HOSTNAME-${!#}.log
+    case "$*" in
+    *--reverse*) tail -n 12 "$log" | tac ;;
+    *--since*) head -n 12 "$log" ;;
+    *) tail -n 12 "$log" ;;
+    esac
 }
 
 systemctl()
@@ -146,15 +153,22 @@ set_up_copy()
     larder offsite setup /var/backups/copy --nightly --local >&2
 }
 
-# Checks that a night copies a new object. Unless the argument is --no-deletion, it must also delete one.
+# Checks that a night copies a new object, and notes a deletion.
 run_night()
 {
-    local last
-    last=$(find /var/backups/copy/nights -type f -printf '%f\n' | sort -n | tail -n 1)
+    local last restored
+
+    # The first night after a rebuild or a takeover cannot tell a deletion from a loss, and would hold the
+    # deleted object. So that night comes first, and the restore below fails if it has found a loss.
+    larder offsite run --once >&2
+
+    last=$(find /var/backups/copy/nights -type f -printf '%f\n' | cut -d '~' -f 1 | sort -n | tail -n 1)
     echo next | larder put "nights/$((last + 1))" >&2
-    [ "${1:-}" = --no-deletion ] || larder rm "nights/$last" >&2
+    larder rm "nights/$last" >&2
 
     larder offsite run --once >&2
     larder offsite status >&2
-    diff <(larder ls nights/) <(find /var/backups/copy/nights -type f -printf '/nights/%f\n' | sort)
+    restored=$(mktemp -d)
+    larder offsite restore --to "$restored" nights/ >&2
+    diff <(larder ls nights/) <(find "$restored" -type f -printf '/nights/%f\n' | sort)
 }

@@ -38,12 +38,14 @@ class BrowserTest(ClusterTest):
         drained_volume, failing_volume, _ = self.store.volumes
         self.open_ready_overview()
 
-        # The Drain button keeps the focus while an upload updates the page, so Enter starts the drain.
+        # The Drain button keeps the focus while an upload updates the page, so Enter leads to its question.
         browser.choose(drained_volume.dir)
         browser.tab_to("Drain")
         self.put("/first")
         browser.wait_for_text("a failed disk can lose data")
         browser.press(ENTER)
+        browser.wait_for_text("Drain this volume?")
+        browser.choose("Drain")
         browser.wait_for_text("No objects are left")
 
         browser.choose("Stop draining")

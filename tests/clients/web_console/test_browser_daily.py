@@ -78,10 +78,12 @@ class DailyWorkTest(BrowserCase):
         self.type("#create [name=name]", name + ENTER)
         self.browser.wait_for_text("The bucket was created")
 
-    def save_settings(self):
+    def save_settings(self, is_asked=False):
         # Remove any earlier notice, so that the wait below sees only the new one.
         self.browser.value("document.getElementById('notice')?.remove()")
         self.click("#settings button")
+        if is_asked:
+            self.click("#confirm button")
         self.browser.wait_for_text("The settings were saved")
 
     def test_a_newcomer_sets_up_buckets_restores_a_folder_and_shares_an_object(self):
@@ -92,7 +94,7 @@ class DailyWorkTest(BrowserCase):
         self.click("[name=versioning] [value=on]")
         self.type("[name=quota]", "10 GB")
         self.type("[name=expire]", "30")
-        self.save_settings()
+        self.save_settings(is_asked=True)
         self.assertEqual(text(self.s3.get("/invoices", versioning=""), "Status"), "Enabled")
         self.assertEqual(texts(self.s3.get("/invoices", lifecycle=""), "Rule/Expiration/Days"), ["30"])
 
@@ -108,7 +110,7 @@ class DailyWorkTest(BrowserCase):
         # Create a public bucket, to which that access key cannot write. The list shows both buckets.
         self.create_bucket("website")
         self.click("[name=public] [value=on]")
-        self.save_settings()
+        self.save_settings(is_asked=True)
         self.expect(shop.put("/website/index.html", b"x"), 403)
         self.put("/website/index.html", "hello")
         self.assertEqual(endpoint_of(self.cluster.master).get("/website/index.html").body, b"hello")
@@ -171,7 +173,7 @@ class DailyWorkTest(BrowserCase):
 
         # After the correction, the settings are stored and shown.
         self.retype("quota", "")
-        self.save_settings()
+        self.save_settings(is_asked=True)
         lock = self.s3.get("/archive", object_lock="")
         self.assertEqual(texts(lock, "Rule/DefaultRetention/Days"), ["2"])
         lifecycle = self.s3.get("/archive", lifecycle="")

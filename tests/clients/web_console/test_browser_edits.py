@@ -24,6 +24,13 @@ NAMES = ["a b.txt", "'\"quoted\".txt", "<b>bold.txt", URL_SYNTAX_NAME, "na√Øve Ê
 class BrowserEditTest(BrowserCase):
     OPTIONS = with_endpoint("--overwrite", "--credentials", file_with(ACCOUNTS), volumes=1, subvolumes=1)
 
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        s3 = endpoint_of(cls.cluster.master, account=("root", "root-secret"))
+        for bucket in "/albums", "/drafts", "/team", "/inbox":  # An upload would ask before it creates them.
+            assert s3.put(bucket).status == 200
+
     def setUp(self):
         self.console = self.enterContext(Console(self.cluster, "--login"))
         self.files = pathlib.Path(tempfile.mkdtemp(dir=self.home))
@@ -47,13 +54,6 @@ class BrowserEditTest(BrowserCase):
 
     def pick(self, *paths):
         self.type("#picker", "\n".join(paths))
-
-    def drop(self, *paths):
-        self.element("body.uploads")
-        for step in ("dragEnter", "dragOver", "drop"):
-            data = {"items": [], "files": paths, "dragOperationsMask": 1}
-            self.browser.do("goog/cdp/execute", cmd="Input.dispatchDragEvent",
-                            params={"type": step, "x": 300, "y": 200, "data": data})
 
     def stored(self, key):
         return self.cluster.get(key, **ROOT)
@@ -177,6 +177,17 @@ class BrowserEditTest(BrowserCase):
         browser.wait_for_text("5 uploaded")
         self.assertEqual({self.stored("/drafts/" + name).body for name in NAMES}, {b"new"})
         self.assertEqual(len(texts(s3.get("/drafts", versions=""), "Version/Key")), 2 * len(NAMES))
+
+        # The dialog asks again if the old version would no longer remain.
+        self.pick(self.local_file(NAMES[0], "newer"))
+        browser.wait_for_text("Its content is kept as an old version")
+        self.expect(s3.put("/drafts", b"<VersioningConfiguration><Status>Suspended</Status>"
+                                      b"</VersioningConfiguration>", versioning=""), 200)
+        self.click("dialog [value=replace]")
+        browser.wait_for_text("The bucket no longer keeps versions")
+        self.assertEqual(self.stored("/drafts/" + NAMES[0]).body, b"new")
+        self.click("dialog [value=replace]")
+        browser.wait_for_text("1 uploaded")
 
     def test_a_limited_user_signs_in_sees_only_the_allowed_pages_and_signs_out(self):
         browser = self.browser

@@ -17,7 +17,7 @@ from access import basic, file_with
 from browser import ENTER, TAB, BrowserCase
 from certificates import Authority
 from console import Console
-from harness import SLOW
+from harness import SLOW, fetch
 from tcp_relay import Disconnect, TcpRelay
 from waiting import wait_for
 
@@ -52,6 +52,9 @@ class ObjectsTest(BrowserCase):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
+        created = fetch("PUT", cls.cluster.url + "/admin/buckets/team", b"", basic("team:team-secret"))
+        assert created.status == 200, created  # An upload would ask before it creates the bucket.
+
         cert, key = Authority().issue()
         cls.console = cls.enterClassContext(
             Console(cls.cluster, "--login", "--tls-cert", cert, "--tls-key", key))

@@ -10,7 +10,7 @@ import re
 import urllib.parse
 
 from access import Secret, basic, file_with
-from harness import Cluster, build_release, fetch, from_release
+from harness import Cluster, fetch
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
 from shards import Shards, ShardsTest
@@ -20,9 +20,6 @@ from waiting import wait_for
 # access key "anonymous" applies to requests without credentials.
 ACCOUNTS = ("root secret admin\nreader secret read\nowner secret admin /owned/\n"
             "partial secret read /listed/a/\nanonymous - download,write /by-account/ /by-prefix/in/\n")
-# These are the commits of two earlier releases.
-TOO_OLD_RELEASE = "d51e1cb"
-RELEASE_1_5 = "4fd1e56f"
 
 
 def md5_header(body):
@@ -498,46 +495,3 @@ class FollowerTest(BucketCommandTest, MastersTest):
 
         run_at_follower("rm", "-ry", "--versions", "photos")
         self.run_bucket("photos", *at_follower, "--remove")
-
-
-class OldMasterTest(BucketCommandTest):
-    def assert_master_too_old(self, *args):
-        refusal = self.cluster.run_larder(*args, exit_status=1)
-        self.assertIn("master is too old", refusal.stderr)
-
-    def test_the_command_says_that_the_master_is_too_old(self):
-        earlier = build_release(TOO_OLD_RELEASE)
-        self.cluster = self.new_cluster(volumes=1, start=False)
-        for server in (*self.cluster.volumes, self.cluster.master):
-            server.argv = from_release(earlier, server.argv)
-            server.start()
-        self.cluster.wait_master_ready()
-
-        self.assert_master_too_old("bucket")
-        self.assert_master_too_old("bucket", "photos", "--create", "--versioning", "on")
-
-        # The other commands that need a newer master say so too, and the key stays unlinked (hidden).
-        self.expect(self.cluster.put("/photos/a", "data"), 201)
-        self.cluster.run_larder("unlink", "photos/a")
-        self.assert_master_too_old("undo", "photos/a")
-        self.assert_master_too_old("undo", "-r", "photos")
-        self.assert_master_too_old("share", "photos/a")
-        unlinked = self.cluster.run_larder("ls", "-u")
-        self.assertEqual(unlinked.stdout, "/photos/a\n")
-
-    def test_a_bucket_is_not_called_closed_if_its_objects_cannot_be_examined(self):
-        earlier = build_release(RELEASE_1_5)
-        self.cluster = self.new_cluster(**with_endpoint("--credentials", file_with(ACCOUNTS), volumes=1),
-                                        start=False)
-        for server in (*self.cluster.volumes, self.cluster.master):
-            server.argv = from_release(earlier, server.argv)
-        self.cluster.volumes[0].start()
-        self.cluster.start_master()
-        self.use_new_bucket(self.cluster.master, account=("root", "secret"))
-
-        # The command succeeds while the bucket is empty.
-        self.run_bucket(self.bucket, "--public", "off", user="root")
-
-        # An object may have a public ACL, which this master cannot report.
-        self.ok(self.s3.put(self.bucket + "/a", b"a"))
-        self.assert_master_too_old(*login_as("root"), "bucket", self.bucket, "--public", "off")

@@ -14,7 +14,6 @@ request is a query parameter, so policy="" sends ?policy. A bucket is named by i
 import hashlib
 import json
 import re
-import shutil
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -23,16 +22,15 @@ from itertools import cycle, islice
 from pathlib import Path
 
 from access import Secret, file_with
-from harness import SLOW, build_release, fetch, free_port
+from harness import SLOW, fetch, free_port
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
 from s3_stores import ANN, READER, ROOT, credentials
 from shards import ShardsTest, owner
-from supervised import LARDER, ServerTest
+from supervised import ServerTest
 from waiting import wait_for, wait_for_log
 
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password"]
-RELEASE_1_3 = "bcd1197c"
 SETTINGS_KEY = "/admin/s3/c"  # A bucket's settings are an object whose key is this plus the bucket's path.
 SHARD_NUMBERS = [1, 2]  # The first master of a store is shard 1, and the master that joins it is shard 2.
 PUBLIC_ACL = (b'<AccessControlPolicy><AccessControlList><Grant><Grantee xsi:type="Group" '
@@ -464,28 +462,6 @@ class Sharded(CreationTest, ShardsTest):
         second.start()
         wait_for("the bucket to be created", lambda: create_with_policy(self.s3, "/later").status == 200)
 
-    def test_a_shard_of_1_3_0_still_stores_policies(self):
-        store = self.new_store(**with_endpoint(volumes=1))
-        self.use_new_bucket(store.master)
-        second = store.join(["--s3", str(free_port())])
-        second.stop()
-        second.argv[0] = f"{build_release(RELEASE_1_3)}/larder-master"
-        second.start()
-
-        bucket = next(unused_buckets("/old", settings_shard=2))
-        wait_for("both shards to serve", lambda: self.s3.put(bucket).status == 200)
-        wait_for("the policy to be stored",
-                 lambda: self.s3.put(bucket, policy(bucket), policy="").status == 204)
-
-        # The old shard cannot honour a condition.
-        self.expect(self.s3.request("PUT", bucket, policy(bucket, "a"), {"If-Match": "*"}, policy=""), 503)
-        self.assert_policy(self.s3, bucket, policy(bucket))
-
-        # The policy ends with the bucket.
-        self.expect(self.s3.delete(bucket), 204)
-        self.ok(self.s3.put(bucket))
-        self.assert_private(bucket)
-
 
 def is_unavailable_because(response, reason):
     return response.status == 503 and reason.encode() in response.body
@@ -567,19 +543,3 @@ class Supervisor(ServerTest):
 
         store.launch("a", env=[*ROOT_KEY, "LARDER_BUCKETS=photos:public"])
         self.assert_starts_private(store, "an earlier attempt has failed")
-
-    def test_a_master_of_1_3_0_leaves_the_bucket_private(self):
-        earlier = build_release(RELEASE_1_3)
-        store = self.local_machine()
-        # The old release sets the store up, because a new store would give the old master --client-keys.
-        store.program = earlier + "/larder"
-        store.env = ROOT_KEY
-        store.run("a", "--setup-only")
-
-        # The current `larder server` runs the old master and volume server, which lie beside it.
-        store.program = shutil.copy(LARDER, store.root)
-        for name in "larder-master", "larder-volume":
-            (store.root / name).symlink_to(f"{earlier}/{name}")
-
-        store.launch("a", env=[*ROOT_KEY, "LARDER_BUCKETS=photos:public"])
-        self.assert_starts_private(store, "a master is too old")

@@ -16,7 +16,7 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BIN, build_release, fetch, from_release
+from harness import BIN, build_release, fetch
 from locks import MODE, LockTest, configuration
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
@@ -38,7 +38,6 @@ PROTECTIONS = {
     "quota": b"<BucketQuota><Bytes>1000000</Bytes></BucketQuota>",
     "publicAccessBlock": b"<PublicAccessBlockConfiguration><IgnorePublicAcls>true</IgnorePublicAcls>"
                          b"</PublicAccessBlockConfiguration>"}
-RELEASE_1_4 = "7081097b"
 RELEASE_1_5 = "4fd1e56f"
 SERVER_ERROR = b"HTTP/1.1 500 Failed\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 # A bucket's settings and its marker have keys of their own, and so may belong to different shards.
@@ -103,9 +102,8 @@ class Gate(TcpRelay):
 
 
 class FailedDeletionTest(S3Test, ShardsTest):
-    def start_two_shards(self, marker_shard, release=None):
+    def start_two_shards(self, marker_shard):
         """Provides `self.store`, `self.gate` in front of its shard 2, and `self.s3`, a client of shard 1.
-        Shard 2 runs `release`, if given.
 
         Returns a bucket with a policy and versioning. Shard 1 stores the bucket's settings, and
         `marker_shard` stores its marker."""
@@ -118,10 +116,6 @@ class FailedDeletionTest(S3Test, ShardsTest):
         with racing():  # wait_settled() and wait_connected() wait for the shard.
             shard.start()
         self.store.wait_settled()
-        if release:
-            shard.stop()
-            shard.argv = from_release(build_release(release), shard.argv)
-            shard.start()
         self.store.wait_connected()
 
         def has_wanted_shards(name):
@@ -280,28 +274,6 @@ class FailedDeletionTest(S3Test, ShardsTest):
         self.assert_uploads_are_locked(bucket)
         self.assertEqual(self.all_settings(bucket), settings)
 
-    def test_a_shard_of_1_4_0_respects_the_deletion(self):
-        bucket = self.start_two_shards(marker_shard=2, release=RELEASE_1_4)
-        self.add_protections(bucket)
-        settings = self.all_settings(bucket)
-
-        with self.paused_deletion(bucket):
-            self.expect(self.s3.put(key_on_shard(2, bucket), b"value"), 503)
-
-        self.assertEqual(self.all_settings(bucket), settings)
-        self.expect(self.s3.delete(bucket), 204)
-
-    def test_a_locked_bucket_is_not_deleted_if_a_shard_of_1_4_0_stores_its_settings(self):
-        self.start_two_shards(marker_shard=2, release=RELEASE_1_4)
-        bucket = first_name("/old-{}", lambda name: shard_of(SETTINGS_KEY + name) == 2)
-        self.ok(self.s3.put(bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
-        self.ok(self.s3.put(bucket, RETENTION, object_lock=""))
-
-        refusal = self.expect(self.s3.delete(bucket), 503)
-
-        self.assertIn(b"Upgrade all shards", refusal.body)
-        self.assert_uploads_are_locked(bucket)
-
 
 class LeftMarkTest(LockTest, MastersTest):
     """A master undoes a deletion that another master has left unfinished.
@@ -345,15 +317,11 @@ class LeftMarkTest(LockTest, MastersTest):
         self.await_undo(cluster.master)
 
     def test_an_upgraded_master_finds_the_mark_of_1_5_0(self):
-        cluster = self.start_s3_store(volumes=1)
-        cluster.master.stop()
-        cluster.master.argv = from_release(build_release(RELEASE_1_5), cluster.master.argv)
-        cluster.start_master()
+        cluster = self.start_s3_store(volumes=1, release=build_release(RELEASE_1_5))
         self.leave_mark(cluster.master)
 
         cluster.master.kill()
-        cluster.master.argv = from_release(BIN, cluster.master.argv)
-        cluster.start_master()
+        cluster.restart_as(BIN)
         self.await_undo(cluster.master)
 
     def test_a_new_leader_finds_the_mark(self):

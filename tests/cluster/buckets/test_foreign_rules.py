@@ -92,7 +92,8 @@ class ForeignRuleTest(S3Test):
     def save_in_console(self, field, value, status=303):
         """Submits a new value, and returns the response's text. The console redirects after a success."""
         form = {field: value, "was-" + field: self.console_value(field)}
-        return text_of(self.expect(self.user.post("/bucket", prefix=self.bucket + "/", **form), status))
+        return text_of(self.expect(self.user.post("/bucket?confirmed", prefix=self.bucket + "/", **form),
+                                   status))
 
     def put_lifecycle(self, *rules):
         self.put_setting("lifecycle", f"<LifecycleConfiguration>{''.join(rules)}</LifecycleConfiguration>")

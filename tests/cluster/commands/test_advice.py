@@ -85,6 +85,9 @@ class Definition(NamedTuple):
 
 # The texts in this table are the --help of `larder server`. Other commands only look up settings in it.
 SERVER_SETTINGS = Name("rows", private_to="tools/larder/server/settings/table.c")
+# This function lets `larder server` check a file of settings, so its messages name that command's options.
+SERVER_CHECK = Name("server_check_config")
+
 
 @functools.cache
 def helps():
@@ -181,7 +184,7 @@ def messages_of(command):
     to_visit = [entry_point]
     while to_visit:
         name = to_visit.pop()
-        if name not in reached:
+        if name not in reached and name != SERVER_CHECK:
             reached.add(name)
             to_visit.extend(names_used_by(name))
     if command != "server":

@@ -126,15 +126,6 @@ class BadResponses(unittest.TestCase):
                 self.assertIn("could not get the ID of the store", result.stderr)
                 self.assertNotIn("/admin/volumes", master.seen)
 
-    def test_the_repair_after_a_restore_continues_with_an_early_release(self):
-        """An early release has neither /admin/shards nor member lists."""
-        master = self.start_restored_master(shards_response=NOT_FOUND)
-
-        result = run_larder("verify", "--repair", "-m", master.address, exit_status=2)
-
-        self.assertNotIn("could not get the ID of the store", result.stderr)
-        self.assertIn("/admin/volumes", master.seen)
-
     def wait_for_stuck_repair(self, volume_states):
         """Returns the message of `repair --wait` for a store that needs 3 replicas. The master's repair makes
         rounds, but its queue never shrinks."""

@@ -1,8 +1,7 @@
-"""The CLI and the console decide by a refusal's code, and by its words only if the master sends no code.
+"""The CLI and the console decide by a refusal's code, and not by its words.
 
-The cases in Decisions run twice: through a proxy that keeps each error's code but replaces its message, and
-against an earlier master that sends no codes. The last two classes check that shards and followers return the
-code in the header Larder-Error.
+RewordedTest sends their requests through a proxy that keeps each error's code but replaces its message. The
+last two classes check that shards and followers return the code in the header Larder-Error.
 """
 import re
 import unittest
@@ -12,7 +11,7 @@ from tempfile import TemporaryDirectory
 from access import file_with
 from console import Console
 from console_user import User, text_of
-from harness import ClusterTest, build_release, fetch, from_release
+from harness import ClusterTest, fetch
 from http_relay import HttpRelay
 from masters import MastersTest, have_etcd
 from shards import ShardsTest
@@ -20,24 +19,44 @@ from waiting import wait_for
 
 SECRET = ("--secret", file_with("the secret of this test's cluster\n"))
 WITH_A_READER = ("--credentials", file_with("reader reader-secret read\n"), *SECRET)
-LAST_RELEASE_WITHOUT_CODES = "86706ca"
 
 
-class Decisions:
-    """The cases. A subclass defines start_master(), which returns the URL that clients use."""
+def reword(body):
+    """Replaces an error's message. For a bucket, it is the message for the opposite case."""
+    is_s3_error = b"<Message>" in body
+    if not is_s3_error:
+        return b"no\n"
 
+    if b"of its versions" in body:
+        opposite = b"the bucket is not empty; delete its objects first"
+    else:
+        opposite = b"The bucket is not empty. Delete all of its versions and delete markers first"
+    return re.sub(rb"(?<=<Message>)[^<]*", opposite, body)
+
+
+class RewordingRelay(HttpRelay):
+    """Replaces the message of each error, but keeps its code."""
+
+    def respond(self, request):
+        response = self.forward(request)
+        if response.status >= 400 and response.body:
+            response.body = reword(response.body)
+            del response.headers["Content-Length"]  # The relay adds the new length.
+        return response
+
+
+class RewordedTest(ClusterTest):
     def start_store(self, master_options=(), secret=()):
         """Provides `self.cluster`, and `self.user`, who visits its console. `secret` holds the options with
         which the volume server and the console get the cluster secret."""
         self.cluster = self.new_cluster(volumes=1, subvolumes=1, master_options=master_options,
-                                        volume_options=secret, start=False)
-        self.cluster.volumes[0].start()
-        self.url = self.start_master()
+                                        volume_options=secret)
+        self.url = self.enterContext(RewordingRelay(self.cluster.master.address)).url
         console = self.enterContext(Console(self.cluster, "-m", self.url, *secret))
         self.user = User(console)
 
     def run_at_url(self, *args, **options):
-        """Runs a command with the URL that start_master() has returned."""
+        """Runs a command through the proxy."""
         return self.cluster.run_larder(*args, "-m", self.url, **options)
 
     def assert_command_does_not_remove(self, bucket):
@@ -86,7 +105,7 @@ class Decisions:
 
         refusal = self.user.post("/delete", key="/small/a")
 
-        self.expect(refusal, 502)  # This is how the console reports the master's refusal.
+        self.expect(refusal, 403)
         self.assertNotIn("--credentials", text_of(refusal))
 
     def test_the_console_says_that_a_bucket_is_full(self):
@@ -117,45 +136,6 @@ class Decisions:
 
         self.assertIn("Add another one first", text_of(refusal))
         self.assertNotIn("--force", text_of(refusal))
-
-
-def reword(body):
-    """Replaces an error's message. For a bucket, it is an earlier master's message for the opposite case."""
-    is_s3_error = b"<Message>" in body
-    if not is_s3_error:
-        return b"no\n"
-
-    if b"of its versions" in body:
-        opposite = b"the bucket is not empty; delete its objects first"
-    else:
-        opposite = b"The bucket is not empty. Delete all of its versions and delete markers first"
-    return re.sub(rb"(?<=<Message>)[^<]*", opposite, body)
-
-
-class RewordingRelay(HttpRelay):
-    """Replaces the message of each error, but keeps its code."""
-
-    def respond(self, request):
-        response = self.forward(request)
-        if response.status >= 400 and response.body:
-            response.body = reword(response.body)
-            del response.headers["Content-Length"]  # The relay adds the new length.
-        return response
-
-
-class RewordedTest(Decisions, ClusterTest):
-    def start_master(self):
-        self.cluster.start_master()
-        relay = self.enterContext(RewordingRelay(self.cluster.master.address))
-        return relay.url
-
-
-class EarlierMasterTest(Decisions, ClusterTest):
-    def start_master(self):
-        programs = build_release(LAST_RELEASE_WITHOUT_CODES)
-        self.cluster.master.argv = from_release(programs, self.cluster.master.argv)
-        self.cluster.start_master()
-        return self.cluster.url
 
 
 def check_codes(test, store, masters):

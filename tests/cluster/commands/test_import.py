@@ -16,7 +16,7 @@ import os
 from unittest import mock
 
 from certificates import Authority
-from harness import build_release, free_port
+from harness import BIN, build_release, free_port
 from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest, tagging
 from receivers import Receiver, targets_file
 from s3 import PART, endpoint_of, text, with_endpoint
@@ -45,11 +45,11 @@ class Import(ImportTest, ShardedS3Test):
         self.source = self.s3
         self.source_bucket = self.bucket
 
-    def start_destination(self, *options, account=None):
+    def start_destination(self, *options, account=None, release=None):
         """Starts the store to import into, and makes `self.s3` its client."""
         self.receiver = Receiver(self)
         webhooks = "--webhooks", targets_file(app=self.receiver)
-        store = self.new_cluster(**with_endpoint(*webhooks, *options, volumes=1))
+        store = self.new_cluster(**with_endpoint(*webhooks, *options, volumes=1), release=release)
         self.s3 = endpoint_of(store.master, account=account)
         self.master_url = store.url
         return store
@@ -178,10 +178,12 @@ class Import(ImportTest, ShardedS3Test):
         self.check_that_objects_and_later_changes_arrive()
 
     def test_an_import_by_an_earlier_release_continues(self):
-        self.start_destination()
+        earlier = build_release(RELEASE_1_3)
+        store = self.start_destination(release=earlier)
         for name in ("/same", "/changed", "/ours"):
             self.put_at_source(self.source_bucket + name, b"old")
-        self.run_import(programs=build_release(RELEASE_1_3), copied=3)
+        self.run_import(programs=earlier, copied=3)
+        store.restart_as(BIN)
 
         self.ok(self.s3.put(self.source_bucket + "/ours", b"our"))
         self.put_at_source(self.source_bucket + "/changed", b"new")
@@ -273,17 +275,16 @@ class Import(ImportTest, ShardedS3Test):
         self.expect(self.s3.delete(self.source_bucket, policy=""), 204)
         self.expect(self.s3.put(self.source_bucket, tagging(b"our"), tagging=""), 200, 204)
         output = self.run_import()
-        self.assertRegex(output, "the bucket tags: .*--replace-settings")
+        self.assertRegex(output, "the bucket tags: .*--overwrite-settings")
         self.assertRegex(output, "the policy: .*--overwrite-settings")
         self.expect(self.s3.get(self.source_bucket, policy=""), 404)
 
-        # --replace-settings replaces the tags, but does not reopen the bucket.
         self.run_import("--replace-settings")
         self.expect(self.s3.get(self.source_bucket, policy=""), 404)
-        tags = self.s3.get(self.source_bucket, tagging="")
-        self.assertEqual(text(tags, "TagSet/Tag/Value"), "old")
+        self.assertEqual(text(self.s3.get(self.source_bucket, tagging=""), "TagSet/Tag/Value"), "our")
 
         self.run_import("--overwrite-settings")
+        self.assertEqual(text(self.s3.get(self.source_bucket, tagging=""), "TagSet/Tag/Value"), "old")
         self.assertEqual(json.loads(self.s3.get(self.source_bucket, policy="").body), policy)
 
     def test_corrupt_bytes_are_not_stored(self):

@@ -37,9 +37,9 @@ class Again(ImportTest, ShardedS3Test):
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
         self.put_at_source("/vault", b"", WITH_LOCK)
 
-    def start_destination(self, *options, account=None):
+    def start_destination(self, *options, account=None, release=None):
         """Starts the store to import into, and makes `self.s3` its client."""
-        store = self.new_cluster(**with_endpoint(*options, volumes=1))
+        store = self.new_cluster(**with_endpoint(*options, volumes=1), release=release)
         self.s3 = endpoint_of(store.master, account=account)
         self.master_url = store.url
         return store
@@ -51,13 +51,17 @@ class Again(ImportTest, ShardedS3Test):
             return "vault" in json.loads(response.body)["quotas"]
         wait_for("the quota is in force", is_counted)
 
-    def check_changes_in_place(self, first_import_by=BIN):
-        """`first_import_by` is the directory of the command that makes the first import."""
+    def check_changes_in_place(self, earlier_store=None):
+        """If `earlier_store` is given, its release makes the first import, and it is upgraded afterwards."""
         small = "/vault/small"
         multipart = "/vault/parts"
         self.put_at_source(small, b"x", LOCK)
         self.give_parts(multipart, [b"x"], LOCK)
-        self.run_import(programs=first_import_by, copied=2)
+        if earlier_store:
+            self.run_import(programs=earlier_store.programs, copied=2)
+            earlier_store.restart_as(BIN)
+        else:
+            self.run_import(copied=2)
         versions_before = self.versions("/vault")
 
         def change_both_and_import(**documents):
@@ -84,9 +88,9 @@ class Again(ImportTest, ShardedS3Test):
         self.run_import(LEAVE_LOCKED, copied=1)
 
     def test_changes_arrive_in_place_after_an_import_by_an_earlier_release(self):
-        self.start_destination()
+        store = self.start_destination(release=build_release(EARLIER_RELEASE))
 
-        self.check_changes_in_place(first_import_by=build_release(EARLIER_RELEASE))
+        self.check_changes_in_place(earlier_store=store)
 
     def test_changes_arrive_in_place_in_a_store_with_shards(self):
         store = self.sharded(shards=2)  # This makes `self.s3` the new store's client.
@@ -102,27 +106,6 @@ class Again(ImportTest, ShardedS3Test):
         self.master_url = follower.url
 
         self.check_changes_in_place()
-
-    def test_an_earlier_master_gets_no_second_locked_version(self):
-        store = self.start_destination()
-        store.master.stop()
-        store.master.argv[0] = build_release(EARLIER_RELEASE) + "/larder-master"
-        store.master.start()
-        store.wait_master_ready()
-
-        self.put_at_source("/vault/locked", b"x", LOCK)
-        self.put_at_source("/vault/free", b"x")
-        self.run_import(copied=2)
-
-        # This master cannot update an object in place, so the import copies an unlocked object again.
-        self.put_at_source("/vault/free", tagging(b"new"), tagging="")
-        self.run_import(copied=1)
-
-        # For a locked object, the import must fail instead of adding a second version.
-        before = self.versions("/vault")
-        self.put_at_source("/vault/locked", hold("OFF"), legal_hold="")
-        self.assertIn("Upgrade every master", self.run_import(status=1, copied=0))
-        self.assertEqual(self.versions("/vault"), before)
 
     def test_a_hold_that_a_user_has_set_again_stays(self):
         self.start_destination()
@@ -349,6 +332,17 @@ class Again(ImportTest, ShardedS3Test):
         self.run_import("--replace-settings", copied=1)
 
         self.assertEqual(text(self.s3.get("/vault", quota=""), "Bytes"), "1000")
+
+    def test_replace_settings_does_not_lift_a_quota_that_was_set_in_larder(self):
+        self.start_destination()
+        self.run_import()
+        self.expect(self.s3.put("/vault", quota(10), quota=""), 200, 204)
+        self.await_quota()
+        self.put_at_source("/vault/key", b"x" * 100)
+
+        self.run_import("--replace-settings", status=1, copied=0)
+
+        self.assertEqual(text(self.s3.get("/vault", quota=""), "Bytes"), "10")
 
     def test_a_quota_that_the_source_has_removed_is_removed_only_on_request(self):
         self.start_destination()

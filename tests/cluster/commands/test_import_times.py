@@ -17,7 +17,7 @@ import time
 
 from access import Secret, file_with
 from command_runner import run_larder
-from harness import BIN, build_release, curl, fetch, from_release, start_together
+from harness import BIN, build_release, curl, fetch
 from importing import LOCK, WITH_LOCK, ImportTest
 from kinds import OLD_DATE, OLD_ISO, OLD_MS, import_claim
 from lifecycles import days, noncurrent
@@ -152,7 +152,7 @@ class Times(TimesTest):
         self.expect(ann.copy(KEY, "/home/ann/claimed", claim), 501)
         self.expect(ann.post("/home/ann/claimed", None, claim, uploads=""), 501)
         self.expect(self.post_form("ann/claimed", claim), 403, 501)
-        self.expect(self.native("PUT", "/home/ann/claimed", CONTENT, claim, account=ANN), 501)
+        self.expect(self.native("PUT", "/home/ann/claimed", CONTENT, claim, account=ANN), 403)
         self.expect(self.s3.head("/home/ann/claimed"), 404)
 
         # Nobody can pass the claim off as part of a URL that an administrator has signed.
@@ -213,9 +213,11 @@ class Expiry(TimesTest):
         self.assertIn(warning, self.run_import(status=1, copied=0))
         self.expect(self.s3.head(KEY), 404)
 
-        # With --replace-settings, the source's harmless rule replaces that rule, and the object arrives.
+        self.assertIn(warning, self.run_import("--replace-settings", status=1, copied=0))
+
+        # With --overwrite-settings, the source's harmless rule replaces that rule, and the object arrives.
         self.put_at_source("/home", rules(archive=NOT_DUE), lifecycle="")
-        output = self.run_import("--replace-settings", copied=1)
+        output = self.run_import("--overwrite-settings", copied=1)
         self.assertIn("removed the lifecycle rules of /home/", output)
         self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "archive")
         self.assert_has_old_time_and_etag()
@@ -228,6 +230,7 @@ class Expiry(TimesTest):
         self.expect(self.s3.delete("/home/own"), 204)
 
         self.assertIn(RULES_OMITTED, self.run_import(copied=1))
+        self.assertIn("could delete objects", self.run_import("--replace-settings", status=1, errors=1))
         self.expect(self.s3.get("/home", lifecycle=""), 404)
 
     def test_an_expiry_must_leave_the_old_version_that_the_source_would_keep(self):
@@ -290,57 +293,26 @@ class Expiry(TimesTest):
 
 
 class EarlierRelease(TimesTest):
-    """The server or the command is from release 1.6.0."""
+    def import_and_upgrade(self, commit, bucket):
+        """Has a store of that release import a bucket with one object, and upgrades the store."""
+        earlier = build_release(commit)
+        cluster = self.start_s3_store(volumes=1, release=earlier)
+        self.master_url = cluster.url
+        self.run_import(bucket, programs=earlier, copied=1)
+        cluster.restart_as(BIN)
 
-    def setUp(self):
-        super().setUp()
-        self.earlier = build_release("dd3da6e7")
-        self.cluster = self.new_cluster(**with_endpoint(volumes=1, start=False))
-        self.master_url = self.cluster.url
-
-    def restart_servers(self, *, master, volume):
-        """The arguments are directories of programs: `self.earlier`, or BIN for the current release."""
-        self.cluster.client.close()
-        for server, programs in (self.cluster.master, master), (self.cluster.volumes[0], volume):
-            server.stop()
-            server.argv = from_release(programs, server.argv)
-        start_together(self.cluster.volumes)
-        self.cluster.start_master()
-        self.s3 = endpoint_of(self.cluster.master)
-
-    def test_an_earlier_master_keeps_neither_the_time_nor_the_etag(self):
-        self.restart_servers(master=self.earlier, volume=BIN)
-        output = self.run_import(copied=1)
-        self.assertIn(NEW_TIMES, output)
-        self.assertIn("the ETags of 1 ", output)
-        self.assert_has_new_time_and_etag(KEY)
-
-    def test_an_earlier_volume_keeps_only_the_etag(self):
-        self.restart_servers(master=BIN, volume=self.earlier)
-        self.assertIn(NEW_TIMES, self.run_import(copied=1))
-
-        headers = self.s3.head(KEY).headers
-        self.assertNotEqual(headers["last-modified"], OLD_DATE)
-        self.assertEqual(headers["etag"], joined_etag(PARTS))
-
-    def test_earlier_imports_are_not_duplicated(self):
+    def test_the_imports_of_release_1_6_are_not_duplicated(self):
         self.put_at_source("/vault", b"", WITH_LOCK)
         self.put_old_object_at_source("/vault/locked", LOCK)
-        self.restart_servers(master=self.earlier, volume=self.earlier)
-        self.run_import("vault", programs=self.earlier, copied=1)
+        self.import_and_upgrade("dd3da6e7", "vault")
 
-        self.restart_servers(master=BIN, volume=BIN)
         self.assertIn(NEW_TIMES, self.run_import("vault", copied=0, updated=0, unchanged=1))
         self.assertEqual(len(self.versions("/vault")), 1)
         self.assertEqual(self.s3.head("/vault/locked").headers["etag"], etag(CONTENT))
 
-    def test_a_kept_time_survives_a_return_to_the_earlier_release(self):
-        self.restart_servers(master=BIN, volume=BIN)
-        self.run_import(copied=1)
+    def test_a_time_that_release_1_7_has_kept_survives_the_upgrade(self):
+        self.import_and_upgrade("92c5e61c", "home")
 
-        self.restart_servers(master=self.earlier, volume=self.earlier)
         self.assert_arrived(KEY)
-        self.run_import(programs=self.earlier, copied=0, unchanged=1)
-
-        self.restart_servers(master=BIN, volume=BIN)
         self.assert_has_old_time_and_etag()
+        self.run_import(copied=0, unchanged=1)

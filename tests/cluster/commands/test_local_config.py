@@ -32,6 +32,9 @@ GALLERY_FILE = file_with("gallery pw read /own/\n")
 # With these arguments, `larder bench` asks for one missing key.
 ONE_READ = ("--op", "missing", "-n", "1")
 
+# sudo would not help root, which lacks its capabilities in these tests.
+AS_WHOM = "with sudo" if os.geteuid() else "as the user who owns"
+
 
 class LocalConfig(ClusterTest):
     OPTIONS = {"volumes": 1, "subvolumes": 1, "volume_options": SECURE,
@@ -179,13 +182,22 @@ class LocalConfig(ClusterTest):
 
         # The user can read neither the CA nor the secret.
         refusal = self.run_locally("ls", exit_status=1)
-        self.assertRegex(refusal.stderr, "sudo.*LARDER_TLS_CA.*LARDER_ACCESS_KEY")
+        self.assertRegex(refusal.stderr, f"{AS_WHOM}.*LARDER_TLS_CA.*LARDER_ACCESS_KEY")
 
         # With an access key, only the CA is missing.
         refusal = self.run_locally("ls", variables=READER_VARIABLES, exit_status=1)
         self.assertNotIn("access key", refusal.output)
 
         self.run_locally("ls", variables={"LARDER_TLS_CA": CA.cert, **READER_VARIABLES})
+
+    def test_config_says_as_whom_to_read_the_settings(self):
+        self.make_store()
+        (self.home / "disk/settings.json").touch(mode=0)
+        self.obey_file_modes()
+
+        refusal = self.run_locally("config", "--store", "disk", exit_status=1)
+
+        self.assertIn(f"Run the command {AS_WHOM}", refusal.stderr)
 
     def test_ls_shows_what_an_ordinary_access_key_may_know(self):
         self.configure_master()
@@ -295,7 +307,7 @@ class LocalConfig(ClusterTest):
 
         refusal = self.run_locally("status", exit_status=1)
 
-        self.assertRegex(refusal.stderr, "401.*/secret could not be read.*sudo.*access key")
+        self.assertRegex(refusal.stderr, f"401.*/secret could not be read.*{AS_WHOM}.*access key")
 
     def test_the_console_does_not_get_the_secret(self):
         self.configure_master()

@@ -38,8 +38,9 @@ class Examples(ServerTest):
         (self.store / "report.pdf").write_text("report")
 
         # The order matters, because each command's examples use what the earlier examples have stored.
-        self.run_examples("bucket", "put", "sync", "get", "ls", "du", "stat", "share", "cp", "mv", "unlink")
+        self.run_examples("bucket", "put", "sync", "get", "ls", "du", "stat", "cp", "mv", "unlink")
         self.run_examples("find")
+        self.store.run_larder("share", "docs/final.pdf")
         self.assertEqual((self.store / "restored/cat.jpg").read_text(), "cat")
 
         # The examples of `undo` need deleted objects.
@@ -66,7 +67,7 @@ class Examples(ServerTest):
                 watcher.kill()
                 watcher.wait()
 
-    def test_the_examples_of_key_add_access_keys(self):
+    def test_the_examples_of_key_and_share_work_with_access_keys(self):
         # The first access key makes the store restart, and print its banner for the second time.
         self.store.run_larder("key", "add", "admin", "--permissions", "keys")
         self.store.await_banner(count=2)
@@ -78,6 +79,10 @@ class Examples(ServerTest):
         # The columns are the name, the permissions, the expiry and the prefix.
         self.assertRegex(listed, r"\ngallery +read,write +never +/docs/\n")
         self.assertRegex(listed, r"\nauditor +read +\d{4}-")
+
+        # Only a store with access keys has links that expire, and that can be revoked.
+        self.store.run_larder("put", "docs/report.pdf", data=b"report")
+        self.run_examples("share")
 
 
 if __name__ == "__main__":

@@ -34,6 +34,9 @@ LEFT_OUT = {
     "needs an encrypted file, and contacts no store": r"larder decrypt",
 }
 
+# These examples need the permission `keys`, which root has, and an ordinary user lacks.
+FOR_ADMINISTRATORS = r"larder share .*--(name|revoke)"
+
 # What an example assumes that its user has done.
 PREPARATIONS = {
     "larder stat ": "larder put docs/report.pdf report.pdf",
@@ -141,10 +144,10 @@ class Examples(FailoverTest):
         else:
             shell.check(example)
 
-    def run_examples(self, shell, command_names, situation):
+    def run_examples(self, shell, command_names, situation, left_out=()):
         for command in command_names:
             for example in examples_of(command):
-                if any(re.search(pattern, example) for pattern in LEFT_OUT.values()):
+                if any(re.search(pattern, example) for pattern in [*LEFT_OUT.values(), *left_out]):
                     continue
                 with self.subTest(situation, example=example):
                     self.run_example(shell, example)
@@ -205,13 +208,14 @@ class Examples(FailoverTest):
         root.check("for name in docs archive bench; do larder bucket $name --create --versioning on; done")
         user = self.user_shell()
         user.check("openssl req -x509 -newkey ed25519 -nodes -subj /CN=console -keyout - >console.pem")
-        self.run_examples(user, [*EVERYDAY, "console"], "as a user")
+        self.run_examples(user, [*EVERYDAY, "console"], "as a user", [FOR_ADMINISTRATORS])
 
         # The user's commands turn to the other masters in LARDER_MASTER.
         self.machines[0].stop(signal.SIGKILL)
         for machine in self.machines[1:]:
             self.assert_serves(machine)
-        self.run_examples(user, [*EVERYDAY, "console"], "as a user, with the first machine down")
+        self.run_examples(user, [*EVERYDAY, "console"], "as a user, with the first machine down",
+                          [FOR_ADMINISTRATORS])
 
         # Root's commands also reach the store from the machine whose server is down.
         stopped = self.root_shell(self.machines[0])

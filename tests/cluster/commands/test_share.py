@@ -75,9 +75,9 @@ class SecuredTest(S3Test):
 
         wait_for("the URL expires", lambda: download(url).status == 403, every=0.5)
 
-    def test_an_expiry_must_be_between_a_second_and_seven_days(self):
-        reasons = {"7d1s": "7 days", "9999999d": "7 days", "0s": "second", "7": "no unit", "1y6m": "months",
-                   "soon": "soon"}
+    def test_an_expiry_must_be_between_a_second_and_ten_years(self):
+        reasons = {"3654d": "10 years", "9999999d": "10 years", "0s": "second", "7": "no unit",
+                   "1y6m": "months", "soon": "soon"}
         for expiry, reason in reasons.items():
             with self.subTest(expiry):
                 refusal = self.share(self.key, "--expires", expiry, exit_status=2)

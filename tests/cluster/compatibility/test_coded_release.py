@@ -16,7 +16,7 @@ from coded_recovery import CODED, SIZE, Recovery, put_back
 from coding import PAUSED, content, files_of, wait_labels
 from command_runner import run_larder
 from corruption import flip_in_file, url_of
-from harness import BIN, build_release, fetch, from_release, start_together
+from harness import BIN, build_release, fetch, start_together
 from histories import versioning
 from masters import Masters, have_etcd
 from s3 import with_endpoint
@@ -29,12 +29,7 @@ LONG_KEY = "/" + "long" * 180  # The names of its fragments are split into direc
 
 class CodedStore(Recovery):
     def restart_as(self, programs):
-        self.cluster.client.close()
-        for server in self.cluster.master, *self.cluster.volumes:
-            server.stop()
-            server.argv = from_release(programs, server.argv)
-        start_together(self.cluster.volumes)
-        self.cluster.start_master()
+        self.cluster.restart_as(programs)
         self.cluster.settle()
 
     def fill_with_earlier_release(self, cluster):
@@ -54,13 +49,10 @@ class CodedStore(Recovery):
         self.fill_with_earlier_release(cluster)
         return cluster
 
-    def run_earlier_larder(self, *args, **options):
-        return run_larder(*args, "-m", self.cluster.url, programs=self.earlier, **options)
-
     def earlier_backup(self, version):
         """Has the earlier release write a backup, which must have this version of the format."""
         path = self.cluster.path("backup")
-        self.run_earlier_larder("backup", path)
+        self.cluster.run_larder("backup", path)
 
         # A backup begins with a magic word and the version.
         header = b"LARDERCP" + version.to_bytes(4, "big")
@@ -155,20 +147,18 @@ class CodedStore(Recovery):
             self.assertEqual(self.read_back(key, versionId=version).body, body)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_a_new_master_applies_its_log_of_format_4_and_takes_over(self):
-        cluster = Masters(masters=1, etcds=1, volumes=3, subvolumes=1, master_options=OPTIONS, start=False)
+    def test_an_upgraded_master_applies_its_log_of_format_4_and_takes_over(self):
+        cluster = Masters(masters=2, etcds=1, volumes=3, subvolumes=1, master_options=OPTIONS, start=False)
         self.addCleanup(self._close, cluster)
         self.fill_with_earlier_release(cluster)
 
-        # A master of this release follows the earlier leader while that converts another object.
-        follower = cluster.add_master().start()
-        cluster.settle()
+        # The earlier leader converts another object while its follower is stopped.
+        [follower] = cluster.followers()
+        follower.stop()
         self.write_coded("/later")
         cluster.settle()
 
-        cluster.master.stop()
-        self.assertIs(cluster.writer(), follower)
-        cluster.url = follower.url  # The test's requests now go to the new leader.
+        cluster.upgrade_to_sole_leader(follower)
         cluster.settle()
         self.is_intact()
 
@@ -186,14 +176,12 @@ class CodedStore(Recovery):
         # The disk disappears, and the earlier release gives it up.
         os.rename(f"{volume.dir}/{name}", cluster.path("old"))
         wait_for("the disk is down", is_down)
-        self.run_earlier_larder("remove-volume", "--lost", disk)
+        cluster.run_larder("remove-volume", "--lost", disk)
         cluster.settle()
 
         # It returns after the upgrade, and a rebuild refuses it.
         self.lose_index(cluster)
-        for server in cluster.volumes:
-            server.stop()
-            server.argv = from_release(BIN, server.argv)
+        cluster.switch_to(BIN)
         os.rename(cluster.path("old"), f"{volume.dir}/{name}")
         start_together(cluster.volumes)
         refusal = cluster.run_larder(*self.rebuild_options(), exit_status=1)

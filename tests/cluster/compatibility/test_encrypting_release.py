@@ -8,7 +8,7 @@ import shutil
 
 from access import file_with
 from client_keys import sse_c_headers
-from harness import BIN, Cluster, build_release, from_release
+from harness import BIN, Cluster, build_release
 from imported_users import ImportsUsers, export
 from s3 import endpoint_of, with_endpoint
 from sessions import policy, statement
@@ -80,11 +80,6 @@ class SingleSignOn(WebIdentityTest):
     run_import = ImportsUsers.run_import
     accounts = ImportsUsers.accounts
 
-    def run_master_of(self, programs):
-        self.master.stop()
-        self.master.argv = from_release(programs, self.master.argv)
-        self.cluster.start_master()
-
     def import_policies(self, programs, policies):
         """Has a release import these policies, as if they came from MinIO."""
         source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
@@ -95,9 +90,8 @@ class SingleSignOn(WebIdentityTest):
 
     def test_a_session_keeps_its_claims_and_the_aliases_of_its_policies(self):
         earlier = build_release(EARLIER)
-        self.start_sso_store("--oidc-policies", "*")
+        self.start_sso_store("--oidc-policies", "*", release=earlier)
         self.ok(self.s3.put("/home"))
-        self.run_master_of(earlier)
         self.import_policies(earlier, {
             "home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
             "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny"),
@@ -108,7 +102,7 @@ class SingleSignOn(WebIdentityTest):
         earlier_session = self.session(**claims)
 
         # After the upgrade, that session and a new one may write only to Ann's folder, and may not delete.
-        self.run_master_of(BIN)
+        self.cluster.restart_as(BIN)
         for session in earlier_session, self.session(**claims):
             self.ok(session.put("/home/ann/a", b"value"))
             self.expect(session.put("/home/bob/a", b"value"), 403)

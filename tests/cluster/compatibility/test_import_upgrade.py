@@ -1,4 +1,4 @@
-"""What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or a downgrade.
+"""What `larder import` stores, including its stamps, is intact after an upgrade from 1.3.0 or 1.4.0.
 
 A stamp is what an import notes on an object to recognize later changes: two digests of 16 hexadecimal digits
 each. When a user sets a lock, the second digest becomes hyphens. A sidecar is a hidden object that has the
@@ -11,7 +11,7 @@ compares objects in both stores.
 import shutil
 
 from command_runner import run_larder
-from harness import BIN, build_release, from_release, start_together
+from harness import BIN, build_release, start_together
 from importing import HEADERS, ImportTest, hold, tagging
 from importing import LOCK as RETENTION_AND_HOLD
 from importing import WITH_LOCK as ENABLE_OBJECT_LOCK
@@ -55,10 +55,7 @@ class Stamps(ImportTest):
     def restart_as(self, programs, rebuild_index=False):
         """Restarts the target with the programs of a release. BIN has those of this release."""
         cluster = self.cluster
-        cluster.client.close()
-        for server in cluster.master, *cluster.volumes:
-            server.stop()
-            server.argv = from_release(programs, server.argv)
+        cluster.switch_to(programs)
         start_together(cluster.volumes)
         if rebuild_index:
             shutil.rmtree(cluster.path("index"))
@@ -107,31 +104,6 @@ class Stamps(ImportTest):
         self.assert_arrived(*ALL_KEYS)
         self.assertEqual(self.versions("/vault"), history)
 
-    def test_the_earlier_release_serves_and_keeps_the_new_stamps(self):
-        old_stamp = self.change_objects_and_import(BIN)
-        self.assert_new_stamps(old_stamp)
-        history = self.versions("/vault")
-
-        self.restart_as(self.earlier)
-        self.assert_intact(history)
-
-        # The import of release 1.3.0, which lacks --leave-locked-versions, finds nothing to copy.
-        self.run_import("--delete", programs=self.earlier, copied=0, unchanged=len(SURVIVORS))
-        # Neither does the import of this release, while the target still runs release 1.3.0.
-        self.run_import(*SYNC_OPTIONS, programs=BIN, copied=0, unchanged=len(SURVIVORS))
-        self.assert_intact(history)
-
-        # After the upgrade, an import still tells its own changes from a legal hold that was set here.
-        self.restart_as(BIN)
-        self.put_at_source(DELETED, b"back")
-        self.put_at_source(RETAGGED, tagging(b"newer"), tagging="")
-        self.put_at_source(CONFIRMED, hold("OFF"), legal_hold="")
-        output = self.run_import(*SYNC_OPTIONS, status=1,
-                                 copied=len([DELETED]), updated=len([RETAGGED]), kept=len([CONFIRMED]))
-        self.assertIn("kept " + CONFIRMED, output)
-        self.assert_arrived(DELETED, RETAGGED)
-        self.assertEqual(self.s3.head(CONFIRMED).headers["x-amz-object-lock-legal-hold"], "ON")
-
     def test_an_import_recognizes_the_stamps_of_release_1_4(self):
         old_stamp = self.change_objects_and_import(build_release(RELEASE_1_4))
         self.assert_new_stamps(old_stamp)
@@ -141,13 +113,22 @@ class Stamps(ImportTest):
         self.run_import(*SYNC_OPTIONS, copied=0, updated=0, deleted=0, unchanged=len(SURVIVORS))
         self.assert_intact(history)
 
-    def test_both_releases_rebuild_objects_with_the_new_stamps(self):
+        # An import still tells its own changes from a legal hold that was set here.
+        self.put_at_source(DELETED, b"back")
+        self.put_at_source(RETAGGED, tagging(b"newer"), tagging="")
+        self.put_at_source(CONFIRMED, hold("OFF"), legal_hold="")
+        output = self.run_import(*SYNC_OPTIONS, status=1,
+                                 copied=len([DELETED]), updated=len([RETAGGED]), kept=len([CONFIRMED]))
+        self.assertIn("kept " + CONFIRMED, output)
+        self.assert_arrived(DELETED, RETAGGED)
+        self.assertEqual(self.s3.head(CONFIRMED).headers["x-amz-object-lock-legal-hold"], "ON")
+
+    def test_a_rebuild_keeps_the_new_stamps(self):
         old_stamp = self.change_objects_and_import(BIN)
         self.assert_new_stamps(old_stamp)
         history = self.versions("/vault")
 
-        for programs in self.earlier, BIN:
-            self.restart_as(programs, rebuild_index=True)
-            self.assert_intact(history)
+        self.restart_as(BIN, rebuild_index=True)
+        self.assert_intact(history)
         self.run_import(*SYNC_OPTIONS, copied=0, updated=0, deleted=0, unchanged=len(SURVIVORS))
         self.assert_intact(history)

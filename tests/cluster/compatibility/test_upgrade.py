@@ -1,9 +1,9 @@
 """Checks that the data and command lines of earlier releases still work. They are built from git.
 
 Each class names the commit of one earlier release in EARLIER, and repeats the inherited tests with that
-release. restart_as(store, BIN) upgrades a store to the programs under test. store.run_larder() always runs
-the current command. The store kind `Shards` can be joined by further shards, and `Groups` also has several
-masters in etcd. An unlinked key is hidden, but keeps its files.
+release. store.restart_as(BIN) stops all servers, and starts them with the programs under test.
+store.run_larder() runs the command of the store's release. The store kind `Shards` can be joined by further
+shards, and `Groups` also has several masters in etcd. An unlinked key is hidden, but keeps its files.
 """
 import os
 import pathlib
@@ -11,14 +11,13 @@ import socket
 import unittest
 import zlib
 
-from batches import Objects
-from command_runner import ANY, FAILURE, run_command, run_larder
-from harness import BIN, build_release, fetch, free_port, from_release, start_together
+from command_runner import ANY
+from harness import BIN, build_release, fetch, free_port, start_together
 from histories import HistoryTest
 from masters import have_etcd
 from s3 import b64, endpoint_of, files_of, joined_etag, text, with_endpoint
 from shards import Groups, Shards, ShardsTest
-from timing import no_stalls, racing
+from timing import no_stalls
 from waiting import wait_for, wait_for_log
 
 VALUES = {
@@ -27,24 +26,11 @@ VALUES = {
     "/" + "long" * 200: b"long",
     "/large": bytes(range(256)) * 8000,
 }
-VERSIONING_ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
 def is_closed(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) != 0
-
-
-def restart_server_as(server, programs):
-    server.stop()
-    server.argv = from_release(programs, server.argv)
-    server.start()
-
-
-def upgrade_only_the_master(store):
-    store.master.stop()
-    store.master.argv = from_release(BIN, store.master.argv)
-    store.start_master()
 
 
 def lose_and_rebuild_index(store):
@@ -61,20 +47,17 @@ class EveryRelease:
     def setUpClass(cls):
         cls.earlier = build_release(cls.EARLIER)
 
-    def restart_as(self, store, programs):
-        for server in store.master, *store.volumes:
-            server.stop()
-            server.argv = from_release(programs, server.argv)
-        store.client.close()
-        start_together(store.volumes)
-        store.master.start()
-
     def old_store(self, kind=Shards, master_options=(), **options):
         """Returns a store of the earlier release with VALUES, a deleted key and an unlinked key."""
         store = self.new_store(kind, volumes=2, subvolumes=2, start=False,
                                master_options=["--overwrite", *master_options], **options)
-        self.restart_as(store, self.earlier)
-        store.wait_master_ready()
+        store.switch_to(self.earlier)
+
+        # restart_as() would wait for figures that the first release does not report.
+        start_together(store.volumes)
+        for master in store.all_masters():
+            master.start()
+            store.wait_master_ready()
 
         # /k00 is stored twice, so that the store has an overwritten object. soon() repeats a request while
         # the key is busy.
@@ -102,7 +85,7 @@ class EveryRelease:
 
     def test_its_index_and_volumes_open_and_can_be_sharded(self):
         store = self.old_store()
-        self.restart_as(store, BIN)
+        store.restart_as(BIN)
         self.assert_intact(store)
 
         # A new shard joins, and takes over some of the keys.
@@ -112,112 +95,43 @@ class EveryRelease:
 
     def test_its_backup_is_restored(self):
         store = self.old_store()
-        run_larder("backup", "-m", store.url, store.path("backup"), programs=self.earlier)
+        store.run_larder("backup", store.path("backup"))
 
         store.lose_index(store.master)
+        store.switch_to(BIN)
         store.run_larder("restore", store.path("backup"), "--db", store.path("index"))
-        self.restart_as(store, BIN)
+        start_together(store.volumes)
+        store.start_master(ready=False)
         store.run_larder("verify", "--repair")
         self.assert_intact(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_a_new_master_follows_its_log_in_etcd_and_takes_over(self):
-        store = self.old_store(Groups, masters=1, etcds=1)
+    def test_an_upgraded_master_applies_its_log_in_etcd_and_takes_over(self):
+        store = self.old_store(Groups, masters=2, etcds=1)
 
-        # The old leader changes /k01 before the new master starts, and changes it back afterwards.
+        # The follower sees a change of /k01, but is stopped when the leader changes it back.
+        [follower] = store.followers()
         self.soon(lambda: store.put("/k01", "meanwhile"), 201)
-        with racing():  # The next PUT overlaps the new master's first moments.
-            new = store.add_master().start()
-        store.wait_master_ready()
+        self.assertEqual(store.get_at(follower, "/k01").body, b"meanwhile")
+        follower.stop()
         self.soon(lambda: store.put("/k01", VALUES["/k01"], Content_Type="text/odd"), 201)
 
-        store.master.stop()
-        self.assertIs(store.writer(), new)
-        store.url = new.url  # The test's requests now go to the new leader.
+        store.upgrade_to_sole_leader(follower)
+
         self.assert_intact(store)
 
 
 class UpgradeTest(EveryRelease, ShardsTest):
     EARLIER = "78e279e"  # Its records, backups, volume layout and log entries all have format 1.
 
-    def versioned_store(self, kind=Shards, **options):
-        """Returns a store of this release, in which /bucket/key has the versions "old" and "new"."""
-        store = self.new_store(kind, volumes=1, replicas=1, **options,
-                               master_options=["--s3", str(free_port())])
-        s3 = endpoint_of(store.master)
-        self.expect(s3.put("/bucket"), 200)
-        self.soon(lambda: s3.put("/bucket", VERSIONING_ENABLED, versioning=""), 200)
-        for value in b"old", b"new":
-            self.expect(s3.put("/bucket/key", value), 200)
-        return store
-
-    def as_earlier(self, master):
-        """Returns the master's command line for the earlier release, without --s3."""
-        argv = from_release(self.earlier, master.argv)
-        if "--s3" in argv:
-            position = argv.index("--s3")
-            del argv[position:position + 2]  # This removes the option and its port.
-        return argv
-
-    def assert_earlier_master_refuses_index(self, store):
-        refusal = run_command(*self.as_earlier(store.master), exit_status=FAILURE)
-        self.assertIn("open-failed", refusal.stderr)
-
-    def test_no_downgrade_after_versioning(self):
-        store = self.versioned_store()
-        store.run_larder("backup", store.path("backup"))
-
-        # The earlier master refuses the index, and leaves it intact.
-        store.master.stop()
-        self.assert_earlier_master_refuses_index(store)
-        store.start_master()
-        self.assertEqual(self.expect(store.get("/bucket/key"), 200).body, b"new")
-
-        # The earlier release cannot restore the backup either, nor open the restored index.
-        store.lose_index(store.master)
-        restore = ["restore", store.path("backup"), "--db", store.path("index")]
-        refusal = run_larder(*restore, programs=self.earlier, exit_status=FAILURE)
-        self.assertIn("version 2", refusal.stderr)  # Versioning has raised the version of the format.
-        store.run_larder(*restore)
-        self.assert_earlier_master_refuses_index(store)
-
-    @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_old_master_cannot_follow_versions(self):
-        store = self.versioned_store(Groups, masters=1, etcds=1)
-        old = store.add_master()
-        old.argv = self.as_earlier(old)
-        old.start(wait=False)
-        wait_for("the old master refuses the log or the checkpoint",
-                 lambda: "damaged-entry" in old.log_text() or "version 2" in old.log_text())
-
-        # Even a read that accepts stale data is not redirected to a file.
-        self.assertNotEqual(store.get_at(old, "/bucket/key", "stale", follow=False).status, 302)
-
-    def test_a_new_master_works_with_old_volume_servers(self):
-        """Old volume servers know no batches, so they must get one request at a time."""
-        store = self.old_store()
-        upgrade_only_the_master(store)
-
-        for volume in store.volumes:
-            self.assertNotIn("batch_base", store.admin("/admin/health", volume))
-        store.run_larder("bench", "--op", "cycle", "--count", "300", "--clients", "32")
-        self.assertNotIn(" replicate ", store.master.log_text())
-        self.assert_intact(store)
-
 
 class ShardedUpgradeTest(UpgradeTest):
     EARLIER = "d0d497b"  # It added disk owners, epochs, stored headers, S3 and shards.
 
-    def test_concurrent_requests_with_metadata_to_old_volume_servers(self):
-        store = self.old_store()
-        upgrade_only_the_master(store)
-
-        Objects(self, store).cycle()  # It stores, reads and deletes objects concurrently.
-
     def test_its_multipart_objects_and_open_uploads_survive_the_upgrade(self):
         store = self.new_store(volumes=2, subvolumes=2, start=False,
                                master_options=["--s3", str(free_port())])
-        self.restart_as(store, self.earlier)
+        store.restart_as(self.earlier)
         store.wait_master_ready()
         s3 = endpoint_of(store.master)
         self.expect(s3.put("/bucket"), 200)
@@ -235,7 +149,7 @@ class ShardedUpgradeTest(UpgradeTest):
         completed_upload = upload_parts("/bucket/completed")
         open_upload = upload_parts("/bucket/open")
         self.expect(s3.complete("/bucket/completed", completed_upload, parts), 200)
-        self.restart_as(store, BIN)
+        store.restart_as(BIN)
         store.wait_master_ready()
         self.expect(s3.complete("/bucket/open", open_upload, parts), 200)
 
@@ -247,21 +161,14 @@ class ShardedUpgradeTest(UpgradeTest):
                 self.assertEqual(response.headers[name], value)
             self.assertEqual(self.expect(s3.get(key, partNumber=2), 206).body, b"end")
 
-    def test_its_shards_are_upgraded_in_turn_and_restored_from_its_backup(self):
+    def test_its_shards_are_upgraded_and_restored_from_its_backup(self):
         store = self.old_store()
-        shard = store.new_shard()
-        shard.argv = from_release(self.earlier, shard.argv)
-        shard.start()
-        store.wait_settled()
+        shard = store.join()
         own_keys = store.own_keys(shard)
         self.assertTrue(own_keys)
-        run_larder("backup", "-m", store.url, store.path("backup"), programs=self.earlier)
+        store.run_larder("backup", store.path("backup"))
 
-        # The shards are upgraded one after the other.
-        self.restart_as(store, BIN)
-        wait_for("the status cannot tell what the old shard survives",
-                 lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
-        restart_server_as(shard, BIN)
+        store.restart_as(BIN)
         wait_for("both shards are up", lambda: store.run_larder("status", exit_status=ANY).exit_status == 0)
         self.assertEqual(store.own_keys(shard), own_keys)
         self.assert_intact(store)
@@ -293,7 +200,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         "retention": b"<Retention><Mode>COMPLIANCE</Mode>"
                      b"<RetainUntilDate>2140-01-01T00:00:00Z</RetainUntilDate></Retention>"}
 
-    def test_each_release_serves_the_checksums_in_the_attributes_of_the_other(self):
+    def test_the_checksums_in_its_attributes_are_served(self):
         store = self.new_store(**with_endpoint(volumes=1, replicas=1, start=False))
         s3 = endpoint_of(store.master)
         old_key = "/bucket/text"
@@ -308,41 +215,33 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
             [path] = files_of(store, key)
             return sorted(os.listxattr(path))
 
-        def assert_both_are_intact_and_served():
-            store.run_larder("scrub", "--wait")
-            store.run_larder("verify", "--deep")
-            for key in old_key, new_key:
-                response = self.ok(s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
-                self.assertEqual(response.body, key.encode())
-                for name, value in headers_of(key).items():
-                    self.assertEqual(response.headers[name], value)
-
         # The earlier release stores an object.
-        self.restart_as(store, self.earlier)
+        store.restart_as(self.earlier)
         store.settle()
         self.ok(s3.put("/bucket"))
         self.ok(s3.put(old_key, old_key.encode(), headers_of(old_key)))
         self.assertEqual(attributes_of(old_key), ["user.larder." + name for name in self.ATTRIBUTES])
 
         # This release stores another object, and packs everything into one attribute.
-        self.restart_as(store, BIN)
+        store.restart_as(BIN)
         store.settle()
         self.ok(s3.put(new_key, new_key.encode(), headers_of(new_key)))
         self.assertEqual(attributes_of(new_key), ["user.larder.info"])
 
         # After a rebuild, the headers can only have come from the attributes.
         lose_and_rebuild_index(store)
-        assert_both_are_intact_and_served()
-
-        # The earlier volume server serves both forms too.
-        restart_server_as(store.volumes[0], self.earlier)
-        store.settle()
-        assert_both_are_intact_and_served()
+        store.run_larder("scrub", "--wait")
+        store.run_larder("verify", "--deep")
+        for key in old_key, new_key:
+            response = self.ok(s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
+            self.assertEqual(response.body, key.encode())
+            for name, value in headers_of(key).items():
+                self.assertEqual(response.headers[name], value)
 
     def test_its_versions_locks_and_settings_survive_the_upgrade_and_a_rebuild(self):
         store = self.new_store(**with_endpoint(volumes=2, subvolumes=2, start=False,
                                                volume_options=self.VOLUME_OPTIONS))
-        self.restart_as(store, self.earlier)
+        store.restart_as(self.earlier)
         store.settle()
         self.use_new_bucket(store.master)
         key = self.fill()[0]  # fill() writes versions of some keys, and notes them for assert_histories().
@@ -368,7 +267,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
             self.assertEqual(read_documents(key, self.PROPERTIES), properties)
             self.expect(self.s3.delete(key, versionId=newest_version), 403)  # It is still locked.
 
-        self.restart_as(store, BIN)
+        store.restart_as(BIN)
         assert_unchanged()
 
         lose_and_rebuild_index(store)
@@ -406,7 +305,7 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
         store.master.stop()
         self.assertIn("event=interrupted", store.master.log_text())
 
-        self.restart_as(store, BIN)
+        store.restart_as(BIN)
         self.assert_intact(store)
         if os.environ.get("SOAK"):
             wait_for_log(store.master, "event=resumed")
@@ -417,21 +316,9 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
 
     EARLIER = "48906a19"  # It added notifications, temporary access keys and the list of given-up volumes.
 
-    def test_its_running_volume_is_saved_before_it_is_given_up(self):
-        store = self.new_store(volumes=2, replicas=1, start=False)
-        self.restart_as(store, self.earlier)
-        store.settle()
-        self.expect(store.put("/key", b"value"), 201)
-        running = store.volume_of(store.places_with("/key")[0])
-
-        # The current command has the earlier servers copy the only replica to the other volume first.
-        store.run_larder("remove-volume", "--lost", running.address)
-        running.kill()
-        self.assertEqual(self.expect(store.get("/key"), 200).body, b"value")
-
     def test_a_volume_that_it_has_given_up_stays_out(self):
         store = self.new_store(volumes=3, replicas=2, subvolumes=2, start=False)
-        self.restart_as(store, self.earlier)
+        store.restart_as(self.earlier)
         store.settle()
         names = store.names()
         lost = store.volumes[-1]
@@ -443,12 +330,12 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         wait_for("the volumes have the member list", lambda: all(path.exists() for path in member_lists))
         surviving_lists = member_lists[:-1]
         lost.kill()
-        store.run_larder("remove-volume", "--lost", "--allow-loss", lost.address)
+        store.run_larder("remove-volume", "--lost", "--yes", lost.address)
         wait_for("the other volumes know of the loss",
                  lambda: all("given_up" in path.read_text() for path in surviving_lists))
 
         # After the upgrade, neither `add-volume` nor a rebuild accepts that volume.
-        self.restart_as(store, BIN)
+        store.restart_as(BIN)
         store.wait_master_ready()
         refusal = store.run_larder("add-volume", lost.address, exit_status=1).stderr
         self.assertIn("has files from before the store", refusal)

@@ -12,10 +12,9 @@ import zipfile
 import coding
 from access import Secret, file_with
 from client_keys import FRAME_OVERHEAD, sse_c_headers
-from command_runner import run_larder
 from console import Console
 from console_user import User, text_of
-from harness import Cluster, build_release, fetch
+from harness import Cluster, fetch
 from importing import ImportTest
 from s3 import PART, S3Test, endpoint_of, text, with_endpoint
 
@@ -99,12 +98,6 @@ class WithoutKey(S3Test):
         self.assert_fails_for_encryption("sync", self.dir, self.bucket)
 
         self.assert_intact()
-
-    def test_release_1_4_0_gets_nothing(self):
-        refusal = run_larder("get", "-m", self.cluster.url, self.key, programs=build_release("7081097b"),
-                             exit_status=1)
-        self.assertEqual(refusal.stdout, "")
-        self.assertIn("400", refusal.stderr)
 
     def test_commands_show_the_plain_size(self):
         for args in ("ls", "--sizes", self.bucket + "/"), ("du", "-b", self.bucket), ("stat", self.key):

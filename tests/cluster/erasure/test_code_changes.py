@@ -9,13 +9,10 @@ import os
 
 from coding import PAUSED, content, files_of, labels_in_record, labels_of, labels_on_disks
 from converting import ConversionTest
-from harness import BIN, build_release, from_release
 from s3 import MIB
 from shards import Shards, owner
-from timing import racing
-from waiting import wait_for, wait_for_log
+from waiting import wait_for
 
-BEFORE_ERASURE_CODING = "48906a19"  # a commit
 REPLICAS = ["replica"] * 3
 
 
@@ -51,19 +48,17 @@ class ChangeTest(ConversionTest):
 
 
 class ShardTest(ConversionTest):
-    def one_shard_with_both_keys(self, *options):
+    def one_shard_with_both_keys(self):
         """Starts a store with one shard so far, and stores FIRST_SHARD_KEY and SECOND_SHARD_KEY."""
-        store = Shards(volumes=4, subvolumes=1, master_options=["--grace", "0", *PAUSED, *options])
+        store = Shards(volumes=4, subvolumes=1, master_options=["--grace", "0", *PAUSED])
         self.addCleanup(self._close, store)
         for key in FIRST_SHARD_KEY, SECOND_SHARD_KEY:
             self.expect(store.put(key, content(key)), 201)
         return store
 
-    def restart_shard(self, store, shard, programs):
-        """Restarts a shard with the release in the directory `programs`. BIN has the current release."""
+    def restart_shard(self, store, shard):
         store.client.close()
         shard.stop()
-        shard.argv = from_release(programs, shard.argv)
         shard.start()
         store.wait_connected()
         store.wait_ready(shard)
@@ -79,28 +74,21 @@ class ShardTest(ConversionTest):
         store = self.one_shard_with_both_keys()
         second_shard = store.join(["--grace", "0"])
 
-        # A shard that runs an earlier release holds up the conversion.
+        # The second shard gets the option from the first, and both convert.
         self.restart_with(store, "--erasure", "2+1")
-        self.restart_shard(store, second_shard, build_release(BEFORE_ERASURE_CODING))
-        refusal = store.request("REBALANCE", FIRST_SHARD_KEY)
-        self.assertIn("shard 2", refusal.headers["larder-unconverted"])
-        self.assert_reads(store, SECOND_SHARD_KEY, content(SECOND_SHARD_KEY))
-
-        # After its upgrade, the second shard gets the option from the first, and both convert.
-        self.restart_with(store, "--erasure", "2+1")
-        self.restart_shard(store, second_shard, BIN)
+        self.restart_shard(store, second_shard)
         self.assertIn("--erasure", store.report(second_shard)["settings"])
         self.rebalance_and_expect(store, labels_of("2+1"))
 
         # Both shards follow a change of the code.
         self.restart_with(store, "--erasure", "3+1")
-        self.restart_shard(store, second_shard, BIN)
+        self.restart_shard(store, second_shard)
         self.assertIn("--erasure", store.report(second_shard)["settings"])
         self.rebalance_and_expect(store, labels_of("3+1"))
 
         # The objects keep their code when the option is omitted.
         self.restart_with(store)
-        self.restart_shard(store, second_shard, BIN)
+        self.restart_shard(store, second_shard)
         self.assertNotIn("--erasure", store.report(second_shard)["settings"])
         self.rebalance_and_expect(store, labels_of("3+1"))
 
@@ -113,22 +101,3 @@ class ShardTest(ConversionTest):
         # They also keep it through the removal of a shard.
         store.remove(second_shard)
         self.rebalance_and_expect(store, labels_of("3+1"))
-
-    def test_an_earlier_master_joins_a_coded_store_only_after_its_upgrade(self):
-        store = self.one_shard_with_both_keys("--erasure", "2+1")
-        self.rebalance_and_expect(store, labels_of("2+1"))
-        self.restart_with(store)  # The store has fragments, although the option is now omitted.
-
-        # A shard of the earlier release may not join.
-        second_shard = store.new_shard(options=[])
-        second_shard.argv = from_release(build_release(BEFORE_ERASURE_CODING), second_shard.argv)
-        second_shard.start()
-        wait_for_log(second_shard, "erasure coding")
-        self.assertFalse(store.map(store.master)["joins"])
-
-        # After its upgrade, it joins and takes over its key.
-        with racing():  # The harness need not wait for the key to move, because the next line does.
-            self.restart_shard(store, second_shard, BIN)
-        store.wait_settled()
-        self.assertEqual(store.own_keys(second_shard), [SECOND_SHARD_KEY])
-        self.rebalance_and_expect(store, labels_of("2+1"))

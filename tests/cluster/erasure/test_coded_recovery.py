@@ -13,16 +13,11 @@ import urllib.parse
 
 from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove, save
 from coding import PAUSED, content, files_of, labels_of, labels_on_disks, wait_labels
-from command_runner import FAILURE, run_command, run_larder
 from corruption import remove_attributes
-from harness import build_release, from_release
-from healing import wait_state
 from locks import LATE, MODE, UNTIL
 from rebuilds import tagging
 from shards import ShardsTest
 from waiting import wait_for
-
-EARLIER = "48906a19"  # a commit from before erasure coding
 
 
 class Rebuild(Recovery):
@@ -191,84 +186,4 @@ class Sharded(Recovery, ShardsTest):
         second.stop()
         self.recover(backup=None)
         self.assertEqual(self.records(store), before)
-        self.is_intact()
-
-
-def without_erasure_options(argv):
-    """Returns a command line without the options that begin with --erasure, and without their values."""
-    kept = []
-    words = iter(argv)
-    for word in words:
-        if not word.startswith("--erasure"):
-            kept.append(word)
-        elif "=" not in word:
-            next(words)  # This is the option's value.
-    return kept
-
-
-class EarlierRelease(Recovery):
-    def test_the_earlier_command_can_read_an_object_after_its_rebalance(self):
-        earlier = build_release(EARLIER)
-        store = self.start_store()
-        self.write_coded("/key")
-
-        store.run_larder("rebalance", "--all", programs=earlier)
-
-        download = store.run_larder("get", "/key", programs=earlier)
-        self.assertEqual(download.stdout_bytes, self.values["/key"])
-        self.is_intact()
-
-    def test_the_earlier_command_cannot_give_up_a_volume_while_another_is_down(self):
-        earlier = build_release(EARLIER)
-        store = self.start_store()
-        self.write_coded("/key")
-        offline, needed, _ = store.volumes
-        offline.stop()
-        wait_state(store, offline, "down")
-
-        refusal = run_larder("remove-volume", "--lost", "-y", needed.address, "--master", store.url,
-                             programs=earlier, exit_status=FAILURE)
-
-        self.assertIn("last available", refusal.stderr)
-        self.start_volumes(store, [offline])
-        self.is_intact()
-
-    def test_the_earlier_repair_rebuild_and_master_refuse_a_coded_store(self):
-        earlier = build_release(EARLIER)
-        store = self.start_store()
-        self.write("/key")
-        backup, _ = self.backup(store)
-        self.encode("/key")
-        files = store.all_files()
-        current_master = store.master.argv
-
-        def refusal_of(*argv):
-            """Checks that a command fails and changes no file, and returns its message."""
-            finished = run_command(*argv, exit_status=FAILURE)
-            self.assertEqual(store.all_files(), files)
-            return finished.stderr
-
-        # The earlier command can neither repair nor rebuild the index, because a volume that has had
-        # fragments responds to its listings with 412.
-        repair = [earlier + "/larder", "verify", "--repair", "--master", store.url]
-        self.assertIn("412", refusal_of(*repair))
-        self.assertIn("412", refusal_of(*repair, "--adopt"))
-        self.assertFalse(store.admin("/admin/status").get("restored"))
-        self.lose_index(store)
-        self.assertIn("412", refusal_of(earlier + "/larder", *self.rebuild_options()))
-        self.assertFalse(os.path.exists(store.path("index")))
-
-        # The backup predates the fragments, so the earlier master accepts it. Only the volumes stop the
-        # earlier release.
-        old_master = from_release(earlier, without_erasure_options(current_master))
-        store.master.argv = old_master
-        self.start_restored(store, backup)
-        self.assertIn("412", refusal_of(*repair))
-
-        # The earlier master refuses an index that the current release has rebuilt.
-        store.master.argv = current_master
-        self.lose_index(store)
-        store.run_larder(*self.rebuild_options())
-        self.assertIn("index", refusal_of(*old_master))
-        store.start_master()
         self.is_intact()

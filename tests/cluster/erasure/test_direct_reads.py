@@ -14,14 +14,13 @@ from pathlib import Path
 import http11
 from access import Secret
 from coding import LARGE, CodedTest, files_of, labels_of, wait_labels
-from harness import SLOW, Raw, build_release, from_release, md5
+from harness import SLOW, Raw, md5
 from healing import wait_state
 from replicas import metric
 from s3 import MIB
 from waiting import wait_for
 
 HUGE = 48 * MIB  # The sockets' buffers cannot hold a fragment of this object.
-EARLIER = "bcd1197c"  # a commit of an earlier release
 
 
 def flip_bit(path, offset):
@@ -92,15 +91,6 @@ class DirectReads(CodedTest):
         self.start_with_object(LARGE)
 
         self.assertEqual(self.gathers_caused_by_reads(), 0)
-
-    def test_fragments_on_volumes_of_an_earlier_release_are_read_directly(self):
-        self.start_with_object(HUGE + 1)
-        for volume in self.cluster.volumes:
-            volume.stop()
-            volume.argv = from_release(build_release(EARLIER), volume.argv)
-            volume.start()
-        self.cluster.catch_up()
-        wait_for("the reads are direct", lambda: self.gathers_caused_by_reads() == 0)
 
     def test_a_slow_reader_outlasts_the_idle_timeout_and_an_overwrite(self):
         self.start_with_object(HUGE, volume_options=["--download-pause", "1s"])

@@ -7,12 +7,9 @@ shared options. A takeover, --sole-master, makes one machine the only master.
 import shutil
 
 from failover import FailoverTest, roster, status
-from harness import build_release
-from supervised import LARDER, ServerTest, wipe
-from timing import races
+from supervised import ServerTest, wipe
 from waiting import wait_for
 
-BEFORE_ERASURE_CODING = "48906a19"  # a commit
 DISKS = ["a", "b", "c"]
 
 
@@ -102,7 +99,7 @@ class ThreeMachines(FailoverTest):
         self.await_code("2+1", *machines)
 
         # The second machine repeats its old option after a restart.
-        ignored = "--erasure off is ignored, because another machine has chosen 2+1"
+        ignored = "'erasure' (command line) is ignored, because the store has '2+1'"
         banner = second.restart("a", "--erasure", "off")
         self.assertIn(ignored, banner)
 
@@ -124,19 +121,3 @@ class ThreeMachines(FailoverTest):
         second.stop()
         output = third.run("a", "--sole-master", "--setup-only")
         self.assertIn("Do not erase", output)
-
-    @races  # Otherwise the harness would wait for equal copies of the roster after each start.
-    def test_an_earlier_release_does_not_lose_the_code(self):
-        first, second = self.new_hosts(2)
-        second.program = build_release(BEFORE_ERASURE_CODING) + "/larder"
-        self.found_store(first, "--erasure", "2+1")
-        self.join(second, first)  # It enters itself into the roster, and drops the unknown option.
-        wait_for("the roster has both machines",
-                 lambda: len(roster(first)["machines"]) == 2, every=0.1, ignoring=OSError)
-        self.await_code("2+1", first)
-
-        # After its upgrade, the second machine learns the code.
-        second.program = LARDER
-        second.restart("a")
-        wait_for("it knows the code",
-                 lambda: second.record().get("erasure") == "2+1", every=0.1, ignoring=OSError)

@@ -15,16 +15,14 @@ from pathlib import Path
 
 from block_devices import works
 from coding import MANIFEST, content
-from command_runner import FAILURE, run_command, run_larder
+from command_runner import run_command
 from corruption import flip_in_file, start
 from depositing import temporary_files
-from harness import Cluster, build_release, free_port, from_release, md5
+from harness import Cluster, free_port, md5
 from http11 import Raw
 from stalling_relay import StallingRelay
 from volume_requests import MIB, VolumeTest
 from waiting import wait_for
-
-EARLIER = "48906a19"  # This commit predates erasure coding.
 
 # The object has the code 2+1: fragments 1 and 2 are its halves, and fragment 3 is their XOR.
 WIDTH = MIB + 5000  # the size of a fragment, except that fragment 2 is one byte shorter
@@ -447,27 +445,6 @@ class Disks(FragmentTest):
 
         obstacle.rmdir()
         self.expect(self.cut_fragment(1), 201)
-
-    def test_an_earlier_release_refuses_and_changes_nothing(self):
-        earlier = build_release(EARLIER)
-        index = self.cluster.path("rebuilt")
-        self.expect(self.cut_fragment(1, REPAIRING), 201)
-        self.cluster.master.stop()
-
-        # The earlier release cannot rebuild an index from this volume.
-        rebuild = run_larder("rebuild", "--db", index, "--replicas", "1", "--subvolumes", "1",
-                             "--volumes", self.volume.address, programs=earlier, exit_status=FAILURE)
-        self.assertIn("412", rebuild.stderr)
-        self.assertFalse(os.path.exists(index + "/CURRENT"))
-
-        # Its volume server refuses to start on the directory.
-        self.volume.stop()
-        server = run_command(*from_release(earlier, self.volume.argv), exit_status=1)
-        self.assertIn(".larder/id", server.stderr)
-
-        # The fragment is unharmed.
-        self.volume.start()
-        self.assert_sealed(1)
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
     def test_only_a_conversion_uses_half_of_the_reserve(self):

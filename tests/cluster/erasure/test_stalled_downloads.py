@@ -6,17 +6,15 @@ bytes in the sockets.
 """
 import os
 import re
-import time
 from urllib.parse import urlsplit
 
 from coding import CodedTest, files_of
 from command_runner import ANY, run_command
-from harness import SLOW, Raw, build_release, from_release
+from harness import SLOW, Raw
 from s3 import MIB
 from waiting import wait_for
 
 MEMORY_LIMIT = 1.3 * MIB  # of kernel memory per download
-EARLIER = "bcd1197c"  # a commit of an earlier release
 
 
 def socket_memory(servers):
@@ -121,19 +119,4 @@ class StalledDownloads(CodedTest):
         downloads = [self.stall_at_master() for _ in range(8)]
 
         self.wait_for_little_memory(downloads)
-        self.assert_downloads_complete(downloads)
-
-    def test_downloads_from_sources_of_an_earlier_release_survive_an_overwrite(self):
-        self.start_with_object(16 * MIB)
-        volume_with = {file.label: file.volume for file in files_of(self.cluster, self.name)}
-        for volume in volume_with["2of4+2"], volume_with["3of4+2"]:
-            volume.stop()
-            volume.argv = from_release(build_release(EARLIER), volume.argv)
-            volume.start()
-        self.cluster.catch_up()
-
-        downloads = [self.stall_at_master() for _ in range(12)]
-        time.sleep(2)  # The gatherers ask for holds after a second.
-        self.overwrite()
-
         self.assert_downloads_complete(downloads)

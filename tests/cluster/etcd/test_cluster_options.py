@@ -5,12 +5,11 @@ the index, which a master fetches if the log cannot bring it up to date. --clust
 for another to create the log, and `larder server` passes --cluster-maintain to its masters. cluster.state()
 returns the "cluster" section of a master's status, and refuse() checks that a start fails with a message.
 """
-import os
 import unittest
 from pathlib import Path
 
 from certificates import Authority
-from harness import SLOW, fetch, start_together
+from harness import start_together
 from masters import Masters, MastersTest, base64_of
 from waiting import wait_for, wait_for_log
 
@@ -175,20 +174,6 @@ class ClusterOptionsTest(MastersTest):
 
         first.resume()
         wait_until_healthy_are(first, third)
-
-    def test_a_high_term_of_an_earlier_log_pauses_no_writes(self):
-        """A term is the period of one leader. Volume servers that have seen a much higher term than the
-        leader's must still accept its writes."""
-        cluster = self.new_masters(masters=1)
-
-        def write_succeeds():
-            for volume in cluster.volumes:  # A volume server would forget the term after a minute.
-                self.expect(fetch("GET", volume.url + "/admin/health", headers={"Larder-Term": "99999"}), 200)
-            new_key = "/" + os.urandom(4).hex()
-            return cluster.put_at(cluster.master, new_key, "value").status == 201
-
-        # The limit is well below the minute after which writes would work anyway.
-        wait_for("the volume servers accept the new leader", write_succeeds, within=30 * SLOW, every=0.2)
 
 
 if __name__ == "__main__":

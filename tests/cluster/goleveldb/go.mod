@@ -1,7 +1,7 @@
 module larder/tests/goleveldb
 
-go 1.18
+go 1.27
 
 require github.com/syndtr/goleveldb v1.0.0
 
-require github.com/golang/snappy v0.0.0-20180518054509-2e65f85255db // indirect
+require github.com/golang/snappy v1.0.0 // indirect

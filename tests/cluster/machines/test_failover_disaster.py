@@ -28,7 +28,8 @@ class SoleMaster(FailoverTest):
 
         # The option is not accepted in a file, where it would apply at every start.
         (third / "server.conf").write_text("sole-master\n")
-        self.assert_refused(third, ["a", "--config", "server.conf"], "on the command line, once", status=2)
+        self.assert_refused(third, ["a", "--config", "server.conf"], "once with '--setup-only --sole-master'",
+                            status=2)
 
         # The machine rejoins, and the refused --replicas 1 has had no effect.
         third.start("a")

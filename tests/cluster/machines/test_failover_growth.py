@@ -83,8 +83,7 @@ class Growth(FailoverTest):
             self.assert_serves(machine)
             download = self.expect(machine.s3().get("/photos/0"), 200)
             self.assertEqual(download.body, self.stored["/photos/0"])
-            # The rebalance after a join may have locked the key for a moment.
-            self.soon(partial(machine.request, "PUT", "/photos/0", b"other"), 403)
+            self.expect(machine.request("PUT", "/photos/0", b"other"), 403)
             wait_for("the console responds", partial(console_responds, machine), every=0.1, ignoring=OSError)
             self.assertEqual(machine.record()["format"], CLUSTER_FORMAT)
 
@@ -112,8 +111,8 @@ class Growth(FailoverTest):
                          {"protect": "true", "cors": "https://app.example", "repair-share": "50",
                           "client-keys": "true"})
 
-        # Leaving an option out changes nothing, and a mistake stays on its machine.
-        first.more["master"] = []
+        # Deleting the last line of a setting restores its default, and a mistake stays on its machine.
+        first.more["master"] = ["--protect", "--cors=https://app.example"]
         first.restart("a")
         third.stop()
         third.more["master"] = ["--cors=not an origin"]
@@ -127,8 +126,7 @@ class Growth(FailoverTest):
         await_replica_setting(first, second, third, replicas=2)
         self.await_cluster(first, second, third)
         self.assertEqual(roster(first)["options"],
-                         {"protect": "true", "cors": "", "name": "store.example", "repair-share": "50",
-                          "client-keys": "true"})
+                         {"protect": "true", "cors": "", "name": "store.example", "client-keys": "true"})
         # --protect, which requires an UNLINK before a DELETE, is still in effect.
         self.expect(second.request("DELETE", "/photos/0"), 403)
 

@@ -54,7 +54,7 @@ class Snapshots(SnapshotTest):
         start_without_token(machine)
 
     def test_two_machines_are_restored_and_the_third_has_the_later_changes(self):
-        """Follows larder-recovery(7), 'An older copy of a disk was put back'."""
+        """Follows larder-recovery(7), 'Two machines were restored from snapshots'."""
         machines = self.start_cluster()
         first, second, third = machines
 

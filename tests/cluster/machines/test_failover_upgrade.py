@@ -15,7 +15,7 @@ import os
 from command_runner import ANY
 from failover import ETCD, FailoverTest, roster, status
 from harness import build_release
-from supervised import LARDER, objects
+from supervised import objects
 from waiting import wait_for
 
 CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "larder-tests")
@@ -39,26 +39,17 @@ class Upgrades(FailoverTest):
         self.join(third, first)
         self.stored = self.fill(first, objects(5))
 
-        def upgrade(machine, *options):
-            machine.program = LARDER
-            machine.restart("a", *options)
-            self.assert_serves(first)
-
-        # The machines are upgraded one by one. The store suggests failover, but keeps its single master.
-        upgrade(second, "--token", "token")
-        upgrade(first)
-        upgrade(third, "--token", "token")
+        # After the upgrade, the store suggests failover, but keeps its single master.
+        self.upgrade_together(machines, "a")
+        self.assert_serves(first)
         wait_for("the status suggests failover",
                  lambda: "--failover" in first.run_larder("status", exit_status=ANY).stdout, every=0.1)
         self.await_sole(first, second, third)
 
-        # The operator turns failover on, after which the earlier release refuses the directory.
+        # The operator turns failover on.
         third.restart("a", "--token", "token", "--failover")
         self.await_cluster(*machines)
         self.assert_serves(second)
-        first.stop()
-        first.program = earlier_larder
-        self.assert_refused(first, ["a"], "a newer release of larder wrote it")
 
     def test_the_store_serves_while_etcd_is_upgraded_and_downgraded(self):
         newer_etcds = sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]")))  # Each is named etcd-VERSION.

@@ -129,14 +129,14 @@ class OutageStories(FailoverTest):
         # One machine dies.
         third.stop(signal.SIGKILL)
         advice = (r" Your data is safe, and the store is serving, but it cannot lose another machine\. "
-                  r"Start store3, or run 'larder join' on a replacement; "
-                  r"see 'Replace a machine' in larder-disks\(7\)\.")
+                  r"Start store3, or see 'Replace a machine' in larder-disks\(7\) "
+                  r"\(without systemd: 'The jobs' in larder-by-hand\(7\)\)\.")
         self.await_story(first, rf"store3 has been down {SINCE}\.{advice}")
 
         # The details are available with --verbose, and without a terminal.
         self.assertIn("also: ", screen_of(first, "--verbose"))
         piped = first.run_larder("status", exit_status=1).stdout
-        self.assertRegex(piped, r"larder join.*:\d+ is /\S+/a on store3\.")
+        self.assertRegex(piped, r"Replace a machine.*:\d+ is /\S+/a on store3\.")
 
         # A restarted master cannot know when the outage began.
         first.restart("a")

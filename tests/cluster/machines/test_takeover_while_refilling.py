@@ -31,6 +31,12 @@ def remove_replica(machine, key):
     os.unlink(f"{machine / 'a/volume'}{file_path(key)}")
 
 
+def files_set_aside(machine, key):
+    """Returns the key's files that were set aside, either alone or with their whole volume."""
+    folders = "a/volume/.larder/set-aside/*", "a/volume.old-*"
+    return [file for folder in folders for file in machine.top.glob(folder + file_path(key))]
+
+
 def volume_states(machine):
     return [volume["state"] for volume in machine.volumes()]
 
@@ -140,13 +146,13 @@ class Refilling(FailoverTest):
         self.assertIn(f"{key}: dropped", repair.stderr)
         self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
 
-        # Another machine returns with its replica, and the scrub does not remove that file.
+        # Another machine returns, and its replica is set aside. The scrub does not remove that file.
         third.run_larder("remove-volume", "--lost", "--allow-loss", SECOND_VOLUME)
         first.start("a")
         await_volumes_up(third)
+        [kept] = wait_for("the replica is set aside", lambda: files_set_aside(first, key), every=0.1)
         third.run_larder("scrub", "--wait")
         self.expect(third.request("GET", key), 404)
-        [kept] = first.top.glob("a/volume*" + file_path(key))
 
         # The object can be uploaded again from the file.
         self.fill(third, {key: kept.read_bytes()})

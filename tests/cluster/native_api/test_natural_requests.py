@@ -93,7 +93,7 @@ class Prefixes(ClusterTest):
 class PrefixesAtAFollower(MastersTest):
     def test_a_follower_serves_a_listing_with_a_prefix_itself(self):
         """A follower usually redirects a read with ?avoid to the leader, with a signature that authorizes
-        the request there. A leader before 1.6.0 would ignore ?prefix, and list more than Ann may see."""
+        the request there. A listing concerns no replica, so it needs no such signature."""
         secret = Secret()
         store = self.new_masters(masters=2, etcds=1, volumes=1, subvolumes=1, volume_options=secret.options,
                                  master_options=["--credentials", file_with(ACCOUNTS), *secret.options])

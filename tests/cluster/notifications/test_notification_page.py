@@ -28,10 +28,10 @@ class Page(NetworkTest):
         machine = self.machine()
         server_commands, bucket_commands = procedures.steps(PAGE, "Set up a webhook")
 
-        # The first step configures the server and restarts it. The test starts it without systemd.
-        self.assertEqual(server_commands[-1], "systemctl restart larder-server")
+        # The first step ends with a setting for the package's service. The test gives it as an option.
+        self.assertEqual(server_commands[-1], "larder config set webhooks /etc/larder/webhooks")
         run_script(machine.top, *server_commands[:-1])
-        machine.start("--config", "server.conf", "data")
+        machine.start("--webhooks", "webhooks", "data")
 
         # The second step makes the bucket send its events to the webhook.
         run_script(machine.top, *bucket_commands)

@@ -3,21 +3,19 @@
 The sequencer is the number by which a receiver orders the events of a key. It comes from the index's sequence
 number, which counts its changes. A shard is a master that has a part of the keys, and its own index. A shard
 that receives keys must skip ahead, so that their sequencers still rise. A long skip is one that needs a
-special entry in a cluster's log, which releases before 1.2.0 cannot decode.
+special entry in a cluster's log.
 
 Each test starts with one shard, whose bucket "photos" sends its events to `self.receiver`. join() adds a
 shard and remove() takes one away, and both wait until the keys have moved. writer() waits for a cluster's
 leader, and returns it. client.close() drops the test's connections to a master that has stopped.
 """
-import base64
 import os
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from clocks import Clock
-from harness import build_release, from_release
-from masters import base64_of
+from harness import BIN, build_release
 from receivers import Receiver, targets_file
 from shards import Groups, ShardsTest
 from tool_cases import BackupTest
@@ -33,13 +31,15 @@ RELEASE_1_3 = "bcd1197c"
 
 class SequencerTest(ShardsTest, BackupTest):
     layout = {}  # further arguments of new_store()
+    release = None  # the commit with which the store starts, if it is not the one under test
 
     def setUp(self):
         super().setUp()
         self.receiver = Receiver(self)
         self.rounds = 0  # the number of calls of write_round()
         options = ["--overwrite", "--webhooks", targets_file(app=self.receiver)]
-        self.cluster = self.new_store(volumes=1, subvolumes=1, master_options=options, **self.layout)
+        self.cluster = self.new_store(volumes=1, subvolumes=1, master_options=options,
+                                      release=self.release and build_release(self.release), **self.layout)
         self.cluster.run_larder("bucket", "photos", "--create", "--notify", "app")
 
     def write_round(self):
@@ -78,14 +78,23 @@ class SequencerTest(ShardsTest, BackupTest):
             rounds = [event.object["size"] for event in events if event.key == key]
             self.assertEqual(rounds, list(range(1, self.rounds + 1)))
 
-    def restart_with_argv(self, master, argv):
-        master.stop()
-        self.cluster.client.close()
-        master.argv = argv
-        master.start()
+    def stopped_shard_with_rebuilt_index(self):
+        """Returns a stopped shard whose index was rebuilt. Its sequence numbers are then so high that the
+        cluster needs a long skip."""
+        shard = self.cluster.join()
+        self.cluster.lose_index(shard)
+        self.cluster.run_larder("rebuild", "--db", shard.dir, "--join", self.cluster.master.url,
+                                "--shard", "2")
+        return shard
 
-    def restart_as_release(self, master, release):
-        self.restart_with_argv(master, from_release(build_release(release), master.argv))
+    def restart_shard(self, shard):
+        self.cluster.client.close()
+        shard.start()
+        self.cluster.wait_connected()
+
+        # A rebuilt shard asks clients to retry until it has the settings of the buckets again.
+        absent = self.cluster.key_of(shard, "/photos/absent")
+        wait_for("the shard has the settings", lambda: self.cluster.at(shard, "DELETE", absent).status == 404)
 
 
 class Sequencers(SequencerTest):
@@ -120,17 +129,6 @@ class Sequencers(SequencerTest):
         for key in KEYS:
             sizes = [event.object.get("size") for event in events if event.key == key]
             self.assertEqual(sizes, expected_sizes)
-
-    def test_an_older_release_continues_the_numbers(self):
-        self.write_round()
-        shard = self.cluster.join()
-        self.write_round()
-
-        self.restart_as_release(shard, RELEASE_1_1)
-        self.cluster.wait_connected()
-        self.write_round()
-
-        self.assert_rounds_in_order()
 
     def restore_and_reconcile(self, backup, clock):
         """Replaces the index with the backup. Only `larder restore` runs with `clock`."""
@@ -189,49 +187,15 @@ class Sequencers(SequencerTest):
 
         self.assert_rounds_in_order()
 
-    def test_events_that_were_queued_before_an_upgrade(self):
-        """They keep their place before the events that are queued after the upgrade."""
-        self.receiver.status = 500  # The events stay in the queues.
-        shard = self.cluster.join()
-        current_argv = shard.argv
-
-        self.restart_as_release(shard, RELEASE_1_1)
-        self.cluster.wait_connected()
-        self.write_round()
-
-        self.restart_with_argv(shard, current_argv)
-        self.cluster.wait_connected()
-        self.write_round()
-
-        self.receiver.status = 200
-        self.cluster.remove(shard)
-        self.write_round()
-
-        self.assert_rounds_in_order()
-
 
 class SeveralMasters(SequencerTest):
     """The keys of a shard with high sequence numbers move to a cluster, whose leader then changes."""
     layout = {"kind": Groups, "masters": 2, "etcds": 1}
 
-    def stopped_shard_with_rebuilt_index(self):
-        """Returns a stopped shard whose index was rebuilt. Its sequence numbers are then so high that the
-        cluster needs a long skip."""
-        shard = self.cluster.join()
-        self.cluster.lose_index(shard)
-        self.cluster.run_larder("rebuild", "--db", shard.dir, "--join", self.cluster.master.url,
-                                "--shard", "2")
-        return shard
-
     def move_and_fail_over(self, shard):
         """Starts the shard, moves its keys to the cluster, and changes the leader, with writes after each
         step."""
-        self.cluster.client.close()
-        shard.start()
-        self.cluster.wait_connected()
-        # A rebuilt shard asks clients to retry until it has the settings of the buckets again.
-        absent = self.cluster.key_of(shard, "/photos/absent")
-        wait_for("the shard has the settings", lambda: self.cluster.at(shard, "DELETE", absent).status == 404)
+        self.restart_shard(shard)
 
         self.write_round()
         self.cluster.remove(shard)
@@ -245,17 +209,6 @@ class SeveralMasters(SequencerTest):
         self.cluster.wait_master_ready()
         self.write_round()
 
-    def test_an_older_follower_takes_over(self):
-        """Release 1.1 follows an ordinary skip, and continues after it as the leader."""
-        (follower,) = self.cluster.followers()
-        self.restart_as_release(follower, RELEASE_1_1)
-        shard = self.cluster.join()
-        shard.kill()  # After a crash, a master skips a million sequence numbers.
-
-        self.move_and_fail_over(shard)
-
-        self.assert_rounds_in_order()
-
     def test_a_long_skip_outlasts_a_failover(self):
         shard = self.stopped_shard_with_rebuilt_index()
 
@@ -263,37 +216,43 @@ class SeveralMasters(SequencerTest):
 
         self.assert_rounds_in_order()
 
-    def test_a_long_skip_by_an_earlier_leader(self):
-        """The current release follows a long skip that a leader of release 1.3 has made."""
-        # Two failovers make the master of release 1.3 the leader.
-        older_master = self.cluster.writer()
-        older_master.stop()
-        current_master = self.cluster.writer()
-        self.restart_as_release(older_master, RELEASE_1_3)
-        current_master.stop()
-        self.assertIs(self.cluster.writer(), older_master)
-        current_master.start()
-        self.cluster.wait_master_ready()
-        shard = self.stopped_shard_with_rebuilt_index()
 
-        self.move_and_fail_over(shard)
+class QueuesOfAnEarlierRelease(SequencerTest):
+    release = RELEASE_1_1
+
+    def test_its_events_keep_their_place_before_those_that_are_queued_after_the_upgrade(self):
+        self.receiver.status = 500  # The events stay in the queues.
+        shard = self.cluster.join()
+        self.write_round()
+
+        self.cluster.restart_as(BIN)
+        self.cluster.wait_connected()
+        self.write_round()
+
+        self.receiver.status = 200
+        self.cluster.remove(shard)
+        self.write_round()
 
         self.assert_rounds_in_order()
 
-    def abilities_in_etcd(self, master):
-        """Returns the record in which a master publishes its abilities, among other things."""
-        _, response = self.cluster.etcd("kv/range",
-                                        key=base64_of(b"/larder/positions/" + master.address.encode()))
-        return b"".join(base64.b64decode(entry["value"]) for entry in response.get("kvs", []))
 
-    def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
+class LogOfAnEarlierRelease(SequencerTest):
+    layout = SeveralMasters.layout
+    release = RELEASE_1_3
+
+    def test_its_long_skip_is_applied_after_the_upgrade(self):
+        # The earlier leader makes a long skip while its follower is stopped.
         (follower,) = self.cluster.followers()
-        self.restart_as_release(follower, RELEASE_1_1)
-        wait_for("the follower no longer claims that it can decode a long skip",
-                 lambda: b"skips" not in self.abilities_in_etcd(follower))
+        follower.stop()
         shard = self.stopped_shard_with_rebuilt_index()
-
-        self.move_and_fail_over(shard)
-
-        # The cluster cannot make the long skip, so only the delivery is checked, and not the order.
+        self.restart_shard(shard)
+        self.write_round()
+        self.cluster.remove(shard)
+        self.write_round()
         self.wait_for_events_of_all_rounds()
+
+        # The upgraded follower can learn of the skip only from the log.
+        self.cluster.upgrade_to_sole_leader(follower)
+        self.write_round()
+
+        self.assert_rounds_in_order()

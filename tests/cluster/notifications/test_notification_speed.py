@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
 
 from command_runner import run_command
-from harness import ROOT
+from harness import BIN, ROOT
 from notifying import NotificationTest
 from receivers import wait_queue, write_targets
 from timing import ENFORCES_SPEED, has_speed_limit, speed_limit
@@ -110,24 +110,23 @@ class Speed(NotificationTest):
     @has_speed_limit
     def test_a_quick_receiver_gets_its_backlog_as_fast_as_from_release_1_1(self):
         """That release always sent 16 POSTs at once. Only `make bench` builds it."""
-        cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
-        current_program = cluster.master.argv[0]
         if ENFORCES_SPEED:
-            build = run_command(ROOT + "/tools/internal/build-commit.sh", RELEASE_1_1)
-            earlier_program = build.stdout.strip() + "/larder-master"
+            earlier = run_command(ROOT + "/tools/internal/build-commit.sh", RELEASE_1_1).stdout.strip()
             rounds = 5
         else:
-            earlier_program = current_program
+            earlier = BIN
             rounds = 1
 
-        def seconds_with(program):
-            cluster.master.argv[0] = program
-            return self.fill_and_drain_backlog(cluster, BACKLOG // 20).seconds
+        def seconds_with(programs):
+            cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED, release=programs)
+            seconds = self.fill_and_drain_backlog(cluster, BACKLOG // 20).seconds
+            cluster.close()
+            return seconds
 
         ratios = []
         for _ in range(rounds):
-            current_seconds = seconds_with(current_program)
-            earlier_seconds = seconds_with(earlier_program)
+            current_seconds = seconds_with(BIN)
+            earlier_seconds = seconds_with(earlier)
             ratios.append(current_seconds / earlier_seconds)
 
         speed_limit("time for a quick receiver's backlog, relative to 48906a19",

@@ -205,7 +205,8 @@ class Translation(ImportTest):
         self.master_url = self.start_s3_store(*credentials(self), account=ROOT, volumes=1).url
         self.anonymous = S3(self.s3.port)
 
-        # The destination already has the bucket, and two objects.
+        # The destination already has the bucket, and two objects. Giving it a first policy therefore takes
+        # --overwrite-settings.
         self.ok(self.s3.put(self.source_bucket))
         self.ok(self.s3.put(self.source_bucket, VERSIONING, versioning=""))
         self.open_key = self.source_bucket + "/open/a"
@@ -220,6 +221,11 @@ class Translation(ImportTest):
         always 1, because this source cannot search its drives for hidden objects."""
         self.minio.policy = json.dumps(policy(*statements)).encode()
         return self.run_import(*options, url=self.minio.url, status=1, errors=errors)
+
+    def give_the_source_the_same_objects(self):
+        """The objects then no longer count as larder's own, so --replace-settings may add an Allow."""
+        for key in self.open_key, self.private_key:
+            self.ok(self.source.put(key, b"v"))
 
     def set_own_policy(self, *statements):
         """Stores a policy in the destination, without any translation."""
@@ -259,7 +265,8 @@ class Translation(ImportTest):
     def test_a_new_deny_precedes_the_objects_that_it_hides(self):
         allow_everything = for_all("Allow", "GetObject", self.bucket_name + "/*")
         deny_private = for_all("Deny", "GetObject", self.bucket_name + "/priv*")
-        self.import_policy([allow_everything], "--replace-settings")
+        self.import_policy([allow_everything], "--overwrite-settings")
+        self.ok(self.anonymous.get(self.private_key))
         self.ok(self.source.put(self.source_bucket + "/private/new", b"v"))
         statuses = set()
 
@@ -281,15 +288,16 @@ class Translation(ImportTest):
         # larder refuses this condition key, because the store's disks are not declared as encrypted.
         unencrypted = {"Null": {"s3:x-amz-server-side-encryption": [True]}}
         refused = for_all("Allow", "PutObject", objects, Condition=unencrypted)
-        self.import_policy([refused], "--replace-settings")
+        self.import_policy([refused], "--overwrite-settings")
         self.expect(self.anonymous.get(self.open_key), 403)
         self.expect(self.s3.delete(self.open_key), 403)
 
-    def assert_private_is_closed_until_addresses_are_trusted(self, *statements):
-        """The statements open the private folder only to local clients, such as the test."""
+    def assert_private_is_closed_until_addresses_are_trusted(self, option, *statements):
+        """The statements open the private folder only to local clients, such as the test. The first import
+        gets `option`."""
         statements = [for_all("Allow", "GetObject", self.bucket_name + "/open/*"), *statements]
 
-        output = self.import_policy(statements, "--replace-settings", errors=1)
+        output = self.import_policy(statements, option, errors=1)
         self.assertIn("--trust-source-ip", output)
         self.ok(self.anonymous.get(self.open_key))
         self.expect(self.anonymous.get(self.private_key), 403)
@@ -298,18 +306,22 @@ class Translation(ImportTest):
         self.ok(self.anonymous.get(self.private_key))
 
     def test_an_allow_for_some_addresses_counts_only_if_addresses_are_trusted(self):
+        self.give_the_source_the_same_objects()
         private = self.bucket_name + "/priv*"
         self.assert_private_is_closed_until_addresses_are_trusted(
+            "--overwrite-settings",
             for_all("Allow", "GetObject", private, Condition={"IpAddress": LOCAL_CLIENTS}))
 
     def test_an_exception_from_a_deny_counts_only_if_addresses_are_trusted(self):
+        self.give_the_source_the_same_objects()
         private = self.bucket_name + "/priv*"
 
         # An earlier import has opened the private folder, so the next one must close it again.
         earlier_grant = for_all("Allow", "GetObject", private, Condition={"IpAddress": LOCAL_CLIENTS})
-        self.import_policy([earlier_grant], "--replace-settings", "--trust-source-ip")
+        self.import_policy([earlier_grant], "--overwrite-settings", "--trust-source-ip")
         self.ok(self.anonymous.get(self.private_key))
 
         self.assert_private_is_closed_until_addresses_are_trusted(
+            "--replace-settings",
             for_all("Allow", "GetObject", private),
             for_all("Deny", "GetObject", private, Condition={"NotIpAddress": LOCAL_CLIENTS}))

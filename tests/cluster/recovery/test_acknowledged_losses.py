@@ -16,7 +16,7 @@ import coding
 import procedures
 from command_runner import ANY, run_command
 from corruption import flip_in_file, url_of
-from harness import BIN, build_release, fetch, from_release
+from harness import BIN, build_release, fetch
 from healing import wait_state
 from locks import LATE, MODE, UNTIL, LockTest
 from masters import MastersTest, have_etcd
@@ -29,7 +29,6 @@ from tool_cases import BackupTest
 from waiting import wait_for
 
 # A commit of each release.
-RELEASE_1_3 = "bcd1197c"
 RELEASE_1_4 = "7081097b"
 
 REMEDY = "'larder lost --acknowledge KEY'"
@@ -104,11 +103,6 @@ class LossTest(BackupTest):
 class Replicas(LossTest, LockTest):
     def small_store(self, replicas=2, **options):
         return self.new_cluster(volumes=3, replicas=replicas, subvolumes=1, **options)
-
-    def restart_master_from(self, store, programs):
-        store.master.stop()
-        store.master.argv = from_release(programs, store.master.argv)
-        store.start_master()
 
     def store_with_lost_locked_version(self):
         """Returns the store, the ID of the lost version of `self.object_key`, and the old disk."""
@@ -277,39 +271,14 @@ class Replicas(LossTest, LockTest):
         self.expect(self.ask_master_to_acknowledge(store, key, basic(ROOT)), 404)
 
     def test_an_acknowledgement_by_release_1_4_survives_the_upgrade(self):
-        store = self.small_store()
-        self.restart_master_from(store, build_release(RELEASE_1_4))
+        store = self.small_store(release=build_release(RELEASE_1_4))
         old_disk = self.put_and_lose_object(store)
         self.acknowledge(store, "/lost")
 
-        self.restart_master_from(store, BIN)
+        store.restart_as(BIN)
 
         self.assert_healthy(store)
         self.recover(store, old_disk, onto=store.volumes[0])
-
-    def test_a_master_of_release_1_3_ignores_an_acknowledgement(self):
-        earlier_programs = build_release(RELEASE_1_3)
-        store = self.small_store()
-        old_disk = self.put_and_lose_object(store)
-        self.acknowledge(store, "/lost")
-
-        # The earlier command shows the acknowledged loss.
-        status = store.run_larder("status", programs=earlier_programs)
-        self.assertIn(ONE_LOSS, status.stdout)
-
-        # The earlier master counts the object as lost again, and cannot acknowledge it.
-        self.restart_master_from(store, earlier_programs)
-        wait_for("the master has counted its objects",
-                 lambda: store.admin("/admin/status")["census"]["whole"])
-        status = store.run_larder("status", exit_status=1)
-        self.assertIn("no available replica", status.stdout)
-        refusal = store.run_larder("lost", "--acknowledge", "/lost", exit_status=1)
-        self.assertIn("too old", refusal.stderr)
-
-        # If the object is recovered under that release, the acknowledgement is gone after the upgrade.
-        self.recover(store, old_disk, onto=store.volumes[0])
-        self.restart_master_from(store, BIN)
-        self.assertNotIn("loss_acknowledged", store.record("/lost"))
 
 
 class Remnants(LossTest, coding.CodedTest):

@@ -60,7 +60,7 @@ REFUSED = Absent(status=404, is_named=True)
 
 # These paths copy each object. The copy either ends up under the original key, or gets a new one.
 IN_PLACE = ["mv_and_back", "rename_and_back", "undo_overwrite"]
-NEW_NAME = ["copy_object", "upload_part_copy", "cp", "off_site_and_back", "zip_and_upload"]
+NEW_NAME = ["copy_object", "upload_part_copy", "cp", "mirror_and_back", "zip_and_upload"]
 COPIES = IN_PLACE + NEW_NAME
 
 # Each of a row's paths must really cause its difference, so that no row outlives its reason.
@@ -69,7 +69,7 @@ DIFFERENCES = [
     Difference(COPIES, objects=ALL_OBJECTS, facts=[TIME, VERSION]),
     Difference(COPIES, objects="part", facts=[PARTS]),
     Difference([*COPIES, "larder_import", "undo_unlink"], objects="public", facts=[ACL]),
-    Difference([*IN_PLACE, "copy_object", "cp", "off_site_and_back", "zip_and_upload"],
+    Difference([*IN_PLACE, "copy_object", "cp", "mirror_and_back", "zip_and_upload"],
                objects="lock", facts=[LOCK]),
     Difference(["undo_unlink"], objects=ALL_OBJECTS, facts=[TIME]),
 
@@ -84,10 +84,16 @@ DIFFERENCES = [
     Difference(["larder_import"], objects=ALL_OBJECTS, facts=[VERSION_ID, "^destroy", CHECKSUM]),
     Difference(["larder_import"], objects="part", facts=["^complete again", "^attributes: ObjectParts"]),
 
-    # See larder-offsite(7), 'What is not copied'. rclone adds the attributes of its files as metadata.
-    Difference(["off_site_and_back"], objects=ALL_OBJECTS,
+    # See larder-offsite(7), 'What is not copied'. An older version is not found under its former ID.
+    Difference(["backup_and_restore"], objects=ALL_OBJECTS, facts=[VERSION_ID, "^destroy"]),
+    Difference(["backup_and_restore"], objects="part|encrypted", facts=[CHECKSUM]),
+    Difference(["backup_and_restore"], objects="part", facts=["^complete again"]),
+    Difference(["backup_and_restore"], objects="version$|unfinished", absent=LEFT_BEHIND),
+
+    # See larder-offsite(7), 'Copies by hand'. rclone adds the attributes of its files as metadata.
+    Difference(["mirror_and_back"], objects=ALL_OBJECTS,
                facts=[TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
-    Difference(["off_site_and_back"], objects="folder", absent=LEFT_BEHIND),
+    Difference(["mirror_and_back"], objects="folder", absent=LEFT_BEHIND),
 
     # UploadPartCopy copies only bytes.
     Difference(["upload_part_copy"], objects=ALL_OBJECTS, facts=[HEADERS, TAGS, LOCK, PARTS]),
@@ -243,8 +249,11 @@ class Full(Journey):
         store = self.travel("recover", "recover_unknown", "rebuild")
         self.assert_healthy(store)
 
-    def test_objects_return_from_a_second_site(self):
-        self.travel("off_site_and_back", "rebuild")
+    def test_objects_return_from_a_backup(self):
+        self.travel("backup_and_restore", "rebuild")
+
+    def test_objects_return_from_a_mirror(self):
+        self.travel("mirror_and_back", "rebuild")
 
     def test_objects_survive_cp_and_mv(self):
         self.travel("cp", "mv_and_back")

@@ -13,10 +13,11 @@ import glob
 import os
 
 from access import file_with
+from backup_requests import states
 from harness import key_of_path, start_together
 from locks import versioning
 from rebuilds import RebuildTest, tagging
-from s3 import corrupt_start, endpoint_of, files_of, text
+from s3 import S3, corrupt_start, endpoint_of, files_of, text
 from sessions import policy, statement
 from waiting import wait_for, wait_for_log
 
@@ -105,6 +106,13 @@ class LostSidecars(RebuildTest):
         # The new settings survive the next rebuild.
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
+
+    def test_a_backup_learns_that_the_lock_was_lost(self):
+        self.quarantine_and_rebuild(self.files)
+        self.read_back(self.object_key)
+
+        listed = states(S3(self.cluster.master.port), self.bucket + "/")
+        self.assertEqual(listed, {self.object_key: "lost"})
 
     def test_only_an_admin_gives_up_settings_and_only_if_they_are_lost(self):
         store = self.cluster

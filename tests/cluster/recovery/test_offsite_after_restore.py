@@ -1,11 +1,11 @@
-"""After `larder offsite restore`, its access key expires, and the copy deletes only what clients deleted.
+"""A restore's access key expires, and the objects that a new store has not got back stay restorable.
 
-`larder offsite` keeps a copy of a store in a target directory, with rclone. A token contains the access key
-for a restore. The copy job withholds a deletion if the store may merely have lost the object. A Host is a
-home directory with an environment for commands, and perhaps a store.
+`larder offsite` keeps a copy of a store in a target directory. A token contains the access key for a restore.
+The job *holds* the last state of a store that was lost. A Host is a home directory with an environment for
+commands, and perhaps a store.
 """
-import os
-import shutil
+import re
+import time
 
 from clocks import DAY, Clock
 from offsite_drill import Host, needs_rclone, new_directory
@@ -15,11 +15,14 @@ MINUTE = 60
 
 
 @needs_rclone
-class Expiry(ServerTest):
+class Clocks(ServerTest):
+    start_seconds = 0
+
     def local_machine(self):
         """Host.start_store() calls this, so the store runs on `self.clock`."""
         machine = super().local_machine()
         self.clock = Clock(str(machine.root / "clock"))
+        self.clock.shift(self.start_seconds)
         machine.env = [f"{name}={value}" for name, value in self.clock.environment().items()]
         return machine
 
@@ -32,37 +35,30 @@ class Expiry(ServerTest):
         self.clock.shift(0)
         return token
 
-    def wrap_rclone_to_shift_the_clock(self, host, seconds):
-        """Makes the store's clock jump ahead just before `rclone copy`, and returns the wrapper's path."""
-        # A clock's offset is in its file, which the wrapper overwrites with that of another clock.
+    def shift_the_clock_before_uploads(self, host, seconds):
+        """Makes the store's clock jump ahead when rclone fetches the files of a remote."""
+        # A clock's offset is in its file, which the script overwrites with that of another clock.
         later = Clock(str(host.home / "later"))
         later.shift(seconds)
-        wrapper = host.home / "rclone"
-        wrapper.write_text(f"""#!/bin/bash
-            if [[ " $* " == *" copy "* ]]; then
-                dd if={later.path} of={self.clock.path} conv=notrunc status=none
-            fi
-            exec {shutil.which("rclone")} "$@"
-        """)
-        wrapper.chmod(0o755)
-        host.env["PATH"] = f"{host.home}:{os.environ['PATH']}"
-        return wrapper
+        host.before_rclone(" copy ", f"dd if={later.path} of={self.clock.path} conv=notrunc status=none")
 
     def test_a_token_lasts_a_day_and_the_next_finishes_its_restore(self):
         host = Host(self).start_store()
         target = new_directory(self)
-        (target / "docs").mkdir()
-        (target / "docs/x").write_text("saved")
+        host.larder("put", "docs/x", "-", data="saved")
+        host.larder("offsite", "setup", target, "--nightly")
+        host.larder("rm", "docs/x")
+        host.s3.delete("/docs")
 
         def restore(token, exit_status):
-            return host.larder("offsite", "restore", "--from", target, "--yes", data=token,
+            return host.larder("offsite", "restore", "--from", f":local:{target}", "--yes", data=token,
                                exit_status=exit_status)
 
-        # The token has ten minutes left, and expires just before rclone uploads.
+        # The token has ten minutes left, and expires just before the uploads.
         old_token = self.token_of_age(host, seconds=DAY - 10 * MINUTE)
-        wrapper = self.wrap_rclone_to_shift_the_clock(host, seconds=12 * MINUTE)
+        self.shift_the_clock_before_uploads(host, seconds=12 * MINUTE)
         output = restore(old_token, exit_status=1)
-        self.assertRegex(output, "(?s)access key has expired.*stays closed")
+        self.assertRegex(output, "(?s)not restored: /docs/x.*access key has expired.*stays closed")
 
         # Another attempt with that token says how to get a new one. The unfinished bucket refuses reads.
         output = restore(old_token, exit_status=1)
@@ -71,43 +67,49 @@ class Expiry(ServerTest):
 
         # A new token finishes the restore.
         self.clock.shift(0)
-        wrapper.unlink()
+        host.remove_rclone_wrapper()
         new_token = host.token("--restore")
         output = restore(new_token, exit_status=0)
         self.assertIn("in an unfinished bucket", output)
         self.assertEqual(host.s3.get("/docs/x").body, b"saved")
 
+    def test_a_time_that_the_store_does_not_keep_is_reported(self):
+        original, target = Host(self).start_store(), new_directory(self)
+        original.larder("put", "docs/x", "-", data="saved")
+        original.larder("offsite", "setup", target, "--nightly")
 
-@needs_rclone
-class Deletions(ServerTest):
-    def photos_in_the_copy(self):
-        return sorted(os.listdir(self.target / "photos"))
+        # Like a leader of release 1.7.0, a store to which that time is in the future ignores the claim.
+        self.start_seconds = -12 * MINUTE
+        host = Host(self).start_store()
+        output = host.larder("offsite", "restore", "docs", "--from", target, "--yes", exit_status=1)
+        self.assertIn("restored without its time: /docs/x", output)
+        self.assertEqual(host.s3.get("/docs/x").body, b"saved")
 
-    def test_a_restore_neither_releases_withheld_deletions_nor_withholds_others(self):
+
+class LostObjects(ServerTest):
+    def test_what_a_new_store_lacks_is_restored_from_the_held_state(self):
         lost = Host(self).start_store()
-        self.target = new_directory(self)
+        target = new_directory(self)
         self.fill(lost.server, objects(3))  # The keys are photos/0, photos/1 and photos/2.
-        lost.larder("offsite", "setup", self.target, "--nightly")
+        lost.larder("offsite", "setup", target, "--nightly")
         lost.destroy()
 
-        # The new store has not got all objects back, so the copy has the last of each missing object.
+        # The new store gets only one object back before it continues the copy.
         host = Host(self).start_store()
-        host.larder("offsite", "restore", "photos/0", "--from", self.target, "--yes")
-        host.larder("offsite", "setup", self.target, "--take-over", "--nightly", exit_status=1)
-        host.larder("offsite", "restore", "photos/1")
-        output = host.larder("offsite", "run", "--once", exit_status=1)
-        self.assertRegex(output,
-                         "deletions_withheld objects=1.*restore PATH'. Without PATH, deleted objects return")
-        self.assertEqual(self.photos_in_the_copy(), ["0", "1", "2"])
+        host.larder("offsite", "restore", "photos/0", "--from", target, "--yes")
+        time.sleep(1)  # The times of lists have whole seconds.
+        host.larder("offsite", "setup", target, "--take-over", "--nightly")
 
-        # A complete restore brings back photos/2, so no deletion is left to withhold.
+        # A restore of the latest state points to the held one.
+        host.larder("offsite", "restore", "photos/0")
+        output = host.larder("offsite", "restore", exit_status=1)
+        held = re.search(r"has lost objects.*--at (\S+)\.", output)[1]
+        self.assertEqual(host.larder("ls", "photos/").split(), ["/photos/0"])
+
+        output = host.larder("offsite", "restore", "--at", held)
+        self.assertIn("Restored and verified 2 objects", output)
         host.larder("offsite", "restore")
-        output = host.larder("offsite", "run", "--once")
-        self.assertIn(" 0 deleted", output)
 
-        # A client's deletion reaches the copy, unless the restore has undone it.
-        host.larder("rm", "photos/0", "photos/1")
-        host.larder("offsite", "restore", "photos/1")
-        output = host.larder("offsite", "run", "--once")
-        self.assertIn(" 1 deleted", output)
-        self.assertEqual(self.photos_in_the_copy(), ["1", "2"])
+        # The next night finds that nothing is lost any more.
+        host.larder("offsite", "run", "--once")
+        self.assertNotIn("has lost objects", host.larder("offsite", "restore"))

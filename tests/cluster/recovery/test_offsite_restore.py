@@ -1,9 +1,9 @@
 """`larder offsite restore` brings back objects and settings, loses nothing newer, and exposes nothing.
 
-The copy is a directory with a folder for each bucket, and the buckets' settings in @larder/settings.json. The
-command uploads the files with `rclone copy`, and reads them back with `rclone check`. A bucket that it
-creates stays closed to S3 clients until its settings are applied. A token contains the access key for a
-restore.
+Most tests here write a *mirror*, the copy of earlier releases, because that is cheaper than making a copy. It
+is a directory with a folder for each bucket, and the buckets' settings in @larder/settings.json. A bucket
+that the restore creates stays closed to S3 clients until its settings are applied. A token contains the
+access key for a restore. test_offsite_restore_history.py tests what only the lists of a copy can bring back.
 
 A Host is a home directory with an environment for commands, and perhaps a store. The policy
 PUBLIC_BUT_PRIVATE lets everyone read the bucket `site`, but denies site/private/ to the access key `app`.
@@ -12,12 +12,11 @@ DEMANDS_SSE_C refuses uploads to `sealed` without a client's encryption key, whi
 """
 import base64
 import datetime
+import fcntl
 import gzip
 import json
 import os
 import re
-import shutil
-import signal
 import time
 
 import kinds
@@ -33,11 +32,12 @@ from s3_stores import S3Masters
 from shards import ShardsTest
 from supervised import ServerTest
 
+OLD_SECONDS = kinds.OLD_MS // 1000
 UNLESS_SECRET = {"StringNotEquals": {"s3:ExistingObjectTag/class": "secret"}}
 
 
 def write_copy(target, *names, **settings):
-    """Writes a copy in which each object contains "saved". Each keyword gives a bucket's settings."""
+    """Writes a mirror in which each object contains "saved". Each keyword gives a bucket's settings."""
     files = dict.fromkeys(names, "saved")
     if settings:
         files["@larder/settings.json"] = json.dumps(
@@ -45,6 +45,7 @@ def write_copy(target, *names, **settings):
     for name, content in files.items():
         (target / name).parent.mkdir(parents=True, exist_ok=True)
         (target / name).write_text(content)
+        os.utime(target / name, (OLD_SECONDS, OLD_SECONDS))  # rclone sets the time of a finished file.
 
 
 @needs_rclone
@@ -80,26 +81,11 @@ class Restore(ServerTest):
     def restore(self, *args, **options):
         return self.host.larder("offsite", "restore", "--from", self.target, *args, **options)
 
-    def before_rclone(self, verb, script):
-        """Makes rclone run a bash script first, whenever it gets this verb."""
-        wrapper = self.host.home / "rclone"
-        wrapper.write_text(f"""#!/bin/bash
-            if [[ " $* " == *" {verb} "* ]]; then
-                {script}
-            fi
-            exec {shutil.which("rclone")} "$@"
-        """)
-        wrapper.chmod(0o755)
-        self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
-
-    def remove_rclone_wrapper(self):
-        (self.host.home / "rclone").unlink()
-
     def contents(self, bucket):
         return {name: self.s3.get(f"/{bucket}/{name}").body
                 for name in texts(succeeded(self.s3.get("/" + bucket)), "Contents/Key")}
 
-    def test_a_killed_restore_exposes_nothing_and_is_finished_by_the_next(self):
+    def test_a_new_bucket_needs_consent_and_gets_its_settings(self):
         app = self.host.s3_as(self.host.add_key("app"))
         write_copy(self.target, "site/private/x", "site/y", site=SETTINGS["site"])
 
@@ -111,17 +97,6 @@ class Restore(ServerTest):
         self.assertIn("add 2 objects", output)
         self.expect(self.s3.get("/site"), 404)
 
-        # The restore is killed after it has copied the objects. The bucket stays closed.
-        self.before_rclone("check", "kill -9 $PPID; exit")
-        self.restore("--yes", exit_status=-signal.SIGKILL)
-        self.assertEqual(self.host.larder("get", "site/private/x"), "saved")
-        refusal = self.expect(app.get("/site/private/x"), 403)
-        self.assertIn("run it again", text(refusal, "Message"))
-        output = self.host.larder("bucket", "site")
-        self.assertNotIn("tmp/", output)
-
-        # The next restore applies the bucket's settings.
-        self.remove_rclone_wrapper()
         self.restore("--yes")
         self.expect(app.get("/site/private/x"), 403)
         anonymous = self.host.s3_as(account=None)
@@ -130,7 +105,7 @@ class Restore(ServerTest):
 
     def test_a_bucket_can_be_opened_without_an_object_that_fails(self):
         write_copy(self.target, "site/private/x", "site/y", site={"policy": PUBLIC_BUT_PRIVATE})
-        # rclone sends this attribute as metadata, and the object then cannot be restored.
+        # This attribute is an invalid encryption label, which the store refuses.
         os.setxattr(self.target / "site/y", "user.larder-encrypted", b"corrupt")
         output = self.restore("--yes", exit_status=1)
         self.assertRegex(output, "(?s)not restored: /site/y.*site with --settings-only")
@@ -150,8 +125,6 @@ class Restore(ServerTest):
         # The store loses the only replica of this object.
         os.unlink(f"{self.host.server / 'disk'}/volume{file_path('/docs/lost')}")
 
-        # rclone uploads everything, as if clients had written the objects just after its listing.
-        self.before_rclone("copy", 'set -- "${@/--ignore-existing/--no-check-dest}"; export RCLONE_RETRIES=1')
         output = self.restore("docs", exit_status=1)
         self.assertIn("differs: /docs/newer", output)
         self.assertIn("unreadable: /docs/lost", output)
@@ -167,22 +140,32 @@ class Restore(ServerTest):
 
     def test_a_half_written_file_replaces_nothing(self):
         write_copy(self.target, "docs/half", docs={})
-        # rclone sets a file's time after it has written the file. The marker's old time shows that this copy
-        # has kept those times, so a file whose last change was a write is unfinished.
-        marker = self.target / "@larder/copy.json"
-        marker.write_text(json.dumps({"store": "0" * 16}))
-        os.utime(marker, (1, 1))
+        # rclone sets a file's time after it has written the file, so a file whose last change was a write is
+        # unfinished. The old time of the settings shows that this mirror has kept its times.
+        (self.target / "docs/half").write_text("saved")
+        (self.target / "@larder/copy.json").write_text(json.dumps({"store": "0" * 16}))
         configure(self.s3, "docs", {})
         succeeded(self.s3.put("/docs/half", b"saved, and the rest"))
 
         output = self.restore("--overwrite", "--yes", exit_status=1)
-        self.assertIn("incomplete in the copy: /docs/half", output)
+        self.assertIn("corrupt in the copy: /docs/half", output)
         self.assertEqual(self.contents("docs"), {"half": b"saved, and the rest"})
 
         # After `cp -r`, no file has the time that rclone gave it.
-        marker.write_text(marker.read_text())
+        succeeded(self.s3.put("/docs/half", b"new"))
+        settings = self.target / "@larder/settings.json"
+        settings.write_text(settings.read_text())
         output = self.restore("--overwrite", "--yes")
         self.assertRegex(output, "(?s)'cp -a'.*Restored 1 object")
+
+    def test_a_file_that_a_power_cut_has_truncated_replaces_nothing(self):
+        # rclone has given the file the time in the object's metadata.
+        write_copy(self.target, "docs/x", docs={})
+        configure(self.s3, "docs", {})
+        succeeded(self.s3.put("/docs/x", b"saved, and the rest", {"x-amz-meta-mtime": f"{OLD_SECONDS}.5"}))
+
+        self.assertIn("incomplete in the copy: /docs/x", self.restore("--overwrite", "--yes", exit_status=1))
+        self.assertEqual(self.contents("docs"), {"x": b"saved, and the rest"})
 
     def test_overwrite_also_replaces_objects_in_a_bucket_with_versioning(self):
         write_copy(self.target, "docs/absent", "docs/newer")
@@ -252,8 +235,9 @@ class Restore(ServerTest):
         write_copy(self.target, "site/private/x",
                    site={"policy": PUBLIC_BUT_PRIVATE, "versioning": VERSIONING})
         configure(self.s3, "site", {})
+        succeeded(self.s3.put("/site/new", b"new"))
         output = self.restore("--yes", exit_status=1)
-        self.assertEqual(self.contents("site"), {})
+        self.assertEqual(self.contents("site"), {"new": b"new"})
 
         # The refusal shows the Deny that the bucket needs.
         shown_statement = re.search(r'{.*"Deny".*}', output)[0]
@@ -261,9 +245,53 @@ class Restore(ServerTest):
         configure(self.s3, "site", {"policy": deny})
         output = self.restore()
         self.assertIn("differ from the copy: versioning, policy", output)
-        self.assertEqual(self.contents("site"), {"private/x": b"saved"})
+        self.assertEqual(self.contents("site"), {"new": b"new", "private/x": b"saved"})
         self.assertEqual(self.s3.get("/site", policy="").body.decode(), deny)
         self.assertIsNone(text(self.s3.get("/site", versioning=""), "Status"))
+
+    def test_an_empty_bucket_gets_its_settings_or_stops_the_restore(self):
+        write_copy(self.target, "docs/x", docs={"versioning": VERSIONING})
+
+        # The saved settings must not lift the bucket's own Deny.
+        configure(self.s3, "docs", {"policy": policy(statement("Deny", "GetObject", "docs/private/*"))})
+        output = self.restore("--yes", exit_status=1)
+        self.assertIn("a Deny or public access block that the copy lacks", output)
+
+        # A token cannot close the bucket.
+        configure(self.s3, "docs", {"policy": policy(statement("Allow", "GetObject", "docs/*"))})
+        output = self.restore("--yes", data=self.host.token("--restore"), exit_status=1)
+        self.assertRegex(output, "empty bucket /docs/.*on the store's machine")
+
+        # An administrator can, and must confirm that the bucket loses its policy.
+        self.assertRegex(self.restore(exit_status=1), "(?s)instead of its present policy.*--yes")
+        self.assertEqual(self.contents("docs"), {})
+        self.restore("--yes")
+        self.assertEqual(self.contents("docs"), {"x": b"saved"})
+        self.assertEqual(text(self.s3.get("/docs", versioning=""), "Status"), "Enabled")
+        self.expect(self.s3.get("/docs", policy=""), 404)
+
+        # A token suffices for an empty bucket that has nothing to gain.
+        succeeded(self.s3.delete("/docs/x", versionId=self.s3.head("/docs/x").headers["x-amz-version-id"]))
+        self.restore(data=self.host.token("--restore"))
+        self.assertEqual(self.contents("docs"), {"x": b"saved"})
+
+    def test_an_object_of_a_mirror_gets_the_default_retention(self):
+        write_copy(self.target, "sealed/x", sealed=SETTINGS["sealed"])
+        self.restore("--yes")
+        self.assertEqual(self.s3.head("/sealed/x").headers[kinds.MODE], "GOVERNANCE")
+
+    def test_a_mirror_that_is_kept_by_hand_must_be_stopped(self):
+        write_copy(self.target, "docs/x", docs={})
+        (self.host.home / "offsite.env").write_text(f"SOURCE=store:\nTARGET={self.target}\n")
+
+        with open(self.host.home / "offsite.lock", "w") as lock:
+            fcntl.lockf(lock, fcntl.LOCK_EX)  # The running job has this lock.
+            output = self.host.larder("offsite", "restore", exit_status=1)
+        self.assertRegex(output, "would delete the objects.*systemctl disable --now")
+        self.expect(self.s3.get("/docs"), 404)
+
+        self.host.larder("offsite", "restore")
+        self.assertEqual(self.contents("docs"), {"x": b"saved"})
 
     def test_a_policy_that_depends_on_tags_stops_the_restore(self):
         grant = statement("Allow", "GetObject", "docs/*", Condition=UNLESS_SECRET)
@@ -322,31 +350,26 @@ class Restore(ServerTest):
         configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
         self.expect(restorer.put("/sealed/plain", b"x"), 403)
 
-    def test_the_copy_stays_paused_until_the_objects_are_back(self):
+    def test_ciphertext_returns_into_a_bucket_that_demands_encryption(self):
         configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
         for name in "x", "y":
             succeeded(self.s3.put("/sealed/" + name, b"secret", sse_c_headers()))
         self.host.larder("offsite", "setup", self.target, "--nightly")
         succeeded(self.s3.delete("/sealed/x"))
         output = self.restore("--at", "1d", exit_status=1)
-        self.assertIn("no night that old", output)
+        self.assertIn("no state that old", output)
 
-        # A restore that fails, or that covers only another object, leaves the copy paused.
-        self.before_rclone("copy", "exit 0")
-        output = self.restore(exit_status=1)
-        self.assertIn("not restored: /sealed/x", output)
-        self.remove_rclone_wrapper()
-        output = self.restore("sealed/y")
-        self.assertIn("stays paused", output)
-
-        output = self.host.larder("offsite", "run", "--once", exit_status=1)
-        self.assertIn("paused", output)
-
-        # The wrapper makes rclone use a multipart upload, as it does for a large object.
-        self.before_rclone("copy", "export RCLONE_S3_UPLOAD_CUTOFF=0")
         self.host.larder("offsite", "restore")
         self.assertEqual(self.s3.get("/sealed/x", sse_c_headers()).body, b"secret")
-        self.host.larder("offsite", "run", "--once")
+
+    def test_the_second_site_trusts_its_own_store_when_it_extracts_files(self):
+        site = Host(self).start_store()
+        configure(site.s3, "copy", {})
+        succeeded(site.s3.put("/copy/docs/x", b"saved"))
+        site.define_remote("own", site.s3)
+
+        site.larder("offsite", "restore", "--from", "own:copy", "--to", self.target)
+        self.assertEqual((self.target / "docs/x").read_bytes(), b"saved")
 
     def test_an_earlier_state_is_restored_from_an_encrypted_copy_with_versioning(self):
         site = Host(self).start_store()

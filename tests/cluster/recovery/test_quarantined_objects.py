@@ -16,7 +16,7 @@ import shutil
 
 from coding import CodedTest, content, files_of
 from corruption import flip_in_file, url_of
-from harness import BIN, build_release, fetch, file_path, from_release, md5
+from harness import BIN, build_release, fetch, file_path, md5
 from healing import wait_state
 from locks import LATE, MODE, UNTIL
 from rebuilds import RebuildTest
@@ -128,31 +128,20 @@ class OneDisk(RebuildTest):
         self.rebuild(store, status=1)
         self.assertEqual(self.lost_lines(), [f"unreadable {self.object_key}, version {self.locked}"])
 
-    def restart_store_with_volume_from(self, programs):
-        """Restarts the volume server from this directory of programs, and then restarts the master."""
-        [volume] = self.cluster.volumes
-        volume.stop()
-        volume.argv = from_release(programs, volume.argv)
-        self.start_volumes(self.cluster, [volume])
-        self.cluster.master.stop()
-        self.cluster.start_master()
-
     def test_a_rebuild_remembers_what_release_1_5_has_quarantined(self):
-        store = self.start_s3_store(volumes=1, subvolumes=1)
+        store = self.start_s3_store(volumes=1, subvolumes=1, release=build_release(RELEASE_1_5))
         self.cluster = store
-        self.restart_store_with_volume_from(build_release(RELEASE_1_5))
         self.corrupt_objects()
-        self.restart_store_with_volume_from(BIN)
+        store.restart_as(BIN)
         self.rebuild(store, status=1)
         self.check_remembered()
 
     def test_plain_objects_that_release_1_4_has_quarantined_are_uncertain(self):
-        store = self.start_s3_store(volumes=1, subvolumes=1)
+        store = self.start_s3_store(volumes=1, subvolumes=1, release=build_release(RELEASE_1_4))
         self.cluster = store
         [volume] = store.volumes
-        self.restart_store_with_volume_from(build_release(RELEASE_1_4))
         self.corrupt_objects()
-        self.restart_store_with_volume_from(BIN)
+        store.restart_as(BIN)
         self.assertNotIn("uncertain", store.run_larder("lost").output)  # This index knows of the deletion.
         self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
 

@@ -16,7 +16,7 @@ import unittest
 from access import file_with
 from clocks import YEAR, Clock
 from command_runner import run_command, run_larder
-from harness import build_release, fetch, file_path, from_release, start_together
+from harness import fetch, file_path, start_together
 from layout import placement
 from locks import LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
@@ -28,7 +28,6 @@ from waiting import wait_for
 LOCKED = {MODE: "COMPLIANCE", UNTIL: LATE, "Content-Type": "text/odd", "x-amz-meta-m": "kept"}
 COMPARED_HEADERS = (*LOCKED, "Last-Modified")
 FIELDS = "user.larder.fields"  # This attribute has the stored headers, including the lock.
-RELEASE_0_1 = "d51e1cb"  # A commit of release 0.1.0.
 
 
 def copy_without_attributes(volume):
@@ -89,20 +88,6 @@ class LostAttributes(MetadataTest):
 
         copy_without_attributes(store.volumes[0])
         copy_without_attributes(store.volumes[1])
-
-        self.assert_a_rebuild_keeps(store, versions)
-
-    def test_the_master_compares_the_replicas_of_older_volume_servers(self):
-        earlier = build_release(RELEASE_0_1)
-        store = self.new_cluster(**with_endpoint(volumes=3), start=False)
-        for volume in store.volumes:
-            volume.argv = from_release(earlier, volume.argv)
-        start_together(store.volumes)
-        store.start_master()
-        self.use_new_bucket(store.master)
-        versions = self.put_locked_versions(compared=LOCKED.keys())
-
-        copy_without_attributes(store.volumes[0])
 
         self.assert_a_rebuild_keeps(store, versions)
 

@@ -19,13 +19,12 @@ import time
 
 from coding import files_of
 from corruption import flip_in_file
-from harness import build_release, fetch, file_path, from_release
+from harness import fetch, file_path
 from healing import wait_state
 from locks import HOLD
 from old_disks import OldDiskTest, snapshot
 from shards import ShardsTest
 
-RELEASE_1_4 = "7081097b"  # A commit of that release.
 MIB = 1024 * 1024
 
 # The exit statuses of `larder recover`.
@@ -243,20 +242,6 @@ class Mistakes(OldDiskTest):
         self.assertIn("cannot copy /linked", report)
         self.assertEqual(os.listdir(link_target), [])
         self.assertEqual(unrelated_file.read_text(), "other")
-
-    def test_an_earlier_master_gets_no_files(self):
-        store = self.one_replica()
-        self.put_random_objects("/key")
-        old_disk = self.give_up(store.volumes[0])
-        store.client.close()
-        store.master.stop()
-        store.master.argv = from_release(build_release(RELEASE_1_4), store.master.argv)
-        store.start_master()
-
-        report = self.run_recover(REFUSED, old_disk)
-
-        self.assertIn("upgrade it", report)
-        self.assertEqual(files_of(store, "/key"), [])
 
 
 class Announcements(OldDiskTest):

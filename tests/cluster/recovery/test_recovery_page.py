@@ -18,18 +18,19 @@ from timing import racing
 from waiting import wait_for
 
 PAGE = "tools/manual/larder-recovery.7.md"
-SERVICES = "tools/manual/larder-services.7.md"
+SERVICES = "tools/manual/internals/larder-services.7.md"
 
 # These are the headings of the procedures. This file runs the first two.
 CHECK = "Check that all is well"
 INDEX = "Restore or rebuild the index"
-# clients/machine_jobs/test_new_index.py runs these two.
-SERVER_INDEX = ["Restore the index from a backup", "Rebuild the index from the objects"]
+# clients/machine_jobs/test_new_index.py takes the steps of the first of these, and runs the other two.
+SERVER_INDEX = ["The index is corrupt or lost", "Restore the index from a backup",
+                "Rebuild the index from the objects"]
 ERASE = "Before you erase an old disk"  # clients/machine_jobs/test_recover_command.py runs this one.
 UNKNOWN = "Bring back unknown objects"  # test_recover_unknown.py runs this command.
 CLOCK = "The master does not trust its clock"  # test_wrong_clock.py runs this one.
 TOO_LATE = "A disk returns too late"  # clients/machine_jobs/test_disk_commands.py runs these commands.
-OLDER_COPY = "An older copy of a disk was put back"  # test_failover_snapshots.py takes these steps.
+SNAPSHOTS = "Two machines were restored from snapshots"  # test_failover_snapshots.py takes these steps.
 TAR_COPY = "Restore a copy of a running store"  # test_tar_copy.py takes these steps.
 EXTRA = "Extra files"  # test_recover_unknown.py runs this one.
 LOSS = "Acknowledge a loss"  # test_acknowledged_losses.py runs this one.
@@ -130,7 +131,7 @@ class RecoveryPageTest(ShardsTest):
     def test_every_procedure_is_tested(self):
         """This fails if a page gets a new section with commands. The constants above say what tests each."""
         self.assertEqual(procedures.headings(PAGE, blocks=True),
-                         [CHECK, *SERVER_INDEX, EXTRA, ERASE, UNKNOWN, TOO_LATE, OLDER_COPY, TAR_COPY,
+                         [CHECK, *SERVER_INDEX, EXTRA, ERASE, UNKNOWN, TOO_LATE, SNAPSHOTS, TAR_COPY,
                           LOSS, CLOCK])
         separate = procedures.headings(SERVICES, blocks=True)
         self.assertEqual(separate[separate.index(INDEX):], [INDEX, *ETCD])

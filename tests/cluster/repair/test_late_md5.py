@@ -197,6 +197,19 @@ class FailureTest(LateTest):
             file.seek(len(PARTS[0]) + MIB)
             file.write(b"rot")
 
+    def test_a_delete_whose_condition_cannot_be_checked_is_refused(self):
+        store = self.start_s3_store(volumes=1)
+        self.postpone_md5s(store)
+        key = self.put_with_pending_md5(store)
+        [path] = files_of(store, key)
+        self.corrupt_second_part(path)
+
+        response = store.request("DELETE", key, headers={"If-None-Match": etag(WHOLE)})
+
+        self.expect(response, 503)
+        self.assertIn(b"the condition needs the object's MD5", response.body)
+        self.expect(store.request("DELETE", key), 204)
+
     def test_no_md5_is_computed_from_corrupt_replicas(self):
         store = self.start_s3_store(volumes=3, replicas=2)
         self.postpone_md5s(store)

@@ -11,7 +11,7 @@ import shutil
 
 from command_runner import ANY
 from corruption import flip_in_file, start, url_of
-from harness import BIN, build_release, fetch, from_release, md5
+from harness import BIN, build_release, fetch, md5
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from placed_parts import ON_ANY_EXT4, is_on_ext4, uploads_on
 from s3 import MIB, files_of, with_endpoint
@@ -28,8 +28,7 @@ class PendingSalvage(LateTest):
                                 start=False)
         self.cluster = self.new_cluster(**options)
         if release:
-            for server in self.cluster.servers():
-                server.argv = from_release(release, server.argv)
+            self.cluster.switch_to(release)
 
         start(self.cluster)
         self.use_new_bucket(self.cluster.master)
@@ -144,12 +143,7 @@ class PendingSalvage(LateTest):
         wait_for("the object is lost",
                  lambda: self.key in self.cluster.run_larder("lost", exit_status=ANY).stdout)
 
-        # The master and the volume servers have different releases for a while.
-        for server in self.cluster.volumes[0], self.cluster.master, self.cluster.volumes[1]:
-            self.cluster.client.close()
-            server.stop()
-            server.argv = from_release(BIN, server.argv)
-            server.start()
+        self.cluster.restart_as(BIN)
         self.cluster.run_larder("repair")
 
         self.use_new_bucket(self.cluster.master)

@@ -9,9 +9,6 @@ import os
 import pathlib
 import re
 import shutil
-import signal
-import socket
-import subprocess
 import tempfile
 
 from access import Secret
@@ -19,7 +16,7 @@ from access_logs import await_line, lines
 from command_runner import run_command
 from console import Console
 from console_user import User
-from harness import BIN, SLOW, fetch, free_port
+from harness import BIN, fetch, free_port
 from lifecycles import PAST, SHORT_DAY, LifecycleTest, abort, noncurrent, rule
 from replicas import metric
 from s3 import delete_document, endpoint_of, with_endpoint
@@ -218,27 +215,6 @@ class AccessLog(LifecycleTest, ShardsTest):
         sample = json.loads(re.search(r"```text\n(.*?)```", PAGE.read_text(), re.S)[1])
         line = await_line(log, "changes", operation=sample["operation"])
         self.assertEqual(list(line), list(sample))  # The members have the same names and order.
-
-    def test_the_manual_ships_the_log_to_syslog(self):
-        log, options = self.log_options()
-        self.start_s3_store(*options, volumes=1)
-        await_line(log, "changes", operation="CreateBucket")
-
-        # The manual's command forwards a long line to a local listener without truncating it.
-        with socket.create_server(("127.0.0.1", 0)) as server:
-            server.settimeout(60 * SLOW)
-            recipe = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[-1]
-            recipe = recipe.replace("514", str(server.getsockname()[1]))  # 514 is the port of syslog.
-            recipe = recipe.replace("HOST", "127.0.0.1")
-            recipe = recipe.replace("DIR/access-log", str(log))
-            # The command never ends, so run_command() cannot run it.
-            shell = subprocess.Popen(["sh", "-c", recipe], start_new_session=True)
-            self.addCleanup(shell.wait)
-            self.addCleanup(os.killpg, shell.pid, signal.SIGKILL)
-            with server.accept()[0] as connection, connection.makefile() as received:
-                connection.settimeout(60 * SLOW)
-                self.ok(self.s3.put(self.bucket + "/" + "x" * 900, b""))
-                self.assertRegex(next(line for line in received if "PutObject" in line), r"x{900}.*}$")
 
     def test_a_flood_of_refusals_displaces_no_change(self):
         log, options = self.log_options()

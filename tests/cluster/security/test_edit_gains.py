@@ -17,7 +17,7 @@ import urllib.parse
 import mc_admin
 from access import Secret, basic
 from console_user import User, text_of
-from harness import build_release, fetch
+from harness import fetch
 from sessions import policy, statement
 from supervised import Endpoint, ServerTest
 
@@ -25,7 +25,6 @@ SECRET = "the-secret-of-all"
 BUCKETS = ("photos", "payroll")
 FOLDERS = ("2030/", "other/")
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-RELEASE_1_6 = "dd3da6e7"  # This is a commit of release 1.6.0.
 
 # These uses are allowed by the permissions "read" and "write", and by the built-in policy "readonly".
 READ_PERMISSION_USES = ["list", "read", "read_versions"]
@@ -525,22 +524,3 @@ class ReportsAndWarnings(GainsTest):
 
         # The first columns are list, read, write and delete.
         self.assertRegex(self.run_key("show anonymous").stdout, "photos +no +yes +no +no")
-
-
-class EarlierMaster(ServerTest):
-    """The master is from release 1.6.0, which cannot report what an access key may do."""
-
-    def test_an_edit_works_without_a_report_if_it_is_forced(self):
-        store = self.local_machine(tls=True)
-        store.program = build_release(RELEASE_1_6) + "/larder"
-        store.start("disk", *Secret().options)
-        store.run_larder("key", "add", "ann", "--bucket", "photos")
-
-        command = "key", "add", "ann", "--update", "--policy", "readonly"
-        self.assertIn("add --force", store.run_larder(*command, exit_status=1).stderr)
-
-        update = store.run_larder(*command, "--force")
-
-        self.assertIn("in the store", update.stdout)
-        self.assertIn("could not tell", update.stderr)
-        self.assertIn("upgrade all masters", store.run_larder("key", "show", "ann", exit_status=1).stderr)

@@ -5,7 +5,7 @@ export file, and users(ann="a,b") gives "ann" the policies "a" and "b". UNENFORC
 variable, which larder cannot evaluate. A second larder store stands in for the MinIO server.
 """
 from access import file_with
-from harness import Cluster, build_release
+from harness import BIN, Cluster, build_release
 from imported_users import SECRET, UNENFORCEABLE, ImportsUsers, export, policy, statement, users
 from s3 import endpoint_of, with_endpoint
 from web_identity import WebIdentityTest
@@ -16,14 +16,16 @@ NO_WRITES = policy(statement("Deny", "PutObject"))
 RELEASE_1_4 = "7081097b"
 
 
-class Names(WebIdentityTest):
+class NamesTest(WebIdentityTest):
+    release = None  # the commit with which the store starts, if it is not the one under test
+
     # run_import() imports from `self.source`, and returns the output. accounts() lists the access keys.
     run_import = ImportsUsers.run_import
     accounts = ImportsUsers.accounts
 
     def setUp(self):
         super().setUp()
-        self.start_sso_store("--oidc-policies", "*")
+        self.start_sso_store("--oidc-policies", "*", release=self.release and build_release(self.release))
         source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
         self.addCleanup(source.close)
         self.source = endpoint_of(source.master, account=("minio", "its-secret"))
@@ -35,6 +37,8 @@ class Names(WebIdentityTest):
     def user_may(self, name):
         return self.abilities(endpoint_of(self.master, account=(name, SECRET)))
 
+
+class Names(NamesTest):
     def test_a_token_gets_no_more_than_on_minio(self):
         # "readwrite" and "consoleAdmin" are also built-in policies. larder does not allow a name such as "no
         # writes", but a token that has it must still get its Deny.
@@ -65,6 +69,25 @@ class Names(WebIdentityTest):
         self.run_import(export(policies={"odd": NO_WRITES}))
         self.assertEqual(self.token_may("all", "odd"), "r")
 
+    def test_a_token_does_not_regain_a_removed_policy(self):
+        path = export(policies={"all": EVERYTHING, "reading": READING})
+        self.run_import(path)
+        self.assertEqual(self.token_may("all", "reading"), "rw")
+        self.accounts(action="remove", policy="all")
+
+        output = self.run_import(path, status=1)
+
+        self.assertIn("policy 'all': it was removed from larder", output)
+        self.assertEqual(self.token_may("all", "reading"), "r")
+
+    def test_a_policy_that_minio_has_removed_is_named(self):
+        self.run_import(export(policies={"all": EVERYTHING, "a b": READING}))
+
+        output = self.run_import(export(policies={"a b": READING}))
+
+        self.assertIn("The policy 'all' is only in larder", output)
+        self.assertNotIn("'policy-", output.partition("Policies:")[2])
+
     def test_a_subject_keeps_its_built_in_policy(self):
         self.restart(*self.issuer.options("--oidc-subject", "ci=readonly"))
         before = self.accounts()
@@ -74,9 +97,14 @@ class Names(WebIdentityTest):
         self.assertIn("'readonly' is different in larder, and --oidc-subject grants it", output)
         self.assertEqual(self.accounts(), before)
 
+
+class EarlierRelease(NamesTest):
+    release = RELEASE_1_4
+
     def test_a_second_import_corrects_that_of_release_1_4_0(self):
         path = export(policies={"readwrite": READING, "a b": READING}, **users(ann="readwrite,a b"))
-        self.run_import(path, programs=build_release(RELEASE_1_4))
+        self.run_import(path, programs=self.cluster.programs)
+        self.cluster.restart_as(BIN)
 
         # Release 1.4.0 stores MinIO's "readwrite" under another name, so a token gets the built-in policy.
         self.assertEqual(self.token_may("readwrite"), "rw")

@@ -8,7 +8,8 @@ keys of the target store, or sends a change to them.
 import json
 
 from access import file_with
-from harness import BIN, Cluster, ClusterTest, build_release, fetch, free_port, from_release
+from command_runner import run_larder
+from harness import BIN, Cluster, ClusterTest, build_release, fetch, free_port
 from imported_users import SECRET, UNENFORCEABLE, USER, ImportsUsers, export, group, policy, statement, users
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
@@ -18,6 +19,7 @@ from shards import ShardsTest
 EVERYTHING = policy(statement("Allow", "*"))
 READING = policy(statement("Allow", "GetObject ListBucket"))
 RELEASE_1_4 = "7081097b"
+RELEASE_1_7 = "92c5e61c"
 
 
 def service(parent, inline=None, **more):
@@ -77,6 +79,28 @@ class OneMaster(ImportCase, ClusterTest):
 
         self.assertIn("'ann': it was removed from larder", output)
         self.assert_rights(ann="", of_ann="", bob="r", of_bob="", cat="r")
+
+    def check_that_missing_users_need_the_option(self):
+        path = export(policies={"app": READING}, **users(ann="app"))
+        self.assertIn("--add-missing-users", self.run_import(path, status=1))
+        self.assert_rights(ann="")
+
+        self.run_import(path, "--add-missing-users")
+        self.assert_rights(ann="r")
+
+    def test_a_store_that_has_got_its_access_keys_from_an_export_knows_no_removals(self):
+        saved = file_with("# Access keys, groups and policies, from 'larder key export'\n"
+                          "bob his-secret-key read\n# end of the export\n")
+        secret = self.master.argv[self.master.argv.index("--secret") + 1]
+        run_larder("key", "import", saved, "-m", self.master.url, "--secret", secret)
+
+        self.check_that_missing_users_need_the_option()
+
+    def test_a_store_that_has_got_its_objects_from_a_copy_knows_no_removals(self):
+        self.expect(self.source.put("/files", b""), 200)
+        self.expect(self.source.put("/files/a", b""), 200)
+
+        self.check_that_missing_users_need_the_option()
 
     def test_nobody_gains_a_right(self):
         self.accounts(action="add", access_key="taken", secret_key="another-secret", policies=[])
@@ -245,26 +269,18 @@ class Groups(ImportCase, ClusterTest):
                       group_mappings={"staff": {"policy": "all"}, "careful": {"policy": "keep"},
                                       "no writes": {"policy": "keep"}})
 
-    def restart_master(self, cluster, argv):
-        cluster.master.stop()
-        cluster.master.argv = argv
-        cluster.start_master()
-
     def test_members_keep_their_rights_through_an_upgrade_until_they_leave_the_group(self):
         earlier = build_release(RELEASE_1_4)
         path = self.export_with_staff("ann", "bob")
-        cluster = self.new_cluster(**self.options("--s3", str(free_port())))
-        current_argv = cluster.master.argv
-        self.restart_master(cluster, from_release(earlier, current_argv))
+        cluster = self.new_cluster(**self.options("--s3", str(free_port())), release=earlier)
         self.start_source_and_fill_target(cluster.master)
 
         # Release 1.4 has no groups, so the members get their groups' policies directly.
-        self.assertIn("the master's release has no groups", self.run_import(path))
-        self.assertIn("Users: 0 added, 3 already", self.run_import(path, programs=earlier))
+        self.assertIn("Users: 3 added", self.run_import(path, programs=earlier))
         self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
 
         # After the upgrade, a second import creates the groups.
-        self.restart_master(cluster, from_release(BIN, current_argv))
+        cluster.restart_as(BIN)
         # "no writes" is left out, because larder does not allow a space in a group's name.
         self.assertIn("Groups: 2 added, 0 already present, 1 not", self.run_import(path))
         self.assertEqual({each["group"]: sorted(each["members"]) for each in self.accounts()["groups"]},
@@ -272,6 +288,29 @@ class Groups(ImportCase, ClusterTest):
         self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
         self.assertIn("'ann' leaves the group 'staff'", self.run_import(self.export_with_staff("bob")))
         self.assert_rights(ann="", job="", bob="r", cat="r")
+
+    def test_what_was_removed_under_release_1_7_stays_removed(self):
+        earlier = build_release(RELEASE_1_7)
+        cluster = self.new_cluster(**self.options("--s3", str(free_port())), release=earlier)
+        self.start_source_and_fill_target(cluster.master)
+        parts = {"policies": {"app": READING, "spare": READING},
+                 "group_mappings": {"staff": {"policy": "app"}}}
+        self.run_import(export(**parts, groups={"staff": group()}), programs=earlier)
+        root = dict(zip(("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY"), ROOT), LARDER_MASTER=self.master.url)
+        run_larder("key", "group", "remove", "staff", variables=root)
+        self.accounts(action="remove", policy="spare")
+        path = export(**parts, groups={"staff": group("bob")}, **users(ann="app", bob=""))
+
+        # That master does not list its removals, so the import creates nothing.
+        self.assertIn("--add-missing-users", self.run_import(path, status=1))
+        self.assert_rights(ann="", bob="")
+
+        # After the upgrade, only the new user who is not in the removed group arrives.
+        cluster.restart_as(BIN)
+        output = self.run_import(path, status=1)
+        self.assertIn("policy 'spare': it was removed", output)
+        self.assertIn("group 'staff': it was removed", output)
+        self.assert_rights(ann="r", bob="")
 
 
 class SeveralMasters(ImportCase, MastersTest):

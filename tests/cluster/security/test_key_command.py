@@ -123,23 +123,22 @@ class KeyCommandTest(unittest.TestCase):
         self.assertEqual(self.file.read_text(),
                          "app %s write /a/ # the shop\nlast word admin\nminio old+/key read,write\n" % secret)
 
-    def test_encodings_and_line_endings_stay(self):
+    def test_line_endings_stay_and_utf_16_becomes_utf_8(self):
         kept = ["# Zoë's accounts", "", "  b\ttwo   ADMIN"]
 
-        def check(*, encoding, newline, byte_order_mark=b""):
-            def encode(lines):
-                return byte_order_mark + newline.join(lines).encode(encoding)
-
+        def check(*, encoding, becomes, newline, byte_order_mark=b""):
             with self.subTest(encoding):
-                self.file.write_bytes(encode(["a one read", *kept]))
+                self.file.write_bytes(byte_order_mark + newline.join(["a one read", *kept]).encode(encoding))
                 self.run_key("add", "c", "--import-secret", "-", data=b"three")
                 self.run_key("remove", "a")
-                self.assertEqual(self.file.read_bytes(), encode([*kept, "c three read,write", ""]))
 
-        check(encoding="latin-1", newline="\n")
-        check(encoding="utf-8", newline="\r\n", byte_order_mark=codecs.BOM_UTF8)
-        check(encoding="utf-16-le", newline="\r\n", byte_order_mark=codecs.BOM_UTF16_LE)
-        check(encoding="utf-16-be", newline="\r")
+                expected = newline.join([*kept, "c three read,write", ""])
+                self.assertEqual(self.file.read_bytes(), expected.encode(becomes))
+
+        check(encoding="latin-1", becomes="latin-1", newline="\n")
+        check(encoding="utf-8", becomes="utf-8", newline="\r\n", byte_order_mark=codecs.BOM_UTF8)
+        check(encoding="utf-16-le", becomes="utf-8", newline="\r\n", byte_order_mark=codecs.BOM_UTF16_LE)
+        check(encoding="utf-16-be", becomes="utf-8", newline="\r")
 
     def test_a_taken_unknown_or_invalid_name_is_refused(self):
         self.file.write_text("root hush admin\napp hush read\n")

@@ -70,7 +70,8 @@ class Export(ServerTest):
 
         # Without that conflict, both stores have the same access keys.
         new.run_larder("key", "policy", "remove", "docs")
-        result = new.run_larder("key", "import", "-", data=file.read_bytes())
+        self.assertIn("add --force", new.run_larder("key", "import", file, exit_status=1).stdout)
+        result = new.run_larder("key", "import", "-", "--force", data=file.read_bytes())
         self.assertIn("knows no revocations", result.stderr)
         self.assertEqual(accepted_readers(new, "/docs/open", users), ["ann", "job", "cron", "app"])
         self.assertEqual(accepted_readers(new, "/docs/private", users), [])

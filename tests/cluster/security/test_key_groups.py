@@ -1,4 +1,4 @@
-"""Groups of users: on every master, through recoveries, and with earlier releases.
+"""Groups of users: on every master, through recoveries, and after an upgrade.
 
 Most stores have the objects /docs/open and /docs/hidden, and the group "staff", whose policies "readwrite"
 and "hidden" allow everything except /docs/hidden. Its member "ann" has the service account "job", which is
@@ -13,7 +13,7 @@ import shutil
 
 from access import Secret, basic, file_with
 from command_runner import run_larder
-from harness import build_release, fetch, free_port, from_release
+from harness import BIN, build_release, fetch, free_port
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
@@ -23,9 +23,8 @@ from supervised import ServerTest
 from tool_cases import BackupTest
 from waiting import wait_for
 
-RELEASE_1_1 = "48906a19"
-RELEASE_1_3 = "bcd1197c"
 RELEASE_1_4 = "7081097b"
+RELEASE_1_5 = "4fd1e56f"
 SECRET = "the-secret-of-all"
 HIDDEN = policy(statement("s3:*", "arn:aws:s3:::docs/hidden", "Deny"))
 DENY_ALL = policy(statement("s3:*", "*", "Deny"))
@@ -40,6 +39,8 @@ def status_of(user, path):
 
 
 class GroupTest:
+    programs = BIN  # run_key() finds the command here.
+
     def options(self):
         """Returns the options of a store, and keeps its `secret_options` and `master_options`."""
         self.secret_options = Secret().options
@@ -55,7 +56,7 @@ class GroupTest:
         access_key, secret_key = user
         variables = {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key}
         return run_larder("key", *command.split(), "-m", self.master.url, data=data, variables=variables,
-                          **options)
+                          programs=self.programs, **options)
 
     def post_accounts(self, query="", **request):
         return fetch("POST", self.master.url + "/admin/accounts" + query, json.dumps(request).encode(),
@@ -123,8 +124,9 @@ class GroupTest:
 
 
 class OneMaster(GroupTest, BackupTest):
-    def start_store(self):
-        cluster = self.new_cluster(**self.options_with_endpoint())
+    def start_store(self, release=None):
+        cluster = self.new_cluster(**self.options_with_endpoint(), release=release)
+        self.programs = cluster.programs
         self.create_objects_and_staff(cluster.master)
         return cluster
 
@@ -200,58 +202,22 @@ class OneMaster(GroupTest, BackupTest):
         users = [endpoint_of(cluster.master, account=account) for account in rotated.items()]
         self.assert_statuses(users, open_object=200, hidden_object=403)
 
-    def restart_master(self, cluster, argv):
-        cluster.master.stop()
-        cluster.master.argv = argv
-        cluster.start_master()
+    def test_a_policy_that_release_1_4_has_removed_does_not_become_the_built_in_one(self):
+        def restart_as(programs):
+            cluster.restart_as(programs)
+            self.programs = programs
 
-    def test_earlier_releases_refuse_and_preserve_members(self):
-        cluster = self.start_store()
-        self.run_key("add ann --update --policy readwrite")
-        self.run_key("add plain --import-secret -")
-        grant = statement("s3:GetObject", "arn:aws:s3:::docs/*", Principal={"AWS": "ann"})
-        self.expect(self.root.put("/docs", policy(grant).encode(), policy=""), 204)
-        users = self.clients_of_ann(cluster.master)
-        current_argv = cluster.master.argv
-        keys_before = self.run_key("list --json").stdout
-        groups_before = self.run_key("group list --json").stdout
-
-        # An earlier release denies the members everything, whatever is edited there, and serves other users.
-        for release in (RELEASE_1_4, RELEASE_1_3, RELEASE_1_1):
-            self.restart_master(cluster, from_release(build_release(release), current_argv))
-            self.run_key("add ann --update --import-secret -")
-            # The oldest release has no named policies, and cannot disable an access key.
-            if release != RELEASE_1_1:
-                self.run_key("add ann --update --status enabled --expires never")
-                self.run_key("add ann --update --policy readwrite", exit_status=1)
-                self.run_key("add ann --update --permissions read --prefix /", exit_status=1)
-            # The group's entry must not become a usable access key, even with a known secret key.
-            self.post_accounts(action="update", access_key="policy#group#staff", secret_key=SECRET)
-            for user in (*users, endpoint_of(cluster.master, account=("policy#group#staff", SECRET))):
-                self.expect(user.get("/docs/hidden"), 400, 403)
-            plain = endpoint_of(cluster.master, account=("plain", SECRET))
-            self.assert_statuses([plain], open_object=200, hidden_object=200)
-            self.assertIn("upgrade all masters", self.run_key("group list", exit_status=1).stderr)
-
-        # The groups are intact after the return to this release.
-        self.restart_master(cluster, current_argv)
-        self.assertEqual(self.run_key("list --json").stdout, keys_before)
-        self.assertEqual(self.run_key("group list --json").stdout, groups_before)
-        self.assert_statuses(users, open_object=200, hidden_object=403)
-
-    def test_release_1_4_removes_a_policy_that_replaces_a_built_in_one(self):
-        cluster = self.start_store()
+        cluster = self.start_store(release=build_release(RELEASE_1_5))
         only_open = policy(statement("s3:*", "arn:aws:s3:::docs/open"))
         self.run_key("policy set readwrite -", data=only_open)
         self.run_key("group add staff --policy readwrite")
         users = self.clients_of_ann(cluster.master)
-        current_argv = cluster.master.argv
 
-        # Removing the policy under release 1.4 locks the members out, instead of giving them the built-in
-        # policy.
-        self.restart_master(cluster, from_release(build_release(RELEASE_1_4), current_argv))
+        # The store was downgraded to release 1.4 for a while, which knows no groups. Removing the policy
+        # there locks the members out.
+        restart_as(build_release(RELEASE_1_4))
         self.run_key("policy remove readwrite")
-        self.restart_master(cluster, current_argv)
+        restart_as(BIN)
         self.run_key("group show staff")
 
         for user in users:
@@ -273,32 +239,6 @@ class Files(ServerTest):
         (store / "own").write_text("owner secret keys\nfiled secret download #+iam policies=\n")
         store.start("a", "--secret", "secret", *options)
         return store
-
-    def test_the_mirror_of_release_1_4_keeps_groups(self):
-        store = self.start()
-        mirror = store.home / "security/credentials"
-        current = store.program
-        wait_for("the mirror has a revision", lambda: "#revision=" in mirror.read_text(), ignoring=OSError)
-        store.run_larder("key", "add", "ann", "--policy", "none", "--status", "disabled", "--expires", "90d")
-        store.run_larder("key", "group", "add", "staff", "ann", "--policy", "readonly", "--status",
-                         "disabled")
-        lines = [line for line in mirror.read_text().splitlines() if "#+groups" in line]
-        self.assertEqual(len(lines), 2)  # These are the lines of the group and of its member.
-
-        # The lines about groups survive when either release rewrites the mirror.
-        for new_key, program in {"earlier": build_release(RELEASE_1_4) + "/larder", "later": current}.items():
-            store.stop()
-            store.program = program
-            store.start("a", "--secret", "secret")
-            store.run_larder("key", "add", new_key)
-            rewritten = mirror.read_text().splitlines()
-            for line in lines:
-                self.assertIn(line, rewritten)
-            self.assertGreater(len(rewritten), len(lines))  # The mirror also has its other lines.
-
-        self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").stdout)
-        # The server would have saved a mirror under such a name if the store had refused a part of it.
-        self.assertEqual(list(mirror.parent.glob("*.refused-*")), [])
 
     def test_an_own_file_names_the_groups_of_its_users(self):
         store = self.start("--credentials", "own")
@@ -331,19 +271,3 @@ class SeveralShards(GroupTest, ShardsTest):
         store, second = self.two_shards()
         self.create_objects_and_staff(second)
         self.check_group_edits_apply_at_once([store.master, second])
-
-    def test_new_members_wait_for_a_shard_of_release_1_4(self):
-        store, second = self.two_shards()
-        self.create_objects_and_staff(store.master)
-        second.stop()
-        second.argv = from_release(build_release(RELEASE_1_4), second.argv)
-        second.start()
-        addition = {"action": "update", "group": "staff", "add_members": ["ann"]}
-        wait_for("the earlier release is noticed",
-                 lambda: b"understands groups" in self.post_accounts("?group", **addition).body)
-        self.assertIn("a release after 1.4.0", self.run_key("add bob --group staff", exit_status=1).stderr)
-        ann_at_earlier_release = endpoint_of(second, account=("ann", SECRET))
-        self.assert_statuses([ann_at_earlier_release], open_object=403, hidden_object=403)
-
-        # A member can still be removed.
-        self.run_key("group remove staff ann")

@@ -1,4 +1,4 @@
-"""Access keys with named policies, and service accounts: on every path, and with an earlier release.
+"""Access keys with named policies, and service accounts, on every path.
 
 Each store has the objects /home/ann/a, /home/ann/hidden/a, /home/bob/a and /public/a. It also has the user
 "ann" (the S3 client `self.ann`), whose policies "home" and "hidden" allow her folder, except for hidden/ in
@@ -7,12 +7,13 @@ temporary access key. All users have the secret key SECRET.
 """
 import hmac
 import json
+import re
 
 from access import Secret, basic, file_with
 from command_runner import run_larder
 from console import Console
 from console_user import User, text_of
-from harness import BIN, build_release, curl, fetch, free_port, from_release
+from harness import curl, fetch, free_port
 from masters import MastersTest
 from s3 import S3Test, b64, delete_document, endpoint_of, texts, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
@@ -23,7 +24,6 @@ from waiting import wait_for
 
 ARN = "arn:aws:s3:::"
 SECRET = "the-secret-of-all"
-BEFORE_POLICIES = "48906a19"  # This commit has no named policies.
 MAX_POLICY_SIZE = 20 * 1024
 HOME = policy(statement("s3:*", ARN + "home/${aws:username}/*"),
               statement("s3:ListBucket", ARN + "home",
@@ -390,41 +390,9 @@ class OneMaster(PolicyTest, S3Test):
             edit_ann(policies="", status="enabled", read_gets=403)
 
             # A policy can be removed, and a new access key can have policies.
-            self.expect(admin.post("/policy?remove", name="bob"), 303)
+            self.expect(admin.post("/policy?remove&confirmed", name="bob"), 303)
             self.ok(admin.post("/add-access-key", name="eve", permissions="read,write", policies="home"))
             self.assertRegex(self.run_key("list").stdout, r"eve .*policies: home\)")
-
-    def test_an_earlier_release_refuses_and_preserves_the_keys(self):
-        earlier = build_release(BEFORE_POLICIES)
-        cluster = self.start_store()
-        job = self.add_user("job", "--parent", "ann", "--expires", "2999-01-01")
-        plain = self.add_user("plain")
-        session = Session.of(self.ann)
-        disabled = self.add_user("off", "--status", "disabled")
-        keys_before = self.run_key("list", "--json").stdout
-        policies_before = self.run_key("policy", "list", "--json").stdout
-        self.assertIn("ann", self.run_key("list", programs=earlier).stdout)
-
-        def restart(programs):
-            cluster.master.stop()
-            cluster.master.argv = from_release(programs, cluster.master.argv)
-            cluster.start_master()
-
-        # The earlier release serves only the plain access key, and its edits keep what it does not know.
-        restart(earlier)
-        self.add_user("ann", "--update")
-        self.add_user("later")
-        self.run_key("remove", "later")
-        self.ok(plain.get("/public/a"))
-        for user in (self.ann, job, session, disabled):
-            self.expect(user.get("/public/a"), 400, 403)
-        self.assertIn("upgrade all masters",
-                      self.run_key("add", "bob", "--policy", "home", exit_status=1).stderr)
-
-        restart(BIN)
-        self.assertEqual(self.run_key("list", "--json").stdout, keys_before)
-        self.assertEqual(self.run_key("policy", "list", "--json").stdout, policies_before)
-        self.ok(job.get("/home/ann/a"))
 
 
 class Mirror(ServerTest):
@@ -443,13 +411,16 @@ class Mirror(ServerTest):
         store.run_larder("key", "add", "job", "--parent", "ann")
         wait_for("the mirror has the keys", lambda: "\njob " in mirror.read_text(), ignoring=OSError)
 
-        # This release refuses to remove a parent from the file.
+        # The command refuses to remove a parent from the file.
         refusal = run_larder("key", "remove", "ann", "--file", mirror, exit_status=1)
         self.assertIn("remove the service account first", refusal.stderr)
 
-        # An earlier release does remove it, and the store then removes the service account too.
+        # An editor does remove it, and the store then removes the service account too.
         run_larder("key", "add", "bob", "--policy", "home", "--file", mirror)
-        run_larder("key", "remove", "ann", "--file", mirror, programs=build_release(BEFORE_POLICIES))
+        draft = mirror.with_name("draft")
+        draft.touch(0o600)
+        draft.write_text(re.sub(r"(?m)^ann .*\n", "", mirror.read_text()))
+        draft.rename(mirror)
         wait_for("the service account follows its parent", lambda: "\njob " not in mirror.read_text(),
                  ignoring=OSError)
         listed = store.run_larder("key", "list", "--json").json()

@@ -1,16 +1,13 @@
-"""The metrics permission allows nothing else, and earlier releases can share a store with it.
+"""The metrics permission allows nothing else.
 
-So that earlier releases can read it, larder stores the permission as the prefix /admin/metrics, under which
-no object can exist.
+larder stores the permission as the prefix /admin/metrics, under which no object can exist.
 """
 
 from access import basic, file_with
 from command_runner import FAILURE, run_larder
-from harness import ClusterTest, build_release, fetch
+from harness import ClusterTest, fetch
 from supervised import ServerTest
 from waiting import wait_for
-
-BEFORE_METRICS = "86706ca"  # This commit does not have the permission.
 
 # A line is "NAME SECRET PERMISSIONS [PREFIX]". "marked" has the stored form of the permission, whereas the
 # "metrics" of "folder" is only a prefix.
@@ -84,7 +81,7 @@ class CredentialsFile(ClusterTest):
 
 
 class StoredKeys(ServerTest):
-    def test_the_permission_survives_a_downgrade_and_grants_nothing_there(self):
+    def test_the_permission_is_stored_and_survives_a_rotation_and_a_restart(self):
         def add(name, *options):
             return name + ":" + store.run_larder("key", "add", name, "--json", *options).json()["secret_key"]
 
@@ -96,49 +93,28 @@ class StoredKeys(ServerTest):
             return {key["access_key"]: (key["permissions"], key["prefixes"])
                     for key in store.run_larder("key", "list", "--json").json()}
 
-        def restart(program):
-            store.program = program
-            store.restart("a")
-            wait_for("the stored access keys are known", lambda: "accounts" in store.admin("accounts"),
-                     ignoring=OSError)
-
-        # An earlier release cannot store the permission.
         store = self.local_machine()
-        current = store.program
-        earlier = build_release(BEFORE_METRICS) + "/larder"
-        store.program = earlier
         (store / "secret").write_text("a cluster secret that is long enough\n")
         store.start("a", "--secret", "secret")
         self.expect(store.request("PUT", "/photos/a", b"x"), 201)
-        reader = add("reader", "--permissions", "read")
-        self.assertIn("upgrade all masters", refusal_of_add("scraper", "--permissions", "metrics"))
 
-        # The current release can, and lists it in a form that the earlier command reads.
-        restart(current)
-        scraper = add("scraper", "--permissions", "metrics")
+        reader = add("reader", "--permissions", "read")
+        add("scraper", "--permissions", "metrics")
         both = add("both", "--permissions", "read,metrics")
         self.assertIn("takes no buckets", refusal_of_add("scraper", "--update", "--bucket", "photos"))
         self.assertIn("--prefix /", refusal_of_add("scraper", "--update", "--permissions", "read"))
         # The permission "ciphertext" includes "read".
-        backup = add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
+        add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
         keys = listed()
         self.assertEqual(keys["backup"], (["read", "ciphertext", "metrics"], ["/photos/"]))
         self.assertEqual(keys["scraper"], (["metrics"], []))
         self.assertEqual(keys["both"], (["read", "metrics"], ["/"]))
-        self.assertIn("scraper",
-                      store.run_larder("key", "list", programs=build_release(BEFORE_METRICS)).stdout)
 
-        # The earlier release grants nothing for the permission, and keeps it through a rotation.
-        restart(earlier)
-        self.assertEqual(allowed(store.url, scraper), [])
-        self.assertEqual(allowed(store.url, both), allowed(store.url, reader))
-        self.assertEqual(status(store.url, reader, "GET", "/photos/?list"), 200)
-        self.assertEqual(allowed(store.url, backup), allowed(store.url, reader))
-        add("backup", "--rotate")
         scraper = add("scraper", "--rotate")
+        store.restart("a")
+        wait_for("the stored access keys are known", lambda: "accounts" in store.admin("accounts"),
+                 ignoring=OSError)
 
-        # After the second upgrade, the permission works again.
-        restart(current)
         self.assertEqual(listed(), keys)
         self.assertEqual(allowed(store.url, scraper), [])
         for user, expected in ((scraper, 200), (both, 200), (reader, 403)):

@@ -7,12 +7,11 @@ catch up.
 """
 import re
 import shutil
-from unittest.mock import patch
 
 from access import basic
 from command_runner import run_larder
 from harness import build_release, fetch
-from supervised import ServerTest, wipe
+from supervised import LARDER, ServerTest, wipe
 from timing import racing
 from waiting import wait_for
 
@@ -203,18 +202,17 @@ class OneMachine(MirrorTest):
         wait_for("the key is removed", lambda: self.status(store, "late:late-secret") == 403,
                  ignoring=OSError)
 
-    def test_access_keys_survive_an_upgrade_and_a_downgrade(self):
-        def start_earlier(*args):
-            with patch.object(store, "program", build_release(BEFORE_STORED_KEYS) + "/larder"):
-                store.start("a", *args)
-
+    def test_access_keys_survive_an_upgrade(self):
         store = self.local_machine()
         (store / "secret").write_text(SECRET)
-        start_earlier("--secret", "secret")
+        store.program = build_release(BEFORE_STORED_KEYS) + "/larder"
+        store.start("a", "--secret", "secret")
         store.stop()
         monitor = self.add_key(store, "monitor", "--permissions", "admin")
         gone = self.add_key(store, "gone")
         before = (store / "a/security/credentials").read_text()
+
+        store.program = LARDER
         with racing():  # The access keys must work before they are stored.
             store.start("a")
         self.assert_statuses(store, {monitor: 200, gone: 200})
@@ -235,9 +233,3 @@ class OneMachine(MirrorTest):
         self.replace_file(path, before)
         self.await_line(path, "newer ")
         self.assert_statuses(store, {newer: 200, gone: 403})
-
-        # The earlier release finds the changes in the mirror.
-        store.stop()
-        start_earlier()
-        self.assert_statuses(store, {newer: 200, gone: 403})
-        self.expect(store.request("PUT", "/key", b"x"), 201)

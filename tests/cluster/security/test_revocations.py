@@ -159,7 +159,7 @@ class OneOrTwoMachines(ServerTest):
         assert_statuses(store, {old: 403, gone: 403, new: 200, "root:first-password": 200})
         self.assertNotIn("-password", store.logs())
 
-    def test_edits_by_hand_pass_between_machines_of_different_releases(self):
+    def test_edits_by_hand_pass_between_upgraded_machines(self):
         def revision(machine):
             return mirror(machine).read_text().partition("#revision=")[2].split()[0]
 
@@ -183,16 +183,9 @@ class OneOrTwoMachines(ServerTest):
             for machine in (first, second):
                 await_mirror(machine, "admin", "kept")
 
-        # Only the first machine is upgraded.
-        first.restart("a")
+        self.upgrade_together([first, second], "a")
         add_and_remove_by_hand("hand0", added_on=first, removed_on=second)
         add_and_remove_by_hand("hand1", added_on=second, removed_on=first)
-
-        # The earlier release reads the revoked secret keys that this one has stored.
-        first.program = earlier
-        first.restart("a")
-        await_statuses(first, {kept: 200, "hand1:by-hand": 403})
-        self.assertIn("from the store", first.run_larder("key", "remove", "kept").stdout)
 
 
 class ThreeMachines(FailoverTest):

@@ -15,7 +15,7 @@ import urllib.request
 
 from access import Secret, basic, file_with
 from command_runner import run_larder
-from harness import SLOW, build_release, fetch, from_release
+from harness import SLOW, build_release, fetch
 from lossy_relay import LossyRelay
 from masters import MastersTest
 from s3 import endpoint_of
@@ -30,8 +30,7 @@ from waiting import wait_for
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-old-password"]
 OLD_ROOT = "root:the-old-password"
 ROTATE = "POST /admin/accounts?rotate"
-RELEASE_1_4 = "7081097b"
-RELEASE_1_6 = "dd3da6e7"
+RELEASE_1_7 = "92c5e61c"
 
 
 def credentials_in(path):
@@ -344,8 +343,8 @@ class TwoShards(SeparateMasters, ShardsTest):
         self.assertIn(in_force, [credentials_in(path) for path in file.parent.glob("keys.old-*")])
 
 
-class Release16(ServerTest):
-    def test_a_downgrade_keeps_the_demand_for_a_rotation(self):
+class EarlierRelease(ServerTest):
+    def test_an_upgrade_keeps_the_demand_for_a_rotation(self):
         def restart_with(program):
             store.stop()
             store.program = program
@@ -356,86 +355,29 @@ class Release16(ServerTest):
             self.assertEqual(health.status, 200)
             return b"the old secret keys still work" in health.body
 
-        earlier = build_release(RELEASE_1_6) + "/larder"
+        earlier = build_release(RELEASE_1_7) + "/larder"
         store = self.local_machine()
+        store.program = earlier
         store.start("a", env=ROOT_KEY)
 
         # A new cluster secret makes the store demand a rotation.
         # Its prefix, "larder-new-ca:", says that the old secrets have leaked.
         write_secret(store)
-        restart_with(LARDER)
+        restart_with(earlier)
         old = [OLD_ROOT, add_key(store, "app")]
         wait_for("the status warns", status_demands_rotation, ignoring=OSError, every=0.1)
 
-        # The earlier release opens the access keys, and stores them again with the demand.
-        restart_with(earlier)
+        # This release opens the access keys, and stores them again with the demand.
+        restart_with(LARDER)
         old.append(add_key(store, "later"))
         self.assertEqual(statuses(store, old), [200] * 3)
         restart_with(LARDER)
         wait_for("the status still warns", status_demands_rotation, ignoring=OSError, every=0.1)
 
-        # Its rotation meets the demand.
-        restart_with(earlier)
+        # A rotation meets the demand.
         store.run_larder("key", "rotate-all", store / "keys")
         new = credentials_in(store / "keys")
         new_root = next(user for user in new if user.startswith("root:"))
         restart_with(LARDER)
         assert_replaced(store, old=old, new=new, count=3)
         self.assertFalse(status_demands_rotation(new_root))
-
-
-class Release14(SeparateMasters, MastersTest, ShardsTest):
-    cluster_class = S3Masters
-
-    def downgrade(self, server):
-        server.stop()
-        server.argv = from_release(build_release(RELEASE_1_4), server.argv)
-        with racing():
-            server.start()
-
-    def rotate(self, server, file):
-        self.key_command(server.url, ":".join(ROOT), "rotate-all", file, "--json")
-        return credentials_in(pathlib.Path(file))[0]
-
-    def check_redirect(self, server, key, old, new):
-        """Checks that the server accepts only `new`, and that the ticket in its redirect works at the other
-        master."""
-        def is_stored():
-            response = fetch("PUT", server.url + key + "?redirect", b"a", basic(new), follow=False)
-            return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
-
-        wait_for("the other release accepts the ticket", is_stored)
-        assert_replaced(server, old=[old], new=[new], count=1)
-
-    def test_release_1_4_obeys_a_rotation_as_follower_and_refuses_it_as_leader(self):
-        cluster = self.new_masters(masters=2, etcds=1, **self.options())
-        current, earlier = cluster.leader_and_follower(ROOT)
-        self.downgrade(earlier)
-        old = self.add_key(current, "app")
-
-        # As a follower, the earlier release obeys a rotation.
-        new = self.rotate(current, cluster.path("keys"))
-        self.check_redirect(earlier, "/a", old, new)
-
-        # As the leader, it makes a rotation fail and leaves the secret keys as they were.
-        current.stop()
-        # A follower would redirect the DELETE, whereas the leader reports the missing key.
-        wait_for("the earlier release leads",
-                 lambda: fetch("DELETE", earlier.url + "/k", None, basic(new), follow=False).status == 404)
-        self.add_key(earlier, "other")
-        current.start()
-        refusal = self.key_command(current.url, new, "rotate-all", cluster.path("keys"), exit_status=1).stderr
-        self.assertIn("upgrade all masters", refusal)
-        self.check_redirect(current, "/b", old, new)
-
-    def test_a_shard_of_release_1_4_obeys_a_rotation(self):
-        store = self.new_store(Guarded, **self.options())
-        current = store.master
-        earlier = store.join(store.master_options)
-        self.downgrade(earlier)
-        store.wait_connected()
-        old = self.add_key(current, "app")
-        new = self.rotate(current, store.path("keys"))
-        self.add_key(earlier, "other")
-        self.check_redirect(earlier, store.key_of(current), old, new)
-        self.check_redirect(current, store.key_of(earlier), old, new)

@@ -191,14 +191,3 @@ class SecretsDir(ServerTest):
             path = store / "a/security" / name
             self.assertEqual(path.read_bytes(), contents[path])
         self.assert_same_secrets_and_objects(store)
-        store.stop()
-
-        # The earlier release would create other secrets, so it runs only after they have moved back.
-        store.run("a", "b", "--secrets-dir", "keys", "--setup-only")
-        store.program = earlier
-        self.assert_refused(store, ["a", "b"], "newer release")
-        store.program = LARDER
-        store.run("a", "b", "--secrets-dir", "", "--setup-only")
-        store.program = earlier
-        store.start("a", "b")
-        self.assert_same_secrets_and_objects(store)

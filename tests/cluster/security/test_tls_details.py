@@ -142,7 +142,7 @@ class TlsDetailsTest(ClusterTest):
             cluster.run_larder("ls", "--tls-ca", CA.cert, "-m", "https://%s:%d" % (host, cluster.port))
 
     def test_the_example_certificate_is_not_a_ca(self):
-        page = Path(ROOT, "tools/manual/larder-services.7.md").read_text()
+        page = Path(ROOT, "tools/manual/internals/larder-services.7.md").read_text()
         section = page.split("### Turn TLS on or off")[1]
         # The command continues over the lines that end with a backslash.
         command = re.search(r"^openssl req (.*\\\n)*.*", section, re.MULTILINE).group(0)

@@ -1,4 +1,4 @@
-"""Sessions from OpenID Connect tokens on followers, with shards, and beside release 1.3.0.
+"""Sessions from OpenID Connect tokens on followers and with shards, and a store without an issuer.
 
 session() exchanges a token of the mock issuer for a temporary access key, and but(port=...) sends its
 requests to another master. A token gets the policies that its groups name, by default "readwrite". key() runs
@@ -6,7 +6,6 @@ requests to another master. A token gets the policies that its groups name, by d
 followed by "w" if it may write. assert_ended() checks that it may do neither.
 """
 import itertools
-import json
 import pathlib
 
 from harness import BIN, build_release, free_port, from_release
@@ -19,7 +18,7 @@ from shards import ShardsTest
 from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
-EARLIER = "bcd1197c"  # 1.3.0
+EARLIER = "92c5e61c"  # 1.7.0
 EVERYTHING = policy(statement("s3:*", "*"))
 READING = policy(statement("s3:GetObject", "*"))
 
@@ -115,31 +114,6 @@ class EarlierRelease(WebIdentityTest):
         self.master.argv = from_release(programs, self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, *oidc_options]).argv)
         self.cluster.start_master()
-
-    def test_it_refuses_sessions_and_preserves_the_access_keys(self):
-        earlier = build_release(EARLIER)
-        self.start_sso_store(*GRANTS)
-        session = self.session()
-        self.key("policy", "set", "team", "-", data=READING)
-        self.key("add", "ann", "--policy", "team", "--import-secret", "-", data="the-secret-of-ann")
-        ann = S3(self.s3.port, ("ann", "the-secret-of-ann"))
-        listed = self.key("list", "--json")
-        policies = self.key("policy", "list", "--json")
-        self.assertEqual(sorted(key["access_key"] for key in json.loads(listed)), ["ann", "root"])
-
-        # The earlier release refuses the session, and its edits keep what it does not know.
-        self.restart_master_from(earlier)
-        self.assert_ended(session)
-        self.assertEqual(self.abilities(ann), "r")
-        self.assertEqual(self.key("list", "--json", programs=earlier), listed)
-        self.key("add", "later", programs=earlier)
-        self.key("remove", "later", programs=earlier)
-
-        self.restart_master_from(BIN, *self.issuer.options(*GRANTS))
-        self.assertEqual(self.abilities(session), "rw")
-        self.assertEqual(self.abilities(ann), "r")
-        self.assertEqual(self.key("list", "--json"), listed)
-        self.assertEqual(self.key("policy", "list", "--json"), policies)
 
     def observe(self):
         """Returns the results of various STS requests, and the listings of access keys and policies."""

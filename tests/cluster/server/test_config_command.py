@@ -187,7 +187,7 @@ class ConfigTest(ServerTest):
         lines = "zone = rack\nreplicas = 4\nerasure = 2+1\nname = s3.example\nno-failover\nrelay\n"
         restart_with_config(store, lines, "a", "b", "c", "d")
         stored = self.fill(store, objects(2))
-        # A setting cannot be unset while a line still sets it.
+        # The machine's own setting cannot be unset while a line sets it that the command cannot delete.
         self.assertIn("server.conf:1", store.run_larder("config", "unset", "zone", exit_status=1).stderr)
 
         # Each start, and the status, name the settings that are still in force without their lines.
@@ -208,7 +208,8 @@ class ConfigTest(ServerTest):
 
         # Unsetting ends the warnings. The replica count stays at 4, and the objects are intact.
         for name in names:
-            self.assertRegex(unset(store, name).stdout, rf"\n{name} .* default\n")
+            self.assertIn("Done", unset(store, name).stdout)
+            self.assertEqual(settings(store)[name].origin, "default")
         self.assertNotIn("config unset", store.run_larder("status", exit_status=ANY).output)
         self.assertNotIn("config unset", restart_with_config(store, "", "a", "b", "c", "d"))
         self.assertEqual(store.admin("status")["replicas"], 4)
@@ -336,12 +337,11 @@ class SharedTest(FailoverTest):
                          ignoring=OSError)
             self.await_cluster(*machines)
 
-        # A deleted line stays in force, and a setting that other machines need cannot be unset.
+        # A setting that other machines need cannot be unset.
         restart_with_config(first, "trusted-proxy = 192.0.2.4\ns3-domain = one.example\nlisten = 0.0.0.0\n",
                             "a")
         await_option("--s3-domain=one.example", is_set=True)
-        output = restart_with_config(first, "s3-domain = one.example\n", "a")
-        self.assertIn("'larder config unset trusted-proxy'", output)
+        restart_with_config(first, "trusted-proxy = 192.0.2.4\ns3-domain = one.example\n", "a")
         self.assertIn("other machines need it",
                       first.run_larder("config", "unset", "listen", "-y", exit_status=1).stderr)
         self.await_cluster(*machines)
@@ -349,15 +349,14 @@ class SharedTest(FailoverTest):
         # Another machine's later value overrides the first machine's line.
         self.assertNotIn("config unset", restart_with_config(second, "s3-domain = two.example\n", "a"))
         await_option("--s3-domain=two.example", is_set=True)
-        self.assertEqual(settings(first)["s3-domain"],
-                         ("two.example", "store, which overrides server.conf:1"))
-        self.assertIn("may also replace the store's 's3-domain",
-                      first.run_larder("config", "unset", "trusted-proxy", "-n").stdout)
+        self.assertRegex(settings(first)["s3-domain"].origin,
+                         r"^store, from the configuration on 10.9.0.2 at .* overrides server.conf:2$")
+        self.assertIn("'s3-domain' (", first.run_larder("status", exit_status=ANY).stderr)
 
-        # Any machine can unset a shared setting.
-        self.assertEqual(settings(second)["trusted-proxy"], ("192.0.2.4", "store"))
+        # Any machine can unset a shared setting, although another has a line for it.
+        self.assertEqual(settings(second)["trusted-proxy"].value, "192.0.2.4")
         self.assertIn("X-Forwarded-For", unset(second, "trusted-proxy").stdout)
         # The roster is the list of machines and shared options, of which each machine has a copy.
         self.assertNotIn("trusted-proxy", roster(second)["options"])
         await_option("--trusted-proxy=192.0.2.4", is_set=False)
-        self.assertNotIn("trusted-proxy", first.run_larder("status", exit_status=ANY).output)
+        self.assertEqual(settings(first)["trusted-proxy"].value, "none")

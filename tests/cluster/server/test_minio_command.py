@@ -18,7 +18,6 @@ from typing import NamedTuple
 from command_runner import run_command
 from harness import ROOT, fetch
 from supervised import LARDER, ServerTest
-from waiting import wait_for
 
 ENTRY_POINT = ROOT + "/tools/package/entrypoint.sh"
 # No output may contain "hidden", which marks the secrets in these tests.
@@ -330,17 +329,15 @@ class StoreTest(ServerTest):
         self.assertEqual(self.allowed_origins(store), [OTHER])
         self.assertIn(OTHER + "/photos/a?", store.run_larder("share", "/photos/a").stdout)
 
-        # Once several machines have run a master, the options stay in force without being repeated.
-        wait_for("the roster has the options", lambda: store.record()["roster"]["options"]["cors"] == OTHER,
-                 ignoring=OSError)
-        store.stop()
+        # Without the options, the variables apply again.
         store.more["master"] = []
-        # The edit simulates that state. Each of the variables in MAPPED then gets a warning.
-        record = store.record()
-        record["roster"]["remembers_options"] = True
-        (store / "a/members.json").write_text(json.dumps(record))
-        output = store.run("a", "--setup-only")
-        self.assertEqual(output.count("already share a different value"), len(MAPPED))
+        self.assertEqual(ignored(store.restart("a")), [])
+        self.assertNotIn(OTHER, self.allowed_origins(store))
+
+        # A variable that has not changed does not replace a later value of the store, and gets a warning.
+        store.run_larder("config", "--yes", "set", "cors", OTHER)
+        self.assertRegex(store.restart("a"), r"MINIO_API_CORS_ALLOW_ORIGIN\) is ignored")
+        self.assertEqual(self.allowed_origins(store), [OTHER])
 
     def test_the_master_starts_despite_garbage_in_the_variables(self):
         store = self.local_machine()

@@ -1,4 +1,4 @@
-"""Secret keys with spaces work, can be revoked, and survive release 1.3.0.
+"""Secret keys with spaces work, can be revoked, and survive an upgrade.
 
 The credentials file has such a secret key as one word, which begins with "with-spaces:". The constants that
 end with _WORD have this stored form.
@@ -14,14 +14,14 @@ from typing import NamedTuple
 from access import basic
 from command_runner import run_larder
 from console_user import User
-from harness import BIN, build_release, curl, fetch
+from harness import build_release, curl, fetch
 from s3 import b64
 from sessions import assume_role
 from supervised import LARDER, Endpoint, ServerTest
 from waiting import wait_for
 
 CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
-RELEASE_1_3 = "bcd1197c"  # This is a commit.
+RELEASE_1_4 = "7081097b"  # This commit is the first to store secret keys with spaces.
 
 
 class Account(NamedTuple):
@@ -164,13 +164,12 @@ class SecretsWithSpaces(ServerTest):
         refusal = self.run_as_client("ls", account=PHRASE, exit_status=1)
         self.assertIn("write it as with-spaces:", refusal.stderr)
 
-    def test_the_command_ignores_what_follows_the_first_word_as_release_1_3_does(self):
+    def test_the_command_ignores_what_follows_the_first_word(self):
         self.start_with_imported(ONE_WORD)
 
-        for programs in build_release(RELEASE_1_3), BIN:
-            for rest in " \r\n", "\u00a0", " # a comment", " read,write /a/", " other", "\tx", " \nx y":
-                with self.subTest(programs=programs, rest=rest):
-                    self.run_as_client("ls", account=("word", " one-word" + rest), programs=programs)
+        for rest in " \r\n", "\u00a0", " # a comment", " read,write /a/", " other", "\tx", " \nx y":
+            with self.subTest(rest=rest):
+                self.run_as_client("ls", account=("word", " one-word" + rest))
 
     def test_a_line_of_the_credentials_file_can_sign_a_link(self):
         self.start_with_imported(LONGEST)
@@ -226,8 +225,9 @@ class SecretsWithSpaces(ServerTest):
         self.assertIn("starts with 'with-spaces:', omit that, and type a space for %20 and % for %25", banner)
         self.assertNotIn(APP_WORD, banner)
 
-    def test_the_earlier_release_preserves_them(self):
+    def test_those_of_release_1_4_survive_the_upgrade(self):
         store = self.store
+        store.program = build_release(RELEASE_1_4) + "/larder"
         leaver = Account("leaver", "soon to be rotated")
         store.start("a", env=root_variables(ROOT))
         for account in APP, leaver, *LITERAL:
@@ -242,20 +242,12 @@ class SecretsWithSpaces(ServerTest):
         edited = self.mirror.read_text().replace(f"{APP_WORD} read ", f"{APP_WORD} read,write ")
         self.mirror.write_text(edited + "manual with-spaces:by%20hand read\n")
 
-        # The earlier release takes the stored form for the secret key, and accepts no part of it.
-        store.program = build_release(RELEASE_1_3) + "/larder"
         store.start("a")
-        for account in LITERAL:
-            self.assertEqual(self.status_for(account), 200, account)
-        for secret in "secret", "with-spaces:", APP.secret_key:
-            self.assertEqual(self.status_for(("app", secret)), 403)
-        self.assert_is_no_administrator(("app", APP_WORD))
-
         rotated = store.run_larder("key", "add", "leaver", "--rotate", "--json").json()["secret_key"]
         self.await_mirror(rotated)
         store.stop()
 
-        # A mirror without a #revision line must not revive the secret key that release 1.3 has revoked.
+        # A mirror without a #revision line must not revive the secret key that release 1.4 has revoked.
         self.mirror.write_text(f"root {ROOT_WORD} admin #+keys #root-user\n"
                                "leaver with-spaces:soon%20to%20be%20rotated read,write\n")
         store.program = LARDER

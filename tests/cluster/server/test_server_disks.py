@@ -128,7 +128,7 @@ class DisksTest(ServerTest):
         wait_for("the disk is down", lambda: "but 1 disk is down" in store.admin("status")["verdict"],
                  every=0.1, ignoring=OSError)
         self.assertRegex(store.run_larder("status", exit_status=1).stdout,
-                         r"(?s)server is running.*larder disk replace DIR.*--replace DIR.*"
+                         r"(?s)server is running.*larder disk replace DIR.*larder disk remove DIR.*"
                          r":\d+ is /\S+/b/volume on \S+.*"
                          r":\d+ +disk-down +larder .*\n  \(its disk\) +down")
 

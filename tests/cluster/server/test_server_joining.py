@@ -69,9 +69,9 @@ class JoiningTest(NetworkTest):
         without_store = run_larder("status", prefix=first.prefix, exit_status=FAILURE)
         self.assertIn("use --store DIR", without_store.stderr)
 
-        # A joined machine cannot set the number of replicas, and another store's machine cannot join.
+        # A joined machine cannot name the credentials file, and another store's machine cannot join.
         second.stop()
-        self.assert_refused(second, ["a", "--replicas", "2"], "only on the first machine", status=2)
+        self.assert_refused(second, ["a", "--credentials", "token"], "only on the first machine", status=2)
         self.assert_refused(other, ["a", "--token", second / "token"], "different store", status=2)
 
         # `hidden` joins with its real address.

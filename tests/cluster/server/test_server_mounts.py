@@ -151,7 +151,8 @@ class ServiceTest(ServerTest):
                                env={"STATE_DIRECTORY": store / "state"}, **options)
 
         store.run("a", "--setup-only")  # The store is older than the service's memory.
-        self.assertNotIn("--state-file", start_service().stderr)
+        self.assertNotIn("--state-file", store.start("a", "--state-file", store / "state/has-store"))
+        store.stop()
         start_service()
 
         # An empty disk becomes a new store only after the service's memory has been deleted.

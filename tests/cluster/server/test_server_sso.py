@@ -418,7 +418,6 @@ class OneMachine(WithIssuer, ServerTest):
         store = self.machine_with(MINIO_ROOT + self.openid_variables())
         store.program = build_release(RELEASE_1_3) + "/larder"
         store.start("a")
-        self.assertIn("upgrade it", store.run_larder("key", "end-sessions", exit_status=1).stderr)
 
         # After the upgrade, the variables are ignored, also on a machine that joins.
         store.program = LARDER
@@ -428,17 +427,6 @@ class OneMachine(WithIssuer, ServerTest):
         joined = self.machine_with(store.env)
         output = joined.run("a", "--token", store / "a/security/token", "--setup-only")
         self.assertIn("CONFIG_URL", ignored(output))
-
-    def test_release_1_3_reads_a_new_store_but_accepts_none_of_its_sessions(self):
-        store = self.machine_with(MINIO_ROOT + self.openid_variables())
-        store.start("new", "--oidc-ca", self.issuer.ca)
-        session = self.sign_in(store, policy="readwrite")
-        self.assert_works(store, session)
-
-        store.program = build_release(RELEASE_1_3) + "/larder"
-        store.restart("new")
-        self.assert_readable(store, {"/photos/a": store.host.encode()})
-        self.assert_ended(store, session)
 
     def test_a_store_of_release_1_4_keeps_its_sessions_secrets_and_pending_permissions(self):
         store = self.machine_with(["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=with  spaces",

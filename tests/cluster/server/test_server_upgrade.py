@@ -1,4 +1,4 @@
-"""The directories of `larder server` from earlier releases open intact, also in a running cluster.
+"""The directories of `larder server` from earlier releases open intact, also in a cluster.
 
 EARLIER is a commit of the earlier release, which build_release() builds. A machine is upgraded by setting its
 `program` to LARDER before a start. record() reads members.json, in which a machine remembers its store, disks
@@ -8,7 +8,6 @@ assert_serves() checks that a machine accepts a write, and has all objects in `s
 import contextlib
 import itertools
 import json
-import os
 import threading
 
 from access import basic
@@ -46,13 +45,9 @@ class EarlierStore:
         for machine in machines:
             machine.program = program
 
-    def run_earlier_larder(self, machine, *args, **options):
-        """The earlier release's own command writes its files, as it did for the operator."""
-        return machine.run_larder(*args, programs=os.path.dirname(machine.program), **options)
-
     def add_key(self, machine, name, *options):
         """Returns the new access key and its secret key."""
-        output = self.run_earlier_larder(machine, "key", "add", name, "--json", *options).stdout
+        output = machine.run_larder("key", "add", name, "--json", *options).stdout
         [line] = [line for line in output.splitlines() if line.startswith("{")]
         return name, json.loads(line)["secret_key"]
 
@@ -69,7 +64,7 @@ class EarlierStore:
         self.kept = self.add_key(machine, "kept")
         self.removed = self.add_key(machine, "removed")
         self.await_key(machine, self.removed, 200)
-        self.run_earlier_larder(machine, "key", "remove", "removed")
+        machine.run_larder("key", "remove", "removed")
         self.await_key(machine, self.removed, 403)
 
         s3 = Endpoint(machine.settings["s3"], ROOT)
@@ -229,7 +224,7 @@ class CodedMachine(EarlierStore, ServerTest):
         # The earlier release gets a policy, an access key with a child, and an erasure-coded object.
         self.use_earlier(store)
         store.start("a", "b", "c", "--erasure", "2+1")
-        self.run_earlier_larder(store, "key", "policy", "set", "home", store / "policy.json")
+        store.run_larder("key", "policy", "set", "home", store / "policy.json")
         ann = self.add_key(store, "ann", "--policy", "home")
         job = self.add_key(store, "job", "--parent", "ann")
         self.populate(store)
@@ -259,31 +254,14 @@ class CodedMachine(EarlierStore, ServerTest):
 class ThreeMachines(EarlierStore, FailoverTest):
     EARLIER = "86706ca"  # release 0.1.0
 
-    @contextlib.contextmanager
-    def writing(self, machine):
-        """Writes through the machine meanwhile, and adds the acknowledged objects to `stored`."""
-        done = threading.Event()
-        written = {}
+    def upgrade(self, machines):
+        self.upgrade_together(machines, "a")
+        self.await_cluster(*machines)
+        for machine in machines:
+            self.assert_serves(machine)
+            self.assert_populated(machine)
 
-        def write():
-            for number in itertools.count():
-                key = f"/load/{len(self.stored)}-{number}"
-                with contextlib.suppress(OSError):
-                    if machine.request("PUT", key, key.encode()).status == 201:
-                        written[key] = key.encode()
-                if done.wait(0.2):
-                    return
-
-        thread = threading.Thread(target=write)
-        thread.start()
-        try:
-            yield
-        finally:
-            done.set()
-            thread.join()
-        self.stored |= written
-
-    def test_a_cluster_serves_while_it_is_upgraded_one_machine_at_a_time(self):
+    def test_a_cluster_keeps_its_objects_settings_and_members(self):
         machines = self.new_hosts(3)
         first, second, third = machines
         self.use_earlier(*machines)
@@ -300,17 +278,7 @@ class ThreeMachines(EarlierStore, FailoverTest):
         self.assertEqual(first.record()["format"], 2)  # This marks the record of a machine in a cluster.
         seats = [machine.record()["seat"] for machine in machines]
 
-        # Each machine is upgraded while clients write through another one.
-        for machine, other in (second, third), (first, second), (third, first):
-            with self.writing(other):
-                machine.stop()
-                self.assert_serves(other)
-                machine.program = LARDER
-                machine.start("a")
-                self.await_cluster(*machines)
-            self.assert_serves(machine)
-            for each in machines:
-                self.assert_populated(each)
+        self.upgrade(machines)
 
         # The cluster is still the same one, with the same members of etcd.
         for name in "log", "seats", "options", "replicas":
@@ -346,7 +314,50 @@ class OffsiteReleaseMachines(EncryptingMachines):
 
 
 class NightsReleaseMachines(EncryptingMachines):
+    """Only the previous release can run beside this one."""
+
     EARLIER = "92c5e61c"  # release 1.7.0
+
+    @contextlib.contextmanager
+    def writing(self, machine):
+        """Writes through the machine meanwhile, and adds the acknowledged objects to `stored`."""
+        done = threading.Event()
+        written = {}
+
+        def write():
+            for number in itertools.count():
+                key = f"/load/{len(self.stored)}-{number}"
+                with contextlib.suppress(OSError):
+                    if machine.request("PUT", key, key.encode()).status == 201:
+                        written[key] = key.encode()
+                if done.wait(0.2):
+                    return
+
+        thread = threading.Thread(target=write)
+        thread.start()
+        try:
+            yield
+            wait_for("a write of the load succeeds", lambda: written)
+        finally:
+            done.set()
+            thread.join()
+        self.stored |= written
+
+    def upgrade(self, machines):
+        """Upgrades one machine at a time, while clients write through another one over TLS."""
+        first, second, third = machines
+        for machine, other in (second, third), (first, second), (third, first):
+            self.assertTrue(other.url.startswith("https://"))
+            with self.writing(other):
+                machine.stop()
+                self.assert_serves(other)
+                machine.program = LARDER
+                machine.start("a")
+                self.await_cluster(*machines)
+
+            self.assert_serves(machine)
+            for each in machines:
+                self.assert_populated(each)
 
 
 class ListedMachines(EarlierStore, FailoverTest):
@@ -354,7 +365,7 @@ class ListedMachines(EarlierStore, FailoverTest):
 
     def test_a_cluster_that_was_created_with_a_list_of_machines_keeps_its_identity(self):
         machines = self.new_hosts(3)
-        first, second, third = machines
+        first, second, _ = machines
         self.use_earlier(*machines)
         command = ["a", "--secret", "secret", "--machines", ",".join(machine.host for machine in machines)]
         for machine in machines:
@@ -369,10 +380,8 @@ class ListedMachines(EarlierStore, FailoverTest):
         self.assertTrue(before["minio_root"])  # The store was created with MinIO's variables.
         self.assertEqual(before["options"]["s3-url"], S3_URL)
 
-        def start_upgraded_and_check(machine):
-            machine.program = LARDER
-            banner = machine.start(*command)
-            self.assertNotIn("was not created with", banner)
+        def check(machine):
+            self.assertNotIn("was not created with", machine.output())
             self.await_cluster(*machines)
             self.await_key(machine, ROOT, 200)
             self.assert_serves(machine)
@@ -380,14 +389,12 @@ class ListedMachines(EarlierStore, FailoverTest):
             for name in "store", "log", "minio_root", "options", "replicas":
                 self.assertEqual(roster(machine)[name], before[name])
 
-        first.stop()
-        start_upgraded_and_check(first)
+        self.upgrade_together(machines, *command)
+        check(first)
 
-        # The second machine has lost its disk, so it must derive the same CA from the cluster secret as the
+        # The second machine loses its disk, so it must derive the same CA from the cluster secret as the
         # earlier release did.
         second.stop()
         wipe(second / "a")
-        start_upgraded_and_check(second)
-
-        # The third machine stays on the earlier release.
-        self.assert_serves(third)
+        second.start(*command)
+        check(second)

@@ -78,7 +78,7 @@ class OneMaster(MastersTest):
         # A later roster has not chosen failover. The advice and the metrics follow it.
         self.store_roster(PLAIN, PLAIN)  # The third volume belongs to no machine of the roster.
 
-        self.await_phrases("The volumes on 127.0.0.1 belong to an older release",
+        self.await_phrases("The volumes on 127.0.0.1 do not belong to 'larder server'",
                            "'larder server --failover' once")
         self.await_metrics(wanted=0, ready=0)
 

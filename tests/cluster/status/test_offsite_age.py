@@ -129,7 +129,8 @@ class OneMachine(ServerTest):
 
         # A report without an age only announces the copy.
         self.expect(put_offsite(store, "name=usb&schedule=nightly"), 200)
-        self.assertIn("has not succeeded yet", status_text(store))
+        self.assertIn("became known to the store just now, and has reported no success since",
+                      status_text(store))
 
         self.expect(report_age(store, hours=5), 200)
         self.assertIn("offsite copy: usb (nightly) last succeeded 5 hours ago", status_text(store))

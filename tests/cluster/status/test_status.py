@@ -62,6 +62,18 @@ class VerdictTest(ClusterTest):
         wait_for("a write is refused", lambda: cluster.put(self.key(), "x").status == status)
         wait_for("the master knows", lambda: fetch("GET", cluster.url + "/admin/ready").status == 503)
 
+    def test_a_frozen_volume_server_is_not_blamed_on_its_disk(self):
+        cluster = self.new_cluster(volumes=1, master_options=["--voltimeout", "1s"])
+        frozen, = cluster.volumes
+        frozen.pause()
+        self.addCleanup(frozen.resume)
+        wait_state(cluster, frozen, "down")
+
+        details = cluster.run_larder("status", exit_status=1).stdout
+
+        self.assertIn("The volume server does not respond", details)
+        self.assertNotIn("disk replace", details)
+
     def test_the_verdict_worsens_with_each_volume_that_is_down(self):
         cluster = self.new_cluster(volumes=3, replicas=3)
         first, second, third = cluster.volumes

@@ -20,7 +20,7 @@ from command_runner import run_larder
 from console import Console
 from console_user import User, text_of
 from depositing import BODY, DepositTest
-from harness import build_release, fetch, free_port, from_release
+from harness import fetch, free_port
 from replicas import metric
 from s3 import S3Test, delete_document, endpoint_of, text, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, basic, credentials
@@ -29,7 +29,6 @@ from shards import ShardsTest
 from waiting import wait_for
 
 PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
-RELEASE_1_4 = "7081097b"
 SECRET = Secret().options  # The options for the cluster secret, which gives full access.
 
 # A row of `larder top`. `received` is the number of bytes that clients have sent.
@@ -432,16 +431,3 @@ class Sharded(S3Test, ShardsTest):
             self.assertEqual(rows(report, "access_keys"), {
                 "root": Usage(requests=6, errors=0, received=2 * 4),
                 "reader": Usage(requests=3, errors=0, received=0)})
-
-    def test_a_master_of_1_4_0_is_named(self):
-        store = self.new_store(volumes=1)
-        old = store.new_shard()
-        old.argv = from_release(build_release(RELEASE_1_4), old.argv)
-        old.start()
-        store.wait_settled()
-
-        why = "its release does not count requests; upgrade it"
-        self.assertEqual(top(store, exit_status=1)["missing"], [{"master": old.address, "why": why}])
-        self.assertIn("does not count requests", store.run_larder("top", "-m", old.url, exit_status=1).stderr)
-        with Console(store) as console:
-            self.assertIn(f"The requests of {old.address} are missing", console.text())

@@ -150,9 +150,12 @@ class FailoverTest(NetworkTest):
         def is_member(machine):
             return self.has_own_master(machine) and is_redundant(machine, len(machines))
 
+        def describe(machine):
+            return f"It uses the master at {machine.url}, whose status is {status(machine)}"
+
         for machine in machines:
             wait_for(f"{machine.host} is part of a healthy cluster", partial(is_member, machine),
-                     ignoring=OSError, every=0.1)
+                     ignoring=OSError, every=0.1, explain=partial(describe, machine))
         machines[0].catch_up()
 
     def await_sole(self, machine, *others):

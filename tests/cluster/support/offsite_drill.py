@@ -125,6 +125,21 @@ class Host:
     def larder(self, *args, **how):
         return self.run("larder", *args, **how)
 
+    def before_rclone(self, word, script):
+        """Makes rclone run a bash script first, whenever its arguments contain this word."""
+        wrapper = self.home / "rclone"
+        wrapper.write_text(f"""#!/bin/bash
+            if [[ " $* " == *"{word}"* ]]; then
+                {script}
+            fi
+            exec {shutil.which("rclone")} "$@"
+        """)
+        wrapper.chmod(0o755)
+        self.env["PATH"] = f"{self.home}:{os.environ['PATH']}"
+
+    def remove_rclone_wrapper(self):
+        (self.home / "rclone").unlink()
+
     def token(self, *options):
         """Returns a new token for a copy of this store, as a line of input."""
         return re.search(r"larder-offsite-\d+:\S+", self.larder("offsite", "token", *options))[0] + "\n"
@@ -195,8 +210,8 @@ class DrillSteps:
         self.plain.append(key)
 
         self.copy_again(host, unit)
-        listing = "rclone", "lsf", "--format=ps", target + "Native_Name"
-        wait_for("the new object is copied", lambda: f"late;{len(key)}" in host.run(*listing), every=1)
+        plan = "offsite", "restore", "Native_Name", "--from", target, "--to", "unused", "--dry-run"
+        wait_for("the new object is copied", lambda: "write 2 objects" in host.larder(*plan), every=1)
 
     def recover(self, store, restore):
         """Runs the two command lines, while clients keep asking for what they were refused before."""
@@ -219,8 +234,7 @@ class DrillSteps:
 
         self.assertEqual({s3.get(key).status for s3, key in probes}, {403})
         self.assertNotIn(200, statuses)
-        self.assertIn("version histories, empty folders", output)
-        self.assertNotIn("Failed to copy", output)
+        self.assertIn("Restored and verified", output)
         self.check_objects(store.s3)
         self.assertEqual(self.settings_of(store), self.settings)
         succeeded(store.s3_as(self.guest).get("/empty"))
@@ -238,13 +252,13 @@ class DrillSteps:
             kind = sample.kind
             if kind.then is kinds.overwrite:
                 self.assertEqual(s3.get(sample.key).body, b"a newer version")
-            elif kind.then is kinds.delete or kind.suffix == "/" or not kind.is_finished:
+            elif kind.then is kinds.delete or not kind.is_finished:
                 self.assertEqual(s3.get(sample.key).status, 404, sample.label)
             else:
                 response = succeeded(s3.get(sample.key, sample.client_key))
                 self.assertTrue(response.body == sample.content, sample.label)
                 for name, value in kind.headers.items():
-                    if re.match("content-|cache-|x-amz-meta-", name):
+                    if re.match("content-|cache-|expires|x-amz-meta-", name):
                         self.assertEqual(response.headers.get(name), value, f"{sample.label}: {name}")
 
 
@@ -266,14 +280,14 @@ class Drill(DrillSteps):
         self.recover(new, lambda: new.larder("offsite", "restore", "--from", target, "--yes"))
 
         new.larder("offsite", "setup", target, "--take-over", "--nightly")
-        self.assertEqual(new.run("cat", target / "unversioned/new"), "new")
-        self.assertEqual(new.run("cat", target / "sealed/older"), "/sealed/older")
+        for key, content in ("unversioned/new", "new"), ("sealed/older", "/sealed/older"):
+            new.larder("offsite", "restore", key, "--to", self.safe / "files")
+            self.assertEqual(new.run("cat", self.safe / "files" / key), content)
 
     def test_a_second_store_through_crypt(self):
         store, site, backup = self.new_host().start_store(), self.new_host().start_store(), self.new_host()
         configure(site.s3, "copy", {"versioning": VERSIONING})
-        # The longest names do not fit into a key once rclone has encrypted them.
-        self.stock(store, [kind for kind in self.KINDS if kind.name != "long name"])
+        self.stock(store, self.KINDS)
         backup.define_vault(site)
         backup.larder("offsite", "setup", "vault:", data=store.token())
         self.check_next_copy(store, backup, "vault:", "larder-offsite.service")

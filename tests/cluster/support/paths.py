@@ -3,6 +3,7 @@
 A path is a function that takes the store. It leaves three working volumes for the next path.
 """
 import io
+import json
 import os
 import shutil
 import tempfile
@@ -17,10 +18,11 @@ from command_runner import run_command
 from console import Console
 from console_user import User, text_of
 from corruption import flip_in_file
-from harness import BIN, free_port, from_release, start_together
+from harness import BIN, free_port, start_together
 from histories import versioning
+from http11 import fetch
 from kinds import BUCKETS, UNVERSIONED, succeeded
-from s3 import endpoint_of, text, texts, with_endpoint
+from s3 import b64, endpoint_of, text, texts, with_endpoint
 from waiting import wait_for
 
 EMPTY_BUCKET = "/empty"
@@ -64,10 +66,9 @@ class Store:
         self.suffix = ""
 
         if release:
-            for server in self.cluster.servers():
-                # Release 1.5.0 counts the overhead of encryption towards the limit.
-                argv_without_limit = [word for word in server.argv if word != LIMIT]
-                server.argv = from_release(release, argv_without_limit)
+            # Release 1.5.0 counts the overhead of encryption towards the limit.
+            self.cluster.master.argv.remove(LIMIT)
+            self.cluster.switch_to(release)
         self.start()
 
     def start(self):
@@ -250,10 +251,7 @@ def first_shard_leaves(store):
 
 
 def upgrade(store):
-    store.stop()
-    for server in store.cluster.servers():
-        server.argv[0] = os.path.join(BIN, os.path.basename(server.argv[0]))
-    store.start()
+    store.cluster.restart_as(BIN)
 
 
 # --- Through a disaster ---
@@ -363,7 +361,7 @@ def run_with_rclone(store, *argv):
     store.restart_master(CODE)
 
 
-def off_site_and_back(store):
+def mirror_and_back(store):
     """`larder follow` copies the objects to a directory, and rclone copies them into a new store."""
     site = store.cluster.path("second site")
     run_with_rclone(store, BIN + "/larder", "follow", "--once", "--master", store.cluster.url, "store:", site)
@@ -371,6 +369,31 @@ def off_site_and_back(store):
     store.start_empty()
     kinds.create_buckets(store.s3)
     run_with_rclone(store, "rclone", "copy", "--metadata", "--no-unicode-normalization", site, "store:")
+
+
+def run_offsite(store, action, *args):
+    """Runs `larder offsite` with a token, while the store has the access keys that tokens have."""
+    response = succeeded(fetch("GET", store.cluster.url + "/?list&limit=1&lineage"))
+    lineage = json.loads(response.body)["lineage"]
+    token = {"store": lineage[0]["store"], "masters": store.cluster.url, "access_key": action,
+             "secret_key": "pw", "restores": action == "restore"}
+    accounts = ("anonymous - read\nsetup pw read,ciphertext / /admin/offsite\n"
+                "restore pw read,write,ciphertext / /admin/offsite-restore\n")
+
+    store.restart_master("--credentials", file_with(accounts))
+    run_command(BIN + "/larder", "offsite", action, *args,
+                data="larder-offsite-1:" + b64(json.dumps(token).encode()),
+                env={"HOME": store.cluster.dir, "LARDER_CONFIG_DIR": store.cluster.dir})
+    store.restart_master(CODE)
+
+
+def backup_and_restore(store):
+    """`larder offsite` copies the store to a directory, and restores it into a new store."""
+    target = store.cluster.path("copy")
+    run_offsite(store, "setup", target)
+
+    store.start_empty()
+    run_offsite(store, "restore", "--from", target, "--yes")
 
 
 def larder_import(store):

@@ -16,7 +16,7 @@ A procedure may show its output in a ```text block, in which `...` stands for om
 
 A test supplies only what the page leaves to the reader:
 
-    procedures.run(cluster, "tools/manual/larder-services.7.md", "Move or rename a volume",
+    procedures.run(cluster, "tools/manual/internals/larder-services.7.md", "Move or rename a volume",
                    fill={"NEW": new.address},
                    instead={"systemctl stop larder-volume": volume.stop, 2: new.start})
 """

@@ -3,7 +3,8 @@ import hashlib
 import json
 import shutil
 
-from harness import SLOW, Cluster, ClusterTest, Server, fetch, free_port, quote, server_command, to_bytes
+from harness import (BIN, SLOW, Cluster, ClusterTest, Server, fetch, free_port, from_release, quote,
+                     server_command, to_bytes)
 from masters import Masters
 from timing import racing
 from waiting import wait_for
@@ -46,6 +47,8 @@ class Joining:
         argv = server_command("larder-master", "--port", str(port), "--db", self.path(name),
                               "--join", (via or self.master).url,
                               *(self.master_options if options is None else options))
+        if self.programs != BIN:
+            argv = from_release(self.programs, argv)
         server = Server(name, argv, port, "/admin/health", self.path(name + ".log"))
         server.dir = self.path(name)
         self.joined.append(server)

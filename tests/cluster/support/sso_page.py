@@ -2,6 +2,7 @@
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 
 from command_runner import ANY, run_command
@@ -28,6 +29,17 @@ def workload(heading):
     grant, (_, fetch_token) = blocks(heading)
     return [policy, grant, ("sh", fetch_token + upload),
             ("text", "upload: ./cat.jpg to s3://photos/cat.jpg\n")]
+
+
+def without_service(script):
+    """`larder config set` needs the package's service, so this writes the same lines, and restarts."""
+    before, found, arguments = script.partition("larder config set ")
+    if not found:
+        return script
+
+    words = shlex.split(arguments.replace("\\\n", ""))
+    lines = "".join(f"{name} = {value}\n" for name, value in zip(words[::2], words[1::2], strict=True))
+    return f"{before}cat >>/etc/larder/server.conf <<END\n{lines}END\n{RESTART}"
 
 
 def end_sessions():
@@ -78,8 +90,9 @@ class SsoPageTest(NetworkTest):
             if kind == "text":
                 self.assertEqual(said, block)
                 continue
-            script = block.removesuffix(RESTART)
+            commands = without_service(block)
+            script = commands.removesuffix(RESTART)
             self.assertNotIn("systemctl", script)
             said = self._run_script(script).stdout
-            if script != block:
+            if script != commands:
                 self.store.restart("--config", self.config, "--oidc-ca", self.issuer.ca)

@@ -50,6 +50,14 @@ def wipe(directory):
     directory.mkdir()
 
 
+def common_part(roster):
+    """Returns a roster without the members that release 1.7.0 drops from its copy."""
+    if not roster:
+        return roster
+    return roster | {"edits": None, "machines": [entry | {"lines": None} for entry in roster["machines"]],
+                     "options": roster.get("options", {}) | {"allow-unencrypted": None}}
+
+
 class Endpoint(S3):
     """An S3 client for the endpoint at a URL."""
 
@@ -231,7 +239,8 @@ class Machine:
         roster = records[self].get("roster")
         all_running = not roster or ({entry["id"] for entry in roster["machines"]}
                                      == {record["machine"] for record in records.values()})
-        if all_running and any(record.get("roster", roster) != roster for record in records.values()):
+        copies = [record.get("roster", roster) for record in records.values()]
+        if all_running and any(common_part(copy) != common_part(roster) for copy in copies):
             raise settling.Unsettled("the machines have different rosters")
         names = {disk["name"] for record in records.values() for disk in record["disks"]}
         volumes = [volume["address"] for volume in records[self]["volumes"] if volume["name"] in names]
@@ -249,7 +258,9 @@ class Machine:
     # --- The store ---
 
     def run_larder(self, *args, **options):
-        """Runs `larder --store` on this machine; see command_runner.py."""
+        """Runs `larder --store` of the machine's release on this machine; see command_runner.py."""
+        if os.path.basename(self.program) == "larder":
+            options.setdefault("programs", os.path.dirname(self.program))
         finished = run_larder("--store", self.home, *args, prefix=self.prefix, **options)
         if finished.exit_status == 0 and settling.follows(args):
             self.catch_up()
@@ -337,6 +348,19 @@ class ServerTest(ClusterTest):
         for key, body in stored.items():
             self.soon(lambda key=key, body=body: machine.request("PUT", key, body), 201)
         return stored
+
+    def upgrade_together(self, machines, *args):
+        """Stops all machines, and starts them with the release under test."""
+        for machine in machines:
+            if machine.running():
+                machine.stop()
+
+        for machine in machines:
+            machine.program = LARDER
+            machine.launch(*args)
+        for machine in machines:
+            machine.await_banner()
+        machines[0].catch_up()
 
     def assert_readable(self, machine, stored):
         for key, body in stored.items():

@@ -96,7 +96,7 @@ class ExamplesTest(ClusterTest):
         cluster.start_master()
 
         # larder's master serves minikeyvalue's index and nginx volumes.
-        listing, scrub = examples("larder-minikeyvalue.7.md")
+        listing, scrub = examples("internals/larder-minikeyvalue.7.md")
         # Each line has the size, the time and the key. "?" stands for the time.
         self.assert_prints(cluster, listing, "            5 ? /greeting\n            7 ? /wehave",
                            varying=r"\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?")

@@ -197,8 +197,7 @@ class VolumeTest(ClusterTest):
 
     def test_a_former_leader_is_fenced_off(self):
         """An epoch is one run of a master, or one term of a leader. A volume accepts changes only from the
-        current epoch, which the header Larder-Turn names. Larder-Term is an older fence, for which a volume
-        remembers the highest number that it has seen."""
+        current epoch, which the header Larder-Turn names."""
         store = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(store.put("/key", "data"), 201)
         volume = store.volumes[0]
@@ -208,10 +207,8 @@ class VolumeTest(ClusterTest):
             "a delete from an old epoch": Case(request("DELETE", "/" + file, headers=old_epoch), 503),
             "an upload from an old epoch": Case(request("PUT", "/new", b"x", old_epoch), 503),
             "a delete without an epoch": Case(request("DELETE", "/" + file), 403),
-            # The next two requests pass the fence, and so find that the file is absent.
+            # A read needs no epoch, and so finds that the file is absent.
             "a read without an epoch": Case(request("GET", "/absent", headers={"Larder-Internal": 1}), 404),
-            "the term rises to 5": Case(request("DELETE", "/absent", headers={"Larder-Term": 5}), 404),
-            "an upload with a lower term": Case(request("PUT", "/new", b"x", {"Larder-Term": 4}), 503),
         }
 
         responses = batches.send(volume, [case.sent for case in cases.values()])

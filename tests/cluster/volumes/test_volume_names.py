@@ -6,6 +6,7 @@ the screen. To retire a machine is to drain and remove all its volumes.
 import os
 import socket
 
+from access import file_with
 from command_runner import run_larder
 from console import Console
 from harness import ClusterTest, free_port
@@ -232,6 +233,20 @@ class NamesTest(ClusterTest):
         retired = cluster.run_larder("retire", "localhost")
         self.assertIn(f"because the volume {offline.address} is down", retired.stderr)
         self.assertNotIn("--without", retired.output)
+        self.assertIn("Do not erase the disks of localhost yet", retired.stdout)
+
+    def test_retire_says_once_that_its_check_needs_the_cluster_secret(self):
+        secret = ["--secret", file_with("a cluster secret that is long enough\n")]
+        admin = ["--credentials", file_with("root secret admin\n")]
+        cluster = self.new_cluster(volumes=2, replicas=2, master_options=[*secret, *admin],
+                                   volume_options=secret)
+        leaving = cluster.new_volume()
+        cluster.run_larder("add-volume", *secret, f"localhost:{leaving.port}")
+
+        retired = cluster.run_larder("retire", *admin, "localhost")
+
+        self.assertEqual(retired.stderr.count("larder: "), 1, retired)
+        self.assertIn("cannot be listed without the cluster secret", retired.stderr)
         self.assertIn("Do not erase the disks of localhost yet", retired.stdout)
 
     def test_an_offline_volume_is_no_destination(self):

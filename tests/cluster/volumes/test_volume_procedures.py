@@ -19,7 +19,7 @@ from harness import ClusterTest, free_port
 from timing import racing
 from waiting import wait_for
 
-PAGE = "tools/manual/larder-services.7.md"
+PAGE = "tools/manual/internals/larder-services.7.md"
 STOP = "systemctl stop larder-volume"
 START = "systemctl start larder-volume"
 

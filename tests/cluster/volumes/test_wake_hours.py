@@ -68,7 +68,7 @@ class Hours(ClusterTest):
         with Console(store) as console:
             wait_for("the disk rests", lambda: read_age() > 3, every=0.5)
             began = time.monotonic()
-            self.expect(console.post("/drain", volume=store.volumes[0].address), 303)
+            self.expect(console.post("/drain?confirmed", volume=store.volumes[0].address), 303)
             # The last read is no older than the drain, with a second of tolerance.
             self.assertLess(read_age(), time.monotonic() - began + 1)
 

@@ -1,6 +1,6 @@
 """Tests `larder console` over HTTP, as a browser without JavaScript sees it.
 
-The console is a client of the master, and responds with 502 if the master refuses a request or is
+The console is a client of the master, and responds with 502 if a request to the master fails or it is
 unavailable. A form that succeeds gets the redirect 303. console.post() adds the token that the console's
 forms carry against forged requests. console.wait_for_text() watches the overview page.
 console.links(page, beginning) returns those links of a page that have the given beginning.
@@ -222,8 +222,8 @@ class StoreTest(ClusterTest):
 
         # A drain shows its progress and the next command, and can be stopped.
         name = cluster.volumes[0].address
-        self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
-        self.expect(console.post("/drain", volume=name), 303)
+        self.expect(console.post("/drain?confirmed", volume="127.0.0.1:%d" % free_port()), 404)
+        self.expect(console.post("/drain?confirmed", volume=name), 303)
         console.wait_for_text("5 objects left on " + name)
         cluster.run_larder("add-volume", cluster.new_volume().address)
         console.wait_for_text("larder remove-volume " + name)

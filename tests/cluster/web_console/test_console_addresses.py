@@ -2,7 +2,7 @@
 
 The console passes the browser's address to the master in the header Larder-Browser. If it has the cluster
 secret, it proves that address in Larder-Browser-Proof. A download that the master denies gets 403 from the
-master, which the console reports as 502.
+master, and from the console.
 """
 import http.client
 import json
@@ -17,7 +17,7 @@ ROOT = ("root", "root-secret")
 HERE = "127.0.0.1"  # This is also the console's own address.
 OFFICE = "127.0.0.2"
 ALLOWED = 200
-DENIED = 502
+DENIED = 403
 
 
 def status_from(address, port, path, headers):

@@ -2,7 +2,7 @@
 
 Each account has a signed-in User of the same name, whose post() adds the token that guards against forged
 forms. A form that succeeds gets 303, or 200 if it has something to show. If the master refuses, the console
-responds with 409 for a change of access keys or bucket settings, and otherwise usually with 502.
+responds with 409 for a change of access keys or bucket settings, and otherwise usually with 403.
 """
 import html
 import json
@@ -110,16 +110,16 @@ class DailyWorkTest(ClusterTest):
         self.expect(self.owner.post("/bucket", prefix="/team/", quota="1G"), 409)
 
     def test_changing_an_object_needs_the_users_own_permission(self):
-        self.expect(self.reader.post("/tags", key="/team/plan", name0="a"), 502)
+        self.expect(self.reader.post("/tags", key="/team/plan", name0="a"), 403)
         # The field "deleted" counts the objects deleted so far. Without it, the console only asks to confirm.
-        self.expect(self.reader.post("/delete-selected", prefix="/team/", object="plan", deleted=0), 502)
+        self.expect(self.reader.post("/delete-selected", prefix="/team/", object="plan", deleted=0), 403)
 
     def test_an_object_outside_the_users_prefixes_is_neither_shown_nor_shared(self):
         self.put("/private/a.png")
 
-        self.assert_page(self.reader.get("/object?key=/private/a.png"), 502, "denied access")
-        self.assert_page(self.reader.get("/preview?key=/private/a.png"), 502, "denied access")
-        self.assert_page(self.reader.post("/share", key="/private/a.png", seconds=60), 502, "denied access")
+        self.assert_page(self.reader.get("/object?key=/private/a.png"), 403, "denied access")
+        self.assert_page(self.reader.get("/preview?key=/private/a.png"), 403, "denied access")
+        self.assert_page(self.reader.post("/share", key="/private/a.png", seconds=60), 403, "denied access")
 
     def test_an_invalid_access_key_is_explained_and_the_corrected_one_works(self):
         def add_access_key(name="app", permissions="read", **fields):
@@ -173,7 +173,7 @@ class DailyWorkTest(ClusterTest):
 
     def create_bucket_with_object_a(self, folder, **settings):
         self.put(folder + "a")
-        self.expect(self.root.post("/bucket", prefix=folder, **settings), 303)
+        self.expect(self.root.post("/bucket?confirmed", prefix=folder, **settings), 303)
 
     def assert_root_can_delete(self, folder):
         self.expect(self.root.delete_folder(folder), 303)
@@ -182,7 +182,7 @@ class DailyWorkTest(ClusterTest):
     def test_only_an_administrator_deletes_a_bucket_with_a_quota(self):
         self.create_bucket_with_object_a("/limited/", quota="1G")
 
-        self.assert_page(self.editor.delete_folder("/limited/"), 502, "has a quota")
+        self.assert_page(self.editor.delete_folder("/limited/"), 403, "has a quota")
         self.expect(self.s3.get("/limited/a"), 200)
 
         self.assert_root_can_delete("/limited/")
@@ -190,7 +190,7 @@ class DailyWorkTest(ClusterTest):
     def test_only_an_administrator_deletes_a_bucket_with_a_policy(self):
         self.create_bucket_with_object_a("/open/", public="on")
 
-        self.assert_page(self.editor.delete_folder("/open/"), 502, "has a policy")
+        self.assert_page(self.editor.delete_folder("/open/"), 403, "has a policy")
         self.expect(self.s3.get("/open/a"), 200)
 
         self.assert_root_can_delete("/open/")
@@ -241,7 +241,7 @@ class DailyWorkTest(ClusterTest):
 
         # This form was loaded before versioning was turned on, and changes only "public".
         stale = {"versioning": "off", "was-versioning": "off", "public": "on", "was-public": "off"}
-        self.expect(self.root.post("/bucket", prefix="/shared/", **stale), 303)
+        self.expect(self.root.post("/bucket?confirmed", prefix="/shared/", **stale), 303)
 
         # Versioning stays on, and the policy has the earlier statement and the public one.
         self.assertEqual(text(self.s3.get("/shared", versioning=""), "Status"), "Enabled")

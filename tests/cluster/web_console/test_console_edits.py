@@ -3,7 +3,7 @@
 The page's script begins an upload with a POST, whose response has the upload's ID, and then sends pieces of
 up to 1 MiB. The console responds with 202 until the object is stored, and then with 201. user.upload() does
 all of this, and "&replace" is the user's consent to overwrite. A form that succeeds gets 303, and the console
-reports most refusals by the master as 502.
+reports a denial by the master as 403, and most other refusals as 502.
 """
 import os
 import unittest
@@ -218,7 +218,7 @@ class RefusalTest(ClusterTest):
         object_deletion = self.user.post("/delete", key="/kept/a")
         folder_deletion = self.user.delete_folder("/kept/")
         for refusal in object_deletion, folder_deletion:
-            self.expect(refusal, 502)
+            self.expect(refusal, 403)
             self.assertIn("--protect", text_of(refusal))
             self.assertNotIn("--credentials", text_of(refusal))
 

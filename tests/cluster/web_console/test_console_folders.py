@@ -148,7 +148,7 @@ class FolderTest(ClusterTest):
 
         # No change in the console touches these rules.
         for change in {"versioning": "on"}, {"expire": "30"}, {"expire-old": "5"}:
-            self.expect(self.user.post("/bucket", prefix="/ruled/", **change), 303)
+            self.expect(self.user.post("/bucket?confirmed", prefix="/ruled/", **change), 303)
             assert_rules_are_kept_and_described()
 
         # Turning the expiry off is no plain success, because the other rules still apply.

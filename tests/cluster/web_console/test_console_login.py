@@ -2,7 +2,7 @@
 
 Creating a User with an access key signs in, and `sign_in` is the response. Its post() adds the token that
 guards against forged forms. A form that succeeds gets 303, and a request without a session gets 401. The
-console reports most refusals by the master as 502.
+console reports a denial by the master as 403.
 """
 import os
 import pathlib
@@ -107,7 +107,7 @@ class LoginTest(ClusterTest):
         user = self.signed_in("team")
 
         def assert_denied(response):
-            self.expect(response, 502)
+            self.expect(response, 403)
             self.assertIn("denied access", text_of(response))
 
         assert_denied(user.get("/download?key=/private/diary"))

@@ -402,7 +402,7 @@ class SignOnTest(ClusterTest):
 
         start_page = self.expect(reader.get("/"), 200)
         self.assertNotIn("Overview", text_of(start_page))
-        self.expect(reader.post("/scrub"), 502)  # The console reports the master's refusal with 502.
+        self.expect(reader.post("/scrub"), 403)
         self.assert_cannot_manage_access_keys(reader)
 
     def test_an_admin_may_manage_the_store_but_not_its_access_keys(self):
@@ -418,7 +418,7 @@ class SignOnTest(ClusterTest):
     def test_an_admin_sees_the_progress_of_a_drain(self):
         admin = self.sign_in_as("adam", "staff")
         volume = self.cluster.volumes[0].address
-        self.expect(admin.post("/drain", volume=volume), 303)
+        self.expect(admin.post("/drain?confirmed", volume=volume), 303)
         self.addCleanup(admin.post, "/stop-drain", volume=volume)
         wait_for("the overview has the count",
                  lambda: "left on " + volume in text_of(admin.get("/")), every=0.1)
@@ -539,6 +539,13 @@ class SignOnTest(ClusterTest):
     def test_an_admin_without_a_policy_gets_no_key_for_tools(self):
         admin = self.sign_in_as("adam", "staff")
         self.assert_no_key_for_tools(admin, "need a policy")
+
+    def test_an_admin_is_told_that_lasting_links_need_an_access_key(self):
+        admin = self.sign_in_as("adam", "staff")
+
+        refusal = self.expect(admin.post("/add-link", key="/team/plan", name="a", seconds=86400), 403)
+
+        self.assertIn("Sign in with an access key", text_of(refusal))
 
     def test_a_user_with_an_access_key_gets_no_key_for_tools(self):
         root = User(self.console, *ROOT)

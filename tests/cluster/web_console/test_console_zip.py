@@ -143,7 +143,7 @@ class ZipTest(ClusterTest):
 
         for name, response in responses.items():
             with self.subTest(name):
-                self.expect(response, 502)
+                self.expect(response, 403)
                 self.assertIn("denied access", text_of(response))
                 self.assertNotIn("content-disposition", response.headers)
 

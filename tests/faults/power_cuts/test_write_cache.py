@@ -23,6 +23,11 @@ from values import judge
 # The largest objects bypass the page cache. With a single replica, no other file can hide a loss.
 WORKLOAD = dict(keys=30, puts=0.75, deletes=0.2, sizes=(200, 4096, 20000, 300000, 1500000),
                 weights=(10, 10, 6, 2, 1))
+# A large object turns batches off for a while, so only small objects keep them in use.
+SMALL_OBJECTS = WORKLOAD | dict(sizes=(200, 4096, 20000), weights=(10, 10, 6))
+# A rebuild may undo an interrupted DELETE that a reader has seen, as larder-promises(7) says. The checker
+# would reject that history, so nobody reads before a cut that is followed by a rebuild.
+NO_READS = dict(puts=0.8, deletes=0.2)
 KEEP_PERCENT = (0, 50, 25, 75, 50)  # Successive cuts keep these shares of the unflushed blocks.
 REBUILD_EVERY = 3
 
@@ -67,7 +72,7 @@ class WriteCacheTest(FaultTest):
             for key in set(store.history.keys()) - set(listed):
                 self.assertEqual(client.delete(key), 404)
 
-    def cut_power(self, kind):
+    def cut_power(self, kind, workload=WORKLOAD, writers=(3, 4, 10)):
         cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short=REBUILD_EVERY + 1, full=60))
         means.need_strace()
         rng = random.Random(self.seed)
@@ -85,13 +90,15 @@ class WriteCacheTest(FaultTest):
             data.flush_ms = rng.choice((1, 4, 8))
             lost_before = data.lost_blocks() + index.lost_blocks()
             # Many writers share their syncs, so few and many take different paths.
-            workers = rng.choice((3, 4, 10))
+            workers = rng.choice(writers)
             # Every second cut meets a volume server that pauses after its renames.
             pauses = pauses_after_renames(store.volumes[0]) if number % 2 else contextlib.nullcontext()
             # One cut in eight waits for a flush of the index, and the others for a flush of the volume.
             flushing_disk = "index" if number % 8 == 2 else "volume1"
+            rebuilds = number % REBUILD_EVERY == 0
+            mix = workload | NO_READS if rebuilds else workload
 
-            with pauses, store.workload(self.seed + number, workers=workers, **WORKLOAD) as load:
+            with pauses, store.workload(self.seed + number, workers=workers, **mix) as load:
                 self.assertTrue(load.more(rng.randrange(5, 60)), store.history.failures)
                 time.sleep(rng.random() * 0.03)
                 disks.cut(store.servers(), during=flushing_disk, keep_percent=next(keep_percents))
@@ -100,7 +107,7 @@ class WriteCacheTest(FaultTest):
                 lossy_cuts += 1
 
             self.check_files(store, checked)
-            self.restart(store, rebuilds=number % REBUILD_EVERY == 0)
+            self.restart(store, rebuilds)
             listed = store.read_back()  # This comes now, because the next writes would hide a loss.
             self.repeat_deletions(store, listed)
 
@@ -116,6 +123,12 @@ class WriteCacheTest(FaultTest):
 
     def test_power_cuts_lose_nothing_on_xfs(self):
         self.cut_power("xfs")
+
+    def test_power_cuts_lose_nothing_of_batches_on_ext4(self):
+        self.cut_power("ext4", SMALL_OBJECTS, writers=(8, 16, 32))
+
+    def test_power_cuts_lose_nothing_of_batches_on_xfs(self):
+        self.cut_power("xfs", SMALL_OBJECTS, writers=(8, 16, 32))
 
 
 if __name__ == "__main__":

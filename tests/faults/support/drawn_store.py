@@ -173,7 +173,7 @@ class DrawnStoreTest(OrchestratedTest):
             super().launch(machine)
 
     def accept_new_disk(self, disk):
-        """Does step 3 of larder-by-hand(7), 'Replace a disk'."""
+        """Replaces a disk as in larder-by-hand(7), 'The jobs'."""
         if len(disk.machine.disks) > 1:
             self.launch(disk.machine, options=["--setup-only", "--replace", disk.path])
             disk.machine.await_exit(0)
@@ -186,7 +186,7 @@ class DrawnStoreTest(OrchestratedTest):
         disk.machine.await_exit(0)
 
     def rebuild_on(self, chosen):
-        """Deletes every index, and follows larder-failover(7), 'Recover when every index is lost'."""
+        """Deletes every index, and follows larder-recovery(7), 'The index is corrupt or lost'."""
         for machine in self.pods:
             machine.stop()
         for machine in self.pods:

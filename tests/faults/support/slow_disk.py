@@ -62,7 +62,7 @@ def compile_program():
         return
     os.makedirs(os.path.dirname(PROGRAM), exist_ok=True)
     temporary = f"{PROGRAM}.{threading.get_native_id()}"  # Other tests may compile it at the same time.
-    run("cc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-pthread", "-o", temporary, SOURCE)
+    run("cc", "-std=c2x", "-D_GNU_SOURCE", "-O2", "-pthread", "-o", temporary, SOURCE)
     os.replace(temporary, PROGRAM)
 
 

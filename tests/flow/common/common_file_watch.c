@@ -49,7 +49,7 @@ static void append_and_poll(size_t file)
     ck_assert_int_eq(close(fd), 0);
 }
 
-START_TEST(a_change_causes_one_reload_after_the_quiet_time)
+TEST(a_change_causes_one_reload_after_the_quiet_time)
 {
     /* Nothing is due while the files are unchanged. */
     time_passes(FILE_WATCH_QUIET_MS);
@@ -65,9 +65,8 @@ START_TEST(a_change_causes_one_reload_after_the_quiet_time)
     time_passes(FILE_WATCH_QUIET_MS);
     ck_assert(!file_watch_is_due(&watch));
 }
-END_TEST
 
-START_TEST(a_slow_writer_of_either_file_delays_the_reload)
+TEST(a_slow_writer_of_either_file_delays_the_reload)
 {
     for (int round = 0; round < 5; round++) {
         append_and_poll(FIRST_FILE);
@@ -82,10 +81,9 @@ START_TEST(a_slow_writer_of_either_file_delays_the_reload)
     time_passes(1);
     ck_assert(file_watch_is_due(&watch));
 }
-END_TEST
 
 /* The server did not poll for a long time, so it cannot know how recent the change is. */
-START_TEST(a_stalled_server_waits_for_the_quiet_time_again)
+TEST(a_stalled_server_waits_for_the_quiet_time_again)
 {
     append_and_poll(FIRST_FILE);
     fake_now += MINUTE_MS;
@@ -96,9 +94,8 @@ START_TEST(a_stalled_server_waits_for_the_quiet_time_again)
     time_passes(FILE_WATCH_QUIET_MS);
     ck_assert(file_watch_is_due(&watch));
 }
-END_TEST
 
-START_TEST(the_reload_waits_until_the_writer_closes_the_file)
+TEST(the_reload_waits_until_the_writer_closes_the_file)
 {
     int fd = open_append_and_poll(SECOND_FILE);
     time_passes(MINUTE_MS);
@@ -108,14 +105,8 @@ START_TEST(the_reload_waits_until_the_writer_closes_the_file)
     ck_assert_int_eq(close(fd), 0);
     ck_assert(file_watch_is_due(&watch));
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_change_causes_one_reload_after_the_quiet_time, 1},
-                                   {a_slow_writer_of_either_file_delays_the_reload, 1},
-                                   {a_stalled_server_waits_for_the_quiet_time_again, 1},
-                                   {the_reload_waits_until_the_writer_closes_the_file, 1},
-                                   {NULL, 0}};
-    return play_all("common_file_watch", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -11,7 +11,7 @@
 
 enum { NEVER = -1, PERIOD_MS = 500 };
 
-START_TEST(only_an_idle_process_skips_checks)
+TEST(only_an_idle_process_skips_checks)
 {
     static const struct {
         const char *name;
@@ -80,7 +80,6 @@ START_TEST(only_an_idle_process_skips_checks)
         ck_row(last_check_ms == (row->skips ? previous_check_ms : fake_now));
     }
 }
-END_TEST
 
 /* Advances the clock so that it is not at a multiple of PERIOD_MS. */
 static void work_and_pause_briefly(void)
@@ -95,16 +94,15 @@ static void become_idle(void)
     fake_now += 2 * (uint64_t)IDLE_AFTER_MS;
 }
 
-START_TEST(a_busy_process_keeps_the_period_of_a_job)
+TEST(a_busy_process_keeps_the_period_of_a_job)
 {
     work_and_pause_briefly();
 
     ck_assert_uint_eq(idle_delay_ms(PERIOD_MS), PERIOD_MS);
 }
-END_TEST
 
 /* All jobs of the process then wake up together. */
-START_TEST(an_idle_process_aligns_its_ticks_with_the_wall_clock)
+TEST(an_idle_process_aligns_its_ticks_with_the_wall_clock)
 {
     become_idle();
 
@@ -118,9 +116,8 @@ START_TEST(an_idle_process_aligns_its_ticks_with_the_wall_clock)
     fake_now += PERIOD_MS;
     ck_assert_uint_eq(idle_delay_ms(PERIOD_MS), PERIOD_MS);
 }
-END_TEST
 
-START_TEST(a_short_period_is_stretched_only_while_the_process_is_idle)
+TEST(a_short_period_is_stretched_only_while_the_process_is_idle)
 {
     const unsigned short_period_ms = IDLE_TICK_MS / 2;
     become_idle();
@@ -131,15 +128,8 @@ START_TEST(a_short_period_is_stretched_only_while_the_process_is_idle)
     idle_note_work();
     ck_assert_uint_eq(idle_delay_ms(short_period_ms), short_period_ms);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_an_idle_process_skips_checks,
-                                  a_busy_process_keeps_the_period_of_a_job,
-                                  an_idle_process_aligns_its_ticks_with_the_wall_clock,
-                                  a_short_period_is_stretched_only_while_the_process_is_idle, NULL};
-    Suite *suite = suite_create("common_idle");
-    (void)suite_case(suite, "common_idle", tests);
-    return suite_run(suite);
+    return run_tests();
 }

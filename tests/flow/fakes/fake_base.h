@@ -136,26 +136,6 @@ static inline void memory_sweep(void (*play)(unsigned k))
 
 /* --- Running the tests --- */
 
-/* A test, and the number of values of _i with which it runs. */
-struct played {
-    const TTest *test;
-    int times;
-};
-
-/* Runs a list of tests that ends with NULL, and returns the exit status. */
-static inline int play_all(const char *name, const struct played *list, void (*setup)(void),
-                           void (*teardown)(void))
-{
-    Suite *suite = suite_create(name);
-    TCase *tcase = tcase_create(name);
-    tcase_set_timeout(tcase, 60);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    for (; list->test; list++)
-        tcase_add_loop_test(tcase, list->test, 0, list->times);
-    suite_add_tcase(suite, tcase);
-    return suite_run(suite);
-}
-
 /* Turns the log off, because these tests cause failures on purpose. */
 static inline void be_quiet(void)
 {

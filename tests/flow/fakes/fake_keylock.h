@@ -7,10 +7,11 @@
 #include "tests/flow/fakes/fake_base.h"
 
 static struct {
-    bool taken;      /* Another request holds the lock. */
-    bool held;       /* The flow under test holds the lock. */
-    bool quiet;      /* The janitor holds the lock. */
-    bool is_deleted; /* The last commit of a DELETE holds the lock. */
+    bool taken;              /* Another request holds the lock. */
+    bool held;               /* The flow under test holds the lock. */
+    bool quiet;              /* The janitor holds the lock. */
+    bool is_deleted;         /* The last commit of a DELETE holds the lock. */
+    bool is_for_maintenance; /* The flow has asked for the lock with keylock_try_maintenance(). */
     /* Background work may lock one version key in addition. */
     bool version_taken, version_held;
 } fake_lock;
@@ -32,6 +33,12 @@ bool keylock_try_background(struct keylock *locks, const struct key *key)
     ck_assert(!fake_lock.version_held);
     fake_lock.version_held = !fake_lock.version_taken;
     return fake_lock.version_held;
+}
+
+bool keylock_try_maintenance(struct keylock *locks, const struct key *key)
+{
+    fake_lock.is_for_maintenance = true;
+    return keylock_try(locks, key);
 }
 
 bool keylock_held_by_client(struct keylock *locks UNUSED, const struct key *key UNUSED)

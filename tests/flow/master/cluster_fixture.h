@@ -623,11 +623,10 @@ static inline bool etcd_has(const char *key)
     return fake_key_find(key) != NULL;
 }
 
-/* Appends an entry that counts as two changes. For the key INDEX_SEQUENCE, the value makes it a
- * long skip of sequence numbers, which old releases cannot decode. */
-static inline enum status append_two_changes(uint64_t term, const char *key)
+/* Appends an entry that counts as two changes. */
+static inline enum status append_two_changes(uint64_t term)
 {
-    const char *value = "9000000000";
+    const char *key = "/key", *value = "value";
     const uint32_t changes = 2;
     SCOPED_BUF ops = BUF_INIT;
     entry_add_op(&ops, "", key, strlen(key), value, strlen(value));

@@ -28,7 +28,7 @@ static void collect_bucket_acl(struct s3 *s3)
         __wrap_s3_change_settings(s3, &change, 200);
 }
 
-START_TEST(an_acl_grants_unless_it_is_turned_off)
+TEST(an_acl_grants_unless_it_is_turned_off)
 {
     static const struct row rows[] = {
         {.name = "anyone may download an object with a public ACL",
@@ -105,7 +105,6 @@ START_TEST(an_acl_grants_unless_it_is_turned_off)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 static void expect_with_handler(void (*then)(struct s3 *s3), struct row row)
 {
@@ -117,7 +116,7 @@ static void expect_with_handler(void (*then)(struct s3 *s3), struct row row)
 #define OWNED(by, grants) by " " grants " FULL_CONTROL:" by
 #define STORED(acl)       "Larder-Acl: " acl "\n"
 
-START_TEST(an_upload_gets_its_acl_only_if_acls_are_on)
+TEST(an_upload_gets_its_acl_only_if_acls_are_on)
 {
     static const struct row rows[] = {
         {.name = "a public ACL is ignored by default",
@@ -203,9 +202,8 @@ START_TEST(an_upload_gets_its_acl_only_if_acls_are_on)
     FOR_EACH (row, rows)
         expect_with_handler(collect_upload_acl, *row);
 }
-END_TEST
 
-START_TEST(an_admin_sets_the_acl_of_a_bucket_with_headers)
+TEST(an_admin_sets_the_acl_of_a_bucket_with_headers)
 {
     static const struct row rows[] = {
         {.name = "the name of a canned ACL may have any letter case",
@@ -227,9 +225,8 @@ START_TEST(an_admin_sets_the_acl_of_a_bucket_with_headers)
     FOR_EACH (row, rows)
         expect_with_handler(run_real_handler, *row);
 }
-END_TEST
 
-START_TEST(a_malformed_acl_is_refused)
+TEST(a_malformed_acl_is_refused)
 {
     static const struct row rows[] = {
         {.name = "a grantee must exist",
@@ -257,9 +254,8 @@ START_TEST(a_malformed_acl_is_refused)
     FOR_EACH (row, rows)
         expect_with_handler(run_real_handler, *row);
 }
-END_TEST
 
-START_TEST(a_writer_cannot_change_who_has_access_to_a_bucket)
+TEST(a_writer_cannot_change_who_has_access_to_a_bucket)
 {
     static const struct row rows[] = {
         {.name = "a writer cannot share a bucket",
@@ -288,9 +284,8 @@ START_TEST(a_writer_cannot_change_who_has_access_to_a_bucket)
     FOR_EACH (row, rows)
         expect_with_handler(run_real_handler, *row);
 }
-END_TEST
 
-START_TEST(a_private_acl_is_refused_if_anonymous_would_still_have_access)
+TEST(a_private_acl_is_refused_if_anonymous_would_still_have_access)
 {
     static const struct row rows[] = {
         {.name = "a private ACL fails if the bucket would stay public",
@@ -318,9 +313,8 @@ START_TEST(a_private_acl_is_refused_if_anonymous_would_still_have_access)
     FOR_EACH (row, rows)
         expect_with_handler(run_real_handler, *row);
 }
-END_TEST
 
-START_TEST(the_settings_of_a_bucket_can_forbid_an_acl)
+TEST(the_settings_of_a_bucket_can_forbid_an_acl)
 {
     static const struct row rows[] = {
         {.name = "an enforced owner refuses a grant",
@@ -338,9 +332,8 @@ START_TEST(the_settings_of_a_bucket_can_forbid_an_acl)
     FOR_EACH (row, rows)
         expect_with_handler(run_real_handler, *row);
 }
-END_TEST
 
-START_TEST(sharing_an_object_needs_permission_to_read_it_or_a_grant_to_change_its_acl)
+TEST(sharing_an_object_needs_permission_to_read_it_or_a_grant_to_change_its_acl)
 {
     static const struct row rows[] = {
         {.name = "a writer may share an object, which keeps its owner",
@@ -399,11 +392,10 @@ START_TEST(sharing_an_object_needs_permission_to_read_it_or_a_grant_to_change_it
     FOR_EACH (row, rows)
         expect_with_handler(run_real_handler, *row);
 }
-END_TEST
 
 #define WITH_GRANT_TO_EVERYONE "\nx-amz-grant-read: uri=" ACL_URI_EVERYONE
 
-START_TEST(only_an_admin_publishes_an_object_until_acls_are_on)
+TEST(only_an_admin_publishes_an_object_until_acls_are_on)
 {
     static const struct row rows[] = {
         {.name = "a writer cannot publish an object",
@@ -449,9 +441,8 @@ START_TEST(only_an_admin_publishes_an_object_until_acls_are_on)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(only_an_admin_creates_a_shared_bucket)
+TEST(only_an_admin_creates_a_shared_bucket)
 {
     static const struct row rows[] = {
         {.name = "an admin's public ACL is stored",
@@ -513,10 +504,9 @@ START_TEST(only_an_admin_creates_a_shared_bucket)
     FOR_EACH (row, rows)
         expect_with_handler(collect_bucket_acl, *row);
 }
-END_TEST
 
 /* Each row has the settings of the bucket before and after a change, which may be invalid. */
-START_TEST(a_block_refuses_only_new_public_settings)
+TEST(a_block_refuses_only_new_public_settings)
 {
 #define NO_PUBLIC_POLICY BLOCK("BlockPublicPolicy")
 #define NO_PUBLIC_ACL    BLOCK("BlockPublicAcls")
@@ -583,9 +573,8 @@ START_TEST(a_block_refuses_only_new_public_settings)
         free_settings(&after);
     }
 }
-END_TEST
 
-START_TEST(a_switch_of_a_block_must_be_true_or_false)
+TEST(a_switch_of_a_block_must_be_true_or_false)
 {
     static const char vague[] = "<PublicAccessBlockConfiguration><BlockPublicAcls>yes</"
                                 "BlockPublicAcls></PublicAccessBlockConfiguration>";
@@ -594,25 +583,8 @@ START_TEST(a_switch_of_a_block_must_be_true_or_false)
 
     ck_assert(!public_access_kind.parse("b", vague, strlen(vague), &parsed, &error));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_acl_grants_unless_it_is_turned_off,
-        an_upload_gets_its_acl_only_if_acls_are_on,
-        an_admin_sets_the_acl_of_a_bucket_with_headers,
-        a_malformed_acl_is_refused,
-        a_writer_cannot_change_who_has_access_to_a_bucket,
-        a_private_acl_is_refused_if_anonymous_would_still_have_access,
-        the_settings_of_a_bucket_can_forbid_an_acl,
-        sharing_an_object_needs_permission_to_read_it_or_a_grant_to_change_its_acl,
-        only_an_admin_publishes_an_object_until_acls_are_on,
-        only_an_admin_creates_a_shared_bucket,
-        a_block_refuses_only_new_public_settings,
-        a_switch_of_a_block_must_be_true_or_false,
-        NULL};
-    Suite *suite = suite_create("master_access_acls");
-    suite_case(suite, "master_access_acls", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -166,7 +166,7 @@ static void expect_with_and_without_lock(const struct need *need, const char *ex
     expect_need(need, expected, row);
 }
 
-START_TEST(each_request_needs_its_action)
+TEST(each_request_needs_its_action)
 {
     FOR_EACH (need, needs) {
         /* The action is sufficient. A request for an object's record counts as a listing. */
@@ -183,9 +183,8 @@ START_TEST(each_request_needs_its_action)
                                      (struct row){.name = "all other actions", .aws = others.data});
     }
 }
-END_TEST
 
-START_TEST(each_request_needs_the_action_that_minio_checks_under_a_policy_from_minio)
+TEST(each_request_needs_the_action_that_minio_checks_under_a_policy_from_minio)
 {
     FOR_EACH (need, needs) {
         expect_with_and_without_lock(
@@ -198,9 +197,8 @@ START_TEST(each_request_needs_the_action_that_minio_checks_under_a_policy_from_m
             need, REFUSED, (struct row){.name = "a Deny of MinIO's action", .minio = denial.data});
     }
 }
-END_TEST
 
-START_TEST(each_request_needs_its_permission)
+TEST(each_request_needs_its_permission)
 {
     static const char *const senders[] = {"owner", "writer", "uploader", "reader",
                                           "cdn",   "home",   "stranger"};
@@ -213,9 +211,8 @@ START_TEST(each_request_needs_its_permission)
         }
     }
 }
-END_TEST
 
-START_TEST(a_stranger_needs_exactly_the_listed_grant_on_the_bucket_or_the_object)
+TEST(a_stranger_needs_exactly_the_listed_grant_on_the_bucket_or_the_object)
 {
     static const char *const grants[] = {"READ", "WRITE", "READ_ACP", "WRITE_ACP"};
 
@@ -237,24 +234,13 @@ START_TEST(a_stranger_needs_exactly_the_listed_grant_on_the_bucket_or_the_object
         }
     }
 }
-END_TEST
 
-START_TEST(bypassing_a_retention_needs_the_admin_permission)
+TEST(bypassing_a_retention_needs_the_admin_permission)
 {
     ck_assert(actions[ACTION_BypassGovernanceRetention].right == RIGHT_ADMIN);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        each_request_needs_its_action,
-        each_request_needs_the_action_that_minio_checks_under_a_policy_from_minio,
-        each_request_needs_its_permission,
-        a_stranger_needs_exactly_the_listed_grant_on_the_bucket_or_the_object,
-        bypassing_a_retention_needs_the_admin_permission,
-        NULL};
-    Suite *suite = suite_create("master_access_actions");
-    suite_case(suite, "master_access_actions", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -14,7 +14,7 @@ static void store_same_policy(struct s3 *s3)
         conclude(ALLOWED, NULL);
 }
 
-START_TEST(a_buckets_policy_allows_and_denies)
+TEST(a_buckets_policy_allows_and_denies)
 {
     static const struct row rows[] = {
         {.name = "a request is refused if nothing allows it",
@@ -55,9 +55,8 @@ START_TEST(a_buckets_policy_allows_and_denies)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(an_admin_can_undo_a_policy_that_denies_everything)
+TEST(an_admin_can_undo_a_policy_that_denies_everything)
 {
     static const struct row rows[] = {
         {.name = "an admin may read the policy",
@@ -100,9 +99,8 @@ START_TEST(an_admin_can_undo_a_policy_that_denies_everything)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_principal_names_a_user_and_covers_the_service_accounts_of_that_user)
+TEST(a_principal_names_a_user_and_covers_the_service_accounts_of_that_user)
 {
     static const struct row rows[] = {
         {.name = "the ARN of a user names that access key",
@@ -144,9 +142,8 @@ START_TEST(a_principal_names_a_user_and_covers_the_service_accounts_of_that_user
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(naming_the_only_version_evades_no_deny_and_gains_no_allow)
+TEST(naming_the_only_version_evades_no_deny_and_gains_no_allow)
 {
     static const struct row rows[] = {
         {.name = "a Deny of DeleteObject covers the only version",
@@ -170,9 +167,8 @@ START_TEST(naming_the_only_version_evades_no_deny_and_gains_no_allow)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_deny_for_unsigned_requests_also_stops_an_access_key_without_permissions)
+TEST(a_deny_for_unsigned_requests_also_stops_an_access_key_without_permissions)
 {
     static const struct row rows[] = {
         {.name = "the Deny stops an anonymous client",
@@ -209,9 +205,8 @@ START_TEST(a_deny_for_unsigned_requests_also_stops_an_access_key_without_permiss
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_public_access_block_affects_only_public_policies)
+TEST(a_public_access_block_affects_only_public_policies)
 {
     static const struct row rows[] = {
         {.name = "RestrictPublicBuckets turns a public policy off",
@@ -251,9 +246,8 @@ START_TEST(a_public_access_block_affects_only_public_policies)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(other_access_keys_share_the_reads_but_not_the_writes_of_anonymous)
+TEST(other_access_keys_share_the_reads_but_not_the_writes_of_anonymous)
 {
     static const struct row rows[] = {
         {.name = "an unsigned request has the permissions of anonymous",
@@ -306,9 +300,8 @@ START_TEST(other_access_keys_share_the_reads_but_not_the_writes_of_anonymous)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(the_policy_status_reports_each_way_in_which_a_bucket_can_be_public)
+TEST(the_policy_status_reports_each_way_in_which_a_bucket_can_be_public)
 {
     static const struct row rows[] = {
         {.name = "a public policy makes the bucket public",
@@ -346,12 +339,11 @@ START_TEST(the_policy_status_reports_each_way_in_which_a_bucket_can_be_public)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 /* `is_unknown` means that the master does not know the bucket's settings, and `is_restored` that
  * they may be outdated. With `is_revoked`, a follower learns only during the request that the
  * access key was removed. */
-START_TEST(a_master_grants_nothing_on_doubtful_settings)
+TEST(a_master_grants_nothing_on_doubtful_settings)
 {
     static const struct row rows[] = {
         {.name = "even root must try again while the settings are unknown",
@@ -423,9 +415,8 @@ START_TEST(a_master_grants_nothing_on_doubtful_settings)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(each_bucket_can_forbid_a_listing_across_buckets)
+TEST(each_bucket_can_forbid_a_listing_across_buckets)
 {
     static const struct row rows[] = {
         {.name = "one bucket's Deny of ListBucket stops the listing",
@@ -481,23 +472,8 @@ START_TEST(each_bucket_can_forbid_a_listing_across_buckets)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_buckets_policy_allows_and_denies,
-        an_admin_can_undo_a_policy_that_denies_everything,
-        a_principal_names_a_user_and_covers_the_service_accounts_of_that_user,
-        naming_the_only_version_evades_no_deny_and_gains_no_allow,
-        a_deny_for_unsigned_requests_also_stops_an_access_key_without_permissions,
-        a_public_access_block_affects_only_public_policies,
-        other_access_keys_share_the_reads_but_not_the_writes_of_anonymous,
-        the_policy_status_reports_each_way_in_which_a_bucket_can_be_public,
-        a_master_grants_nothing_on_doubtful_settings,
-        each_bucket_can_forbid_a_listing_across_buckets,
-        NULL};
-    Suite *suite = suite_create("master_access_bucket_policies");
-    suite_case(suite, "master_access_bucket_policies", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -9,7 +9,7 @@
  */
 #include "tests/flow/master/access_fixture.h"
 
-START_TEST(conditions_see_the_tags_of_the_object)
+TEST(conditions_see_the_tags_of_the_object)
 {
     static const struct row rows[] = {
         {.name = "an Allow for a tag admits a request for a tagged object",
@@ -63,9 +63,8 @@ START_TEST(conditions_see_the_tags_of_the_object)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(tags_that_cannot_be_read_never_help_a_request)
+TEST(tags_that_cannot_be_read_never_help_a_request)
 {
     static const struct row rows[] = {
         {.name = "an Allow of the bucket cannot be decided while the tags are unreadable",
@@ -126,9 +125,8 @@ START_TEST(tags_that_cannot_be_read_never_help_a_request)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(conditions_see_how_a_request_was_sent_and_by_whom)
+TEST(conditions_see_how_a_request_was_sent_and_by_whom)
 {
     static const struct row rows[] = {
         {.name = "authType matches an upload from a form",
@@ -168,10 +166,9 @@ START_TEST(conditions_see_how_a_request_was_sent_and_by_whom)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 /* The request comes from 10.1.2.3, on behalf of a browser at 10.9.9.9. */
-START_TEST(a_request_for_a_browser_must_be_allowed_from_both_addresses)
+TEST(a_request_for_a_browser_must_be_allowed_from_both_addresses)
 {
     static const struct row rows[] = {
         {.name = "an Allow for the browser's address alone is not enough",
@@ -197,9 +194,8 @@ START_TEST(a_request_for_a_browser_must_be_allowed_from_both_addresses)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(conditions_see_how_an_upload_is_encrypted)
+TEST(conditions_see_how_an_upload_is_encrypted)
 {
     static const struct row rows[] = {
         {.name = "an unencrypted upload is refused if the policy demands encryption",
@@ -281,17 +277,8 @@ START_TEST(conditions_see_how_an_upload_is_encrypted)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {conditions_see_the_tags_of_the_object,
-                                  tags_that_cannot_be_read_never_help_a_request,
-                                  conditions_see_how_a_request_was_sent_and_by_whom,
-                                  a_request_for_a_browser_must_be_allowed_from_both_addresses,
-                                  conditions_see_how_an_upload_is_encrypted,
-                                  NULL};
-    Suite *suite = suite_create("master_access_conditions");
-    suite_case(suite, "master_access_conditions", tests);
-    return suite_run(suite);
+    return run_tests();
 }

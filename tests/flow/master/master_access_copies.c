@@ -15,7 +15,7 @@ static void check_native_copy(struct s3 *s3)
         conclude(ALLOWED, NULL);
 }
 
-START_TEST(a_copy_reads_its_source_and_moves_its_tags)
+TEST(a_copy_reads_its_source_and_moves_its_tags)
 {
 #define NO_QUERY ""
 #define ALLOW_COPY_WITH(read)                                                                      \
@@ -118,9 +118,8 @@ START_TEST(a_copy_reads_its_source_and_moves_its_tags)
         expect(&row);
     }
 }
-END_TEST
 
-START_TEST(a_reader_cannot_copy)
+TEST(a_reader_cannot_copy)
 {
     /* A copy is also a write. */
     expect(&(struct row){.name = "a reader cannot write the new object",
@@ -129,11 +128,10 @@ START_TEST(a_reader_cannot_copy)
                          .by = "reader",
                          .api = NATIVE});
 }
-END_TEST
 
 /* A ticket is a signature in a redirect URL, which authorizes that one request. `ticket` names the
  * access key that holds it, and the ticket of "forger" is invalid. */
-START_TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
+TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
 {
     static const struct row rows[] = {
         {.name = "a ticket overrides the bucket's Deny",
@@ -187,13 +185,8 @@ START_TEST(a_ticket_does_not_cover_tags_that_its_holder_may_not_copy)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_copy_reads_its_source_and_moves_its_tags, a_reader_cannot_copy,
-                                  a_ticket_does_not_cover_tags_that_its_holder_may_not_copy, NULL};
-    Suite *suite = suite_create("master_access_copies");
-    suite_case(suite, "master_access_copies", tests);
-    return suite_run(suite);
+    return run_tests();
 }

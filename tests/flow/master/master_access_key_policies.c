@@ -17,7 +17,7 @@ static void list_buckets(struct s3 *s3)
     conclude(s3_policies_show(s3, "/b/", strlen("/b/")) ? "shown" : "hidden", NULL);
 }
 
-START_TEST(an_access_key_with_policies_needs_an_allow_and_no_deny_in_them)
+TEST(an_access_key_with_policies_needs_an_allow_and_no_deny_in_them)
 {
     static const struct row rows[] = {
         {.name = "an Allow in the first of two policies suffices",
@@ -75,9 +75,8 @@ START_TEST(an_access_key_with_policies_needs_an_allow_and_no_deny_in_them)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_service_account_or_a_session_never_has_more_permissions_than_its_parent)
+TEST(a_service_account_or_a_session_never_has_more_permissions_than_its_parent)
 {
     static const struct row rows[] = {
         {.name = "aws:username is the name of a service account's parent",
@@ -128,9 +127,8 @@ START_TEST(a_service_account_or_a_session_never_has_more_permissions_than_its_pa
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(the_policies_decide_which_buckets_list_buckets_shows)
+TEST(the_policies_decide_which_buckets_list_buckets_shows)
 {
     static const struct row rows[] = {
         {.name = "an unsigned ListBuckets is refused",
@@ -179,15 +177,8 @@ START_TEST(the_policies_decide_which_buckets_list_buckets_shows)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_access_key_with_policies_needs_an_allow_and_no_deny_in_them,
-        a_service_account_or_a_session_never_has_more_permissions_than_its_parent,
-        the_policies_decide_which_buckets_list_buckets_shows, NULL};
-    Suite *suite = suite_create("master_access_key_policies");
-    suite_case(suite, "master_access_key_policies", tests);
-    return suite_run(suite);
+    return run_tests();
 }

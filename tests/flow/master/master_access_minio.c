@@ -15,7 +15,7 @@ static void set_red_tag(struct s3 *s3)
         conclude(ALLOWED, NULL);
 }
 
-START_TEST(a_policy_from_minio_keeps_its_meaning)
+TEST(a_policy_from_minio_keeps_its_meaning)
 {
     static const struct row rows[] = {
         {.name = "DeleteObject also covers versions",
@@ -69,9 +69,8 @@ START_TEST(a_policy_from_minio_keeps_its_meaning)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_deny_with_not_action_from_minio_spares_fewer_requests_than_it_lists)
+TEST(a_deny_with_not_action_from_minio_spares_fewer_requests_than_it_lists)
 {
     static const struct row rows[] = {
         {.name = "an exception for DeleteObject does not spare the deletion of a version",
@@ -99,9 +98,8 @@ START_TEST(a_deny_with_not_action_from_minio_spares_fewer_requests_than_it_lists
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_statement_from_minio_may_have_both_action_and_not_action)
+TEST(a_statement_from_minio_may_have_both_action_and_not_action)
 {
     static const struct row rows[] = {
         {.name = "an action that is only in Action is allowed",
@@ -125,9 +123,8 @@ START_TEST(a_statement_from_minio_may_have_both_action_and_not_action)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_wildcard_from_minio_does_not_allow_setting_the_acl_of_an_object)
+TEST(a_wildcard_from_minio_does_not_allow_setting_the_acl_of_an_object)
 {
     static const struct row rows[] = {
         {.name = "PutObject* does not allow setting an ACL",
@@ -158,9 +155,8 @@ START_TEST(a_wildcard_from_minio_does_not_allow_setting_the_acl_of_an_object)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(tags_and_principals_follow_the_rules_of_minio_in_its_policies)
+TEST(tags_and_principals_follow_the_rules_of_minio_in_its_policies)
 {
     static const struct row rows[] = {
         {.name = "PutObject covers the tags of an upload",
@@ -217,18 +213,8 @@ START_TEST(tags_and_principals_follow_the_rules_of_minio_in_its_policies)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_policy_from_minio_keeps_its_meaning,
-        a_deny_with_not_action_from_minio_spares_fewer_requests_than_it_lists,
-        a_statement_from_minio_may_have_both_action_and_not_action,
-        a_wildcard_from_minio_does_not_allow_setting_the_acl_of_an_object,
-        tags_and_principals_follow_the_rules_of_minio_in_its_policies,
-        NULL};
-    Suite *suite = suite_create("master_access_minio");
-    suite_case(suite, "master_access_minio", tests);
-    return suite_run(suite);
+    return run_tests();
 }

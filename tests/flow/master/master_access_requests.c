@@ -13,7 +13,7 @@ static void check_import(struct s3 *s3)
     conclude(s3_may_import(s3) ? ALLOWED : REFUSED, NULL);
 }
 
-START_TEST(some_reads_need_more_or_less_than_their_action)
+TEST(some_reads_need_more_or_less_than_their_action)
 {
     static const struct row rows[] = {
         {.name = "a download may name the only version",
@@ -42,9 +42,8 @@ START_TEST(some_reads_need_more_or_less_than_their_action)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_policy_needs_an_admin_but_an_absent_or_empty_setting_needs_less)
+TEST(a_policy_needs_an_admin_but_an_absent_or_empty_setting_needs_less)
 {
     static const struct row rows[] = {
         {.name = "a downloader learns that there is no policy",
@@ -105,9 +104,8 @@ START_TEST(a_policy_needs_an_admin_but_an_absent_or_empty_setting_needs_less)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_writer_cannot_delete_a_bucket_whose_settings_protect_or_share_it)
+TEST(a_writer_cannot_delete_a_bucket_whose_settings_protect_or_share_it)
 {
     static const struct row rows[] = {
         {.name = "a writer cannot delete a bucket with a policy",
@@ -146,9 +144,8 @@ START_TEST(a_writer_cannot_delete_a_bucket_whose_settings_protect_or_share_it)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_batch_of_deletions_needs_a_permission_for_some_of_the_objects)
+TEST(a_batch_of_deletions_needs_a_permission_for_some_of_the_objects)
 {
     static const struct row rows[] = {
         {.name = "an access key that may write one prefix may send a batch",
@@ -169,9 +166,8 @@ START_TEST(a_batch_of_deletions_needs_a_permission_for_some_of_the_objects)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(an_upload_needs_a_further_action_for_each_property_that_it_sets)
+TEST(an_upload_needs_a_further_action_for_each_property_that_it_sets)
 {
     static const struct row rows[] = {
         {.name = "an upload with tags needs PutObjectTagging",
@@ -205,9 +201,8 @@ START_TEST(an_upload_needs_a_further_action_for_each_property_that_it_sets)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_native_upload_that_would_create_its_bucket_needs_create_bucket)
+TEST(a_native_upload_that_would_create_its_bucket_needs_create_bucket)
 {
     static const struct row rows[] = {
         {.name = "an upload to a new bucket is refused without CreateBucket",
@@ -239,9 +234,8 @@ START_TEST(a_native_upload_that_would_create_its_bucket_needs_create_bucket)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(an_import_needs_the_permissions_for_the_settings_that_it_bypasses)
+TEST(an_import_needs_the_permissions_for_the_settings_that_it_bypasses)
 {
     static const struct row rows[] = {
         {.name = "the bucket's admin may import",
@@ -269,9 +263,8 @@ START_TEST(an_import_needs_the_permissions_for_the_settings_that_it_bypasses)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_signature_of_version_2_cannot_select_a_setting_that_it_does_not_cover)
+TEST(a_signature_of_version_2_cannot_select_a_setting_that_it_does_not_cover)
 {
     static const struct row rows[] = {
         {.name = "a signature of version 2 does not cover ?publicAccessBlock",
@@ -283,11 +276,10 @@ START_TEST(a_signature_of_version_2_cannot_select_a_setting_that_it_does_not_cov
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 /* The internal key /admin/s3/c/BUCKET holds the settings of a bucket, and /admin/s3/c/admin holds
  * the access keys. "%61" is an escaped "a". */
-START_TEST(only_the_listed_senders_may_use_a_route_of_the_store)
+TEST(only_the_listed_senders_may_use_a_route_of_the_store)
 {
     static const struct {
         const char *request, *senders;
@@ -334,9 +326,8 @@ START_TEST(only_the_listed_senders_may_use_a_route_of_the_store)
                              .api = NATIVE});
     }
 }
-END_TEST
 
-START_TEST(escaping_a_letter_does_not_turn_an_internal_key_into_a_public_object)
+TEST(escaping_a_letter_does_not_turn_an_internal_key_into_a_public_object)
 {
     expect(&(struct row){.name = "the escaped path of an internal key is not public",
                          .outcome = REFUSED,
@@ -344,9 +335,8 @@ START_TEST(escaping_a_letter_does_not_turn_an_internal_key_into_a_public_object)
                          .anonymous = "read",
                          .api = NATIVE});
 }
-END_TEST
 
-START_TEST(a_missing_object_is_hidden_from_those_who_may_not_list)
+TEST(a_missing_object_is_hidden_from_those_who_may_not_list)
 {
     static const struct row rows[] = {
         {.name = "the object is hidden if a policy allows only reading",
@@ -425,9 +415,8 @@ START_TEST(a_missing_object_is_hidden_from_those_who_may_not_list)
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
-START_TEST(a_password_that_a_browser_sends_for_a_page_of_another_origin_is_refused)
+TEST(a_password_that_a_browser_sends_for_a_page_of_another_origin_is_refused)
 {
     static const struct row rows[] = {
         {.name = "root's password is refused if the page has another origin",
@@ -441,25 +430,8 @@ START_TEST(a_password_that_a_browser_sends_for_a_page_of_another_origin_is_refus
     FOR_EACH (row, rows)
         expect(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        some_reads_need_more_or_less_than_their_action,
-        a_policy_needs_an_admin_but_an_absent_or_empty_setting_needs_less,
-        a_writer_cannot_delete_a_bucket_whose_settings_protect_or_share_it,
-        a_batch_of_deletions_needs_a_permission_for_some_of_the_objects,
-        an_upload_needs_a_further_action_for_each_property_that_it_sets,
-        a_native_upload_that_would_create_its_bucket_needs_create_bucket,
-        an_import_needs_the_permissions_for_the_settings_that_it_bypasses,
-        a_signature_of_version_2_cannot_select_a_setting_that_it_does_not_cover,
-        only_the_listed_senders_may_use_a_route_of_the_store,
-        escaping_a_letter_does_not_turn_an_internal_key_into_a_public_object,
-        a_missing_object_is_hidden_from_those_who_may_not_list,
-        a_password_that_a_browser_sends_for_a_page_of_another_origin_is_refused,
-        NULL};
-    Suite *suite = suite_create("master_access_requests");
-    suite_case(suite, "master_access_requests", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -23,8 +23,7 @@
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/sign_in_secret.h"
-#include "master/shards/old_servers.h"
-#include "master/shards/settings_copies.h"
+#include "master/shards/upgrade.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
@@ -102,6 +101,11 @@ uint64_t clock_earliest_ms(const struct master *master UNUSED)
     return 0;
 }
 
+enum status upgrade_check(struct master *master UNUSED, struct buf *why UNUSED)
+{
+    return ST_OK;
+}
+
 const char *cluster_why_no_index(struct cluster *cluster UNUSED)
 {
     return NULL;
@@ -127,14 +131,6 @@ enum status settings_change(struct worker *worker UNUSED, const char *request_id
     pending.done = done;
     pending.arg = arg;
     pending.after.text[SETTING_ACCOUNTS] = strdup(change->text[SETTING_ACCOUNTS]);
-    return ST_OK;
-}
-
-/* Another shard refuses every copy. */
-enum status settings_spread(struct worker *worker UNUSED, const char *bucket UNUSED,
-                            settings_copied *done, void *arg)
-{
-    done(arg, ST_SHARD_UNAVAILABLE);
     return ST_OK;
 }
 
@@ -237,7 +233,7 @@ static void assert_in_force(const char *name, const char *expected)
 
 /* --- The tests --- */
 
-START_TEST(accounts_that_may_be_outdated_grant_nothing)
+TEST(accounts_that_may_be_outdated_grant_nothing)
 {
     static const struct {
         const char *name, *table, *file;
@@ -320,10 +316,9 @@ START_TEST(accounts_that_may_be_outdated_grant_nothing)
         assert_cause(row->name, credentials_why_incomplete(fake_master.credentials), row->cause);
     }
 }
-END_TEST
 
 /* The user has the built-in policy "readwrite". A stored policy of that name takes precedence. */
-START_TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
+TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
 {
 #define USER     "own 3 download #+iam policies=readwrite\n"
 #define STRICTER "policy#readwrite none download #+iam document={}\n"
@@ -374,9 +369,8 @@ START_TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
         account_release(user);
     }
 }
-END_TEST
 
-START_TEST(a_reload_revokes_at_once)
+TEST(a_reload_revokes_at_once)
 {
     SCOPED_BUF why = BUF_INIT;
     restart_master(NO_TABLE, INTACT, "a 1 read\n" OWN_FILE, SOURCE_SEPARATE);
@@ -386,7 +380,6 @@ START_TEST(a_reload_revokes_at_once)
 
     assert_in_force("after the reload", "own");
 }
-END_TEST
 
 /* accounts_catch_up() calls this to retry the lookup. It returns false if it does not catch up. */
 static void find_own(void *account)
@@ -394,7 +387,7 @@ static void find_own(void *account)
     ck_assert(credentials_find(fake_master.credentials, "own", account));
 }
 
-START_TEST(a_follower_notices_new_and_revoked_accounts)
+TEST(a_follower_notices_new_and_revoked_accounts)
 {
     struct account *account = NULL;
     restart_master(TABLE, INTACT, NO_FILE, SOURCE_SEPARATE);
@@ -413,9 +406,8 @@ START_TEST(a_follower_notices_new_and_revoked_accounts)
     ck_assert(!accounts_confirm(&fake_master, account));
     account_release(account);
 }
-END_TEST
 
-START_TEST(after_a_new_cluster_secret_a_master_catches_up_first)
+TEST(after_a_new_cluster_secret_a_master_catches_up_first)
 {
     static const struct {
         const char *name, *in_force;
@@ -452,7 +444,6 @@ START_TEST(after_a_new_cluster_secret_a_master_catches_up_first)
         assert_in_force(row->name, "a b own");
     }
 }
-END_TEST
 
 /* This edit revokes the account "a". */
 static enum status revoke_account_a(void *arg UNUSED, struct account_table *table,
@@ -469,7 +460,7 @@ static void record_result(void *arg, enum status st, const char *why UNUSED,
     note("done");
 }
 
-START_TEST(a_revocation_succeeds_only_if_it_is_stored)
+TEST(a_revocation_succeeds_only_if_it_is_stored)
 {
     static const struct {
         const char *name, *table, *in_force;
@@ -553,37 +544,6 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
         assert_in_force(row->name, row->in_force);
     }
 }
-END_TEST
-
-/* The reserve is space for a table beyond ACCOUNTS_TABLE_MAX. This table is that large, and "a" is
- * removed already. The request changes nothing, but must fail until the other shard has accepted
- * the table. */
-START_TEST(a_repeated_revocation_fails_while_a_shard_refuses_the_reserve)
-{
-    SCOPED_BUF table = BUF_INIT;
-    buf_adds(&table, "100 0\n100 0 0 a\n");
-    const int secret_length = 200;
-    for (int i = 0; i < ACCOUNTS_TABLE_MAX / secret_length; i++)
-        buf_addf(&table, "50 0 0 user%d %0*d read\n", i, secret_length, i);
-    restart_master(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
-
-    enum status st = ST_OK;
-    struct accounts_change change = {
-        .worker = &fake_worker, .edit = revoke_account_a, .done = record_result, .arg = &st};
-    ck_assert(!accounts_change(&change));
-    loop_turns();
-    ck_trace("done ");
-    ck_assert_int_eq(st, ST_SHARD_UNAVAILABLE);
-}
-END_TEST
-
-static unsigned old_shard; /* A shard whose release has no reserve, or 0 if there is none. */
-
-FAKE(unsigned, old_servers_shard_without, const struct master *master UNUSED, unsigned needed)
-{
-    ck_assert_uint_eq(needed, ABILITY_KEY_RESERVE);
-    return old_shard;
-}
 
 /* Gives every account a secret key of 32 characters, which makes the table grow. */
 static enum status rotate_all(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
@@ -597,40 +557,20 @@ static enum status rotate_all(void *arg UNUSED, struct account_table *table, str
     return ST_OK;
 }
 
-START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
+/* The reserve is space for a table beyond ACCOUNTS_TABLE_MAX. */
+TEST(a_rotation_or_a_removal_may_use_the_reserve)
 {
     static const struct {
         const char *name;
         size_t size_percent; /* The table's size, relative to ACCOUNTS_TABLE_MAX. */
-        unsigned old_shard;
         enum status (*edit)(void *arg, struct account_table *table, struct buf *why);
-        enum status st;
     } rows[] = {
-        {.name = "a rotation that needs the reserve",
-         .size_percent = 95,
-         .old_shard = 2,
-         .edit = rotate_all,
-         .st = ST_TOO_LARGE},
-        {.name = "the same after the upgrade",
-         .size_percent = 95,
-         .old_shard = 0,
-         .edit = rotate_all,
-         .st = ST_OK},
-        {.name = "a rotation that fits",
-         .size_percent = 10,
-         .old_shard = 2,
-         .edit = rotate_all,
-         .st = ST_OK},
-        {.name = "a removal",
-         .size_percent = 95,
-         .old_shard = 2,
-         .edit = revoke_account_a,
-         .st = ST_OK},
+        {.name = "a rotation that needs the reserve", .size_percent = 95, .edit = rotate_all},
+        {.name = "a rotation that fits", .size_percent = 10, .edit = rotate_all},
+        {.name = "a removal", .size_percent = 95, .edit = revoke_account_a},
         {.name = "a removal from a table that is too large already",
          .size_percent = 110,
-         .old_shard = 2,
-         .edit = revoke_account_a,
-         .st = ST_OK},
+         .edit = revoke_account_a},
     };
     FOR_EACH (row, rows) {
         SCOPED_BUF table = BUF_INIT;
@@ -638,9 +578,8 @@ START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
         for (int i = 0; table.len < ACCOUNTS_TABLE_MAX * row->size_percent / 100; i++)
             buf_addf(&table, "1800000000000 0 0 user%d 1 read /%0300d\n", i, i);
         restart_master(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
-        old_shard = row->old_shard;
 
-        enum status st = ST_OK;
+        enum status st = ST_BUSY;
         uint64_t number_before = settings.number;
         struct accounts_change change = {
             .worker = &fake_worker, .edit = row->edit, .done = record_result, .arg = &st};
@@ -650,17 +589,15 @@ START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
             complete_change(ST_OK);
         }
         ck_trace("done ");
-        ck_row(st == row->st);
-        uint64_t tables_stored = settings.number - number_before;
-        ck_row(tables_stored == (row->st == ST_OK ? 1 : 0));
+        ck_row(st == ST_OK);
+        ck_row(settings.number == number_before + 1);
     }
 }
-END_TEST
 
 /* Replacing the sign-in secret ends all OpenID Connect sessions. The table "0 0" is empty. A table
  * whose revision is its horizon plus one is provisional: it was restored from a mirror, and a newer
  * mirror may still replace it. */
-START_TEST(the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_one)
+TEST(the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_one)
 {
 #define OLD_SECRET WEB_SECRET_ENTRY " old download"
     static const struct {
@@ -709,20 +646,8 @@ START_TEST(the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_on
         account_table_free(&table);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {accounts_that_may_be_outdated_grant_nothing, 1},
-        {a_built_in_policy_is_suspended_while_a_stricter_one_may_exist, 1},
-        {a_reload_revokes_at_once, 1},
-        {a_follower_notices_new_and_revoked_accounts, 1},
-        {after_a_new_cluster_secret_a_master_catches_up_first, 1},
-        {a_revocation_succeeds_only_if_it_is_stored, 1},
-        {a_repeated_revocation_fails_while_a_shard_refuses_the_reserve, 1},
-        {the_table_stays_within_the_limit_of_an_old_shard, 1},
-        {the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_one, 1},
-        {NULL, 0}};
-    return play_all("master_accounts", tests, be_quiet, stop);
+    return run_tests_with_fixture(be_quiet, stop);
 }

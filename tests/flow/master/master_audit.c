@@ -254,7 +254,7 @@ static void master_restarts(uint64_t down_ms)
     pool_runs();
 }
 
-START_TEST(a_round)
+TEST(a_round)
 {
     /* All replicas of a key are checked at once, while the search for orphans runs. */
     first_key_is_asked();
@@ -284,9 +284,8 @@ START_TEST(a_round)
     pool_runs();
     copies_are(well);
 }
-END_TEST
 
-START_TEST(incomplete_passes_become_rare)
+TEST(incomplete_passes_become_rare)
 {
     walk.cannot_start = true;
     keys_are(0, "v1:1");
@@ -300,9 +299,8 @@ START_TEST(incomplete_passes_become_rare)
     }
     pool_runs();
 }
-END_TEST
 
-START_TEST(zero_days_means_only_on_request)
+TEST(zero_days_means_only_on_request)
 {
     fake_config.audit_days = 0;
     master_restarts(0);
@@ -315,10 +313,9 @@ START_TEST(zero_days_means_only_on_request)
     time_passes(ROUND_MS + ROUND_MS);
     ck_assert(!pool.count && !report().running);
 }
-END_TEST
 
 /* The census finishes after the pass has begun. In 27 days, 10^8 keys are 42.9 per second. */
-START_TEST(the_pace_follows_the_size_of_the_store)
+LOOP_TEST(the_pace_follows_the_size_of_the_store, 2)
 {
     uint64_t scale = _i ? 10 : 1;
     fake_cursor.count = 999999;
@@ -330,10 +327,9 @@ START_TEST(the_pace_follows_the_size_of_the_store)
     ck_assert_double_eq_tol((double)walk.allowed, 4.287 * (double)scale, 1.1);
     ck_assert(!report().behind && saves == 1 && saved.in_pass);
 }
-END_TEST
 
 /* The hours are ten minutes long, and begin in an hour. Each day does a 27th of the pass. */
-START_TEST(a_pass_keeps_to_the_wake_hours)
+TEST(a_pass_keeps_to_the_wake_hours)
 {
     enum { KEYS = 270000, HOURS_MS = 10 * 60000 };
     fake_cursor.count = keys.counted = KEYS;
@@ -366,9 +362,8 @@ START_TEST(a_pass_keeps_to_the_wake_hours)
     fake_cursor.count = 0;
     master_restarts(0);
 }
-END_TEST
 
-START_TEST(a_master_that_is_off_in_the_wake_hours_is_behind)
+TEST(a_master_that_is_off_in_the_wake_hours_is_behind)
 {
     uint64_t start_ms = loop_wall_ms() + (uint64_t)12 * ROUND_MS;
     fake_wake_hours = (struct wake_hours){(uint16_t)(start_ms / 60000 % WAKE_DAY_MINUTES), 10};
@@ -380,10 +375,9 @@ START_TEST(a_master_that_is_off_in_the_wake_hours_is_behind)
         master_restarts((uint64_t)16 * 24 * ROUND_MS);
     }
 }
-END_TEST
 
 /* After an outage of one day it catches up, and after four days it also reports being behind. */
-START_TEST(a_pass_resumes_after_a_restart)
+LOOP_TEST(a_pass_resumes_after_a_restart, 2)
 {
     uint64_t days = _i ? 4 : 1;
     fake_cursor.count = 999999;
@@ -412,9 +406,8 @@ START_TEST(a_pass_resumes_after_a_restart)
     ck_assert(asks.asked == 3000 && report().keys == 3000 && report().files == 5 + 9);
     ck_assert(report().rounds == 1 && !report().behind && !saved.in_pass);
 }
-END_TEST
 
-START_TEST(a_wrong_clock_does_not_remove_the_pace)
+TEST(a_wrong_clock_does_not_remove_the_pace)
 {
     fake_cursor.count = 999999;
     keys.counted = 100000000;
@@ -426,9 +419,8 @@ START_TEST(a_wrong_clock_does_not_remove_the_pace)
     steps_pass(4);
     ck_assert_double_eq_tol((double)(report().keys - before), 42.87 * 31, 5);
 }
-END_TEST
 
-START_TEST(a_requested_pass_resumes_at_full_speed)
+TEST(a_requested_pass_resumes_at_full_speed)
 {
     fake_config.audit_days = 0;
     fake_cursor.count = 100;
@@ -440,7 +432,6 @@ START_TEST(a_requested_pass_resumes_at_full_speed)
     walk_ends();
     ck_assert(asks.asked == 100 && report().rounds == 1);
 }
-END_TEST
 
 static bool is_leader;
 
@@ -449,7 +440,7 @@ static bool may_write(struct cluster *cluster UNUSED)
     return is_leader;
 }
 
-START_TEST(a_follower_keeps_its_position)
+TEST(a_follower_keeps_its_position)
 {
     fake_master.cluster = (struct cluster *)(void *)&is_leader;
     fake_master.may_write = may_write;
@@ -472,9 +463,8 @@ START_TEST(a_follower_keeps_its_position)
     walk_ends();
     ck_assert(asks.asked == 2 && report().rounds == 1);
 }
-END_TEST
 
-START_TEST(what_is_suspect)
+LOOP_TEST(what_is_suspect, 7)
 {
     static const struct {
         struct fanout_response answer;
@@ -497,18 +487,16 @@ START_TEST(what_is_suspect)
     time_passes(PACE_MS);
     ck_assert_uint_eq(asks.count, 1); /* The audit has moved on to the next key. */
 }
-END_TEST
 
-START_TEST(only_volumes_that_can_tell)
+LOOP_TEST(only_volumes_that_can_tell, 3)
 {
     static const enum volume_state states[] = {VOLUME_UNKNOWN, VOLUME_DOWN, VOLUME_FOREIGN};
     fake_volumes[1].state = states[_i];
     first_key_is_asked();
     ck_trace("v1:1 v3:1 ");
 }
-END_TEST
 
-START_TEST(keys_that_are_gone_or_cannot_be_read)
+LOOP_TEST(keys_that_are_gone_or_cannot_be_read, 2)
 {
     keys.get_fails = _i ? ST_CORRUPT : ST_NOT_FOUND;
     time_passes(FIRST_MS);
@@ -517,9 +505,8 @@ START_TEST(keys_that_are_gone_or_cannot_be_read)
     walk_ends();
     ck_assert(asks.asked == 0 && report().keys == 0 && report().rounds == 1);
 }
-END_TEST
 
-START_TEST(demanded)
+TEST(demanded)
 {
     fake_cursor.count = PAGE + 20;
     is_demanded();
@@ -531,10 +518,9 @@ START_TEST(demanded)
     walk_ends();
     ck_assert(!report().running && !report().forced && report().rounds == 1);
 }
-END_TEST
 
 /* A background pass gives way, whereas a requested one is finished first. */
-START_TEST(demanded_meanwhile)
+LOOP_TEST(demanded_meanwhile, 2)
 {
     if (_i)
         is_demanded();
@@ -557,9 +543,8 @@ START_TEST(demanded_meanwhile)
     walk_ends();
     ck_assert(!report().running && report().rounds == 1 + (unsigned)_i && report().suspects == 2);
 }
-END_TEST
 
-START_TEST(the_pool_is_full)
+TEST(the_pool_is_full)
 {
     pool.full = true;
     time_passes(FIRST_MS);
@@ -571,10 +556,9 @@ START_TEST(the_pool_is_full)
     pool_runs();
     copies_are(well);
 }
-END_TEST
 
 /* The keys that were read are still checked, but the round does not count as complete. */
-START_TEST(a_round_breaks_off)
+LOOP_TEST(a_round_breaks_off, 2)
 {
     fake_cursor.count = PAGE + 1;
     fake_cursor.fails = _i ? ST_OK : ST_IO;
@@ -592,11 +576,10 @@ START_TEST(a_round_breaks_off)
     ck_assert_uint_eq(pool.count, 1);
     pool_runs();
 }
-END_TEST
 
 /* The audit is stopped while it waits, loads its position, sends requests, pauses, flags a key, or
  * searches for orphans. It must then begin nothing else. */
-START_TEST(stopped)
+LOOP_TEST(stopped, 6)
 {
     fake_cursor.count = _i == 5 ? 0 : 2;
     time_passes(_i == 0 ? 0 : FIRST_MS);
@@ -619,7 +602,6 @@ START_TEST(stopped)
     time_passes(ROUND_MS + FIRST_MS);
     ck_assert(audit_idle(audit) && !pool.count && !asks.count && report().rounds == 0);
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -643,34 +625,13 @@ static void play_without_memory(unsigned k)
     audit = NULL;
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     audit_free(audit);
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_round, 1},
-                                   {incomplete_passes_become_rare, 1},
-                                   {zero_days_means_only_on_request, 1},
-                                   {the_pace_follows_the_size_of_the_store, 2},
-                                   {a_pass_keeps_to_the_wake_hours, 1},
-                                   {a_master_that_is_off_in_the_wake_hours_is_behind, 1},
-                                   {a_pass_resumes_after_a_restart, 2},
-                                   {a_wrong_clock_does_not_remove_the_pace, 1},
-                                   {a_requested_pass_resumes_at_full_speed, 1},
-                                   {a_follower_keeps_its_position, 1},
-                                   {what_is_suspect, 7},
-                                   {only_volumes_that_can_tell, 3},
-                                   {keys_that_are_gone_or_cannot_be_read, 2},
-                                   {demanded, 1},
-                                   {demanded_meanwhile, 2},
-                                   {the_pool_is_full, 1},
-                                   {a_round_breaks_off, 2},
-                                   {stopped, 6},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_audit", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

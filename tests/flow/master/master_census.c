@@ -165,7 +165,7 @@ static void run_for(uint64_t ms)
     }
 }
 
-START_TEST(a_count_reads_each_key_once)
+TEST(a_count_reads_each_key_once)
 {
     ck_assert(!report().complete);
     run_for(COUNT_MS);
@@ -177,7 +177,6 @@ START_TEST(a_count_reads_each_key_once)
     ck_assert_uint_eq(census_below(&result.count, 3), 0);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
-END_TEST
 
 static void assert_no_size_is_counted(void)
 {
@@ -187,7 +186,7 @@ static void assert_no_size_is_counted(void)
     ck_assert_uint_eq(report().bytes, 0);
 }
 
-START_TEST(keys_without_metadata_have_no_size)
+TEST(keys_without_metadata_have_no_size)
 {
     metadata_of_each_key = NULL;
 
@@ -195,9 +194,8 @@ START_TEST(keys_without_metadata_have_no_size)
 
     assert_no_size_is_counted();
 }
-END_TEST
 
-START_TEST(a_size_from_another_generation_is_not_counted)
+TEST(a_size_from_another_generation_is_not_counted)
 {
     /* The keys have generation 0, so metadata for generation 5 does not describe them. */
     metadata_of_each_key = "I1 5 7 1 \n";
@@ -206,9 +204,8 @@ START_TEST(a_size_from_another_generation_is_not_counted)
 
     assert_no_size_is_counted();
 }
-END_TEST
 
-START_TEST(the_index_is_read_again_only_after_it_has_changed)
+TEST(the_index_is_read_again_only_after_it_has_changed)
 {
     run_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
@@ -222,7 +219,6 @@ START_TEST(the_index_is_read_again_only_after_it_has_changed)
     ck_assert_uint_eq(fake_cursor.read, KEYS + KEYS + 1);
     ck_assert_uint_eq(report().keys, LIVE_KEYS); /* The new key is unlinked. */
 }
-END_TEST
 
 static void assert_replicas_per_key(unsigned replicas)
 {
@@ -234,7 +230,7 @@ static void assert_replicas_per_key(unsigned replicas)
     ck_assert_uint_eq(result.count.replicas[replicas], result.keys);
 }
 
-START_TEST(volumes_fail_and_return_without_a_new_count)
+TEST(volumes_fail_and_return_without_a_new_count)
 {
     run_for(COUNT_MS);
 
@@ -254,9 +250,8 @@ START_TEST(volumes_fail_and_return_without_a_new_count)
     run_for(LONG_MS);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
-END_TEST
 
-START_TEST(the_first_count_continues_after_a_volume_fails)
+TEST(the_first_count_continues_after_a_volume_fails)
 {
     while (!report().count.keys)
         run_for(STEP_MS);
@@ -266,9 +261,8 @@ START_TEST(the_first_count_continues_after_a_volume_fails)
     assert_replicas_per_key(2);
     ck_assert_uint_eq(fake_cursor.read, KEYS);
 }
-END_TEST
 
-START_TEST(a_small_index_that_has_changed_is_counted_again)
+TEST(a_small_index_that_has_changed_is_counted_again)
 {
     run_for(1500);
     index_changes++;
@@ -278,7 +272,6 @@ START_TEST(a_small_index_that_has_changed_is_counted_again)
         run_for(STEP_MS);
     assert_replicas_per_key(2);
 }
-END_TEST
 
 static bool never_leads(struct cluster *cluster UNUSED)
 {
@@ -286,7 +279,7 @@ static bool never_leads(struct cluster *cluster UNUSED)
 }
 
 /* A follower sees the leader's repairs only as changes to its index. */
-START_TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
+TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
 {
     fake_worker.master->cluster = (struct cluster *)&census; /* Any pointer will do. */
     fake_worker.master->may_write = never_leads;
@@ -316,7 +309,6 @@ START_TEST(a_follower_does_not_vouch_for_a_count_from_before_a_repair)
     ck_assert(report().complete);
     ck_assert(report().count.doubtful);
 }
-END_TEST
 
 /* Completes one count, changes the index, and returns when the second count has read some keys. */
 static void begin_second_count(const char *other_record)
@@ -333,7 +325,7 @@ static void begin_second_count(const char *other_record)
 }
 
 /* `larder repair --wait` must not succeed just before `larder status` begins to fail. */
-START_TEST(a_repair_waits_for_a_count_that_has_found_under_replicated_keys)
+TEST(a_repair_waits_for_a_count_that_has_found_under_replicated_keys)
 {
     begin_second_count(TWO_REPLICAS);
 
@@ -344,9 +336,8 @@ START_TEST(a_repair_waits_for_a_count_that_has_found_under_replicated_keys)
     ck_assert(report().complete);
     ck_assert_uint_eq(report().count.replicas[2], KEYS / OTHER_EVERY);
 }
-END_TEST
 
-START_TEST(a_repair_does_not_wait_for_a_count_that_has_found_nothing_wrong)
+TEST(a_repair_does_not_wait_for_a_count_that_has_found_nothing_wrong)
 {
     begin_second_count(UNLINKED);
 
@@ -357,9 +348,8 @@ START_TEST(a_repair_does_not_wait_for_a_count_that_has_found_nothing_wrong)
     ck_assert(report().complete);
     ck_assert_uint_eq(report().count.replicas[2], 0);
 }
-END_TEST
 
-START_TEST(only_the_first_count_runs_at_full_speed)
+TEST(only_the_first_count_runs_at_full_speed)
 {
     fake_cursor.count = MANY_KEYS;
     ms_per_10000_keys = 100;
@@ -386,7 +376,6 @@ START_TEST(only_the_first_count_runs_at_full_speed)
     ck_assert_uint_eq(report().age_ms, 0);
     ck_assert_uint_eq(fake_cursor.read, MANY_KEYS + MANY_KEYS);
 }
-END_TEST
 
 /* Counts MANY_KEYS keys, takes one volume down, and changes the index during that outage. */
 static void change_the_index_during_an_outage(void)
@@ -411,7 +400,7 @@ static void end_the_outage_and_await_a_complete_report(void)
 
 /* While a volume is down, new objects get only two replicas. An entry "few N" in the repair queue
  * stands for a key that has N replicas. */
-START_TEST(under_replicated_keys_from_an_outage_need_a_new_count)
+TEST(under_replicated_keys_from_an_outage_need_a_new_count)
 {
     change_the_index_during_an_outage();
     fake_cursor.work = "W1\nfew 2\n";
@@ -422,9 +411,8 @@ START_TEST(under_replicated_keys_from_an_outage_need_a_new_count)
     ck_assert_uint_eq(report().count.replicas[2], MANY_KEYS / OTHER_EVERY);
     ck_assert_uint_ge(fake_cursor.read, MANY_KEYS + MANY_KEYS);
 }
-END_TEST
 
-START_TEST(a_queued_key_with_all_its_replicas_needs_no_new_count)
+TEST(a_queued_key_with_all_its_replicas_needs_no_new_count)
 {
     change_the_index_during_an_outage();
     fake_cursor.work = "W1\nfew 3\n"; /* A drain queues such keys. */
@@ -434,9 +422,8 @@ START_TEST(a_queued_key_with_all_its_replicas_needs_no_new_count)
     ck_assert_uint_eq(report().count.replicas[2], 0);
     ck_assert_uint_lt(fake_cursor.read, MANY_KEYS + MANY_KEYS);
 }
-END_TEST
 
-START_TEST(an_outage_that_leaves_the_repair_queue_empty_needs_no_new_count)
+TEST(an_outage_that_leaves_the_repair_queue_empty_needs_no_new_count)
 {
     change_the_index_during_an_outage();
     fake_cursor.work = "";
@@ -446,10 +433,9 @@ START_TEST(an_outage_that_leaves_the_repair_queue_empty_needs_no_new_count)
     ck_assert_uint_eq(report().count.replicas[2], 0);
     ck_assert_uint_lt(fake_cursor.read, MANY_KEYS + MANY_KEYS);
 }
-END_TEST
 
 /* The counts so far are reported, and the totals are those of the last complete count. */
-START_TEST(the_index_is_counted_again_if_the_counts_cannot_be_updated)
+TEST(the_index_is_counted_again_if_the_counts_cannot_be_updated)
 {
     /* After a sweep, the failure of a volume starts a new count. */
     run_for(COUNT_MS);
@@ -473,7 +459,6 @@ START_TEST(the_index_is_counted_again_if_the_counts_cannot_be_updated)
     result = report();
     ck_assert_uint_eq(census_below(&result.count, 3), result.count.keys);
 }
-END_TEST
 
 static struct totals_page totals(void)
 {
@@ -482,7 +467,7 @@ static struct totals_page totals(void)
     return page;
 }
 
-START_TEST(totals_are_current_until_the_index_changes)
+TEST(totals_are_current_until_the_index_changes)
 {
     ck_assert(!totals().complete);
 
@@ -496,9 +481,8 @@ START_TEST(totals_are_current_until_the_index_changes)
     ck_assert(!totals().current);
     ck_assert_uint_ge(totals().age_ms, 3000);
 }
-END_TEST
 
-START_TEST(a_corrupt_record_is_skipped_and_reported_to_the_index)
+TEST(a_corrupt_record_is_skipped_and_reported_to_the_index)
 {
     fake_cursor.every = KEYS;
     fake_cursor.other = "L1 ?"; /* Only the first key has this record, which cannot be parsed. */
@@ -507,9 +491,8 @@ START_TEST(a_corrupt_record_is_skipped_and_reported_to_the_index)
     ck_assert_uint_eq(report().keys, KEYS - 1);
     ck_trace("get/k000000 ");
 }
-END_TEST
 
-START_TEST(an_unreadable_index_leaves_the_last_count)
+TEST(an_unreadable_index_leaves_the_last_count)
 {
     run_for(COUNT_MS);
     index_changes++;
@@ -527,9 +510,8 @@ START_TEST(an_unreadable_index_leaves_the_last_count)
     run_for(COUNT_MS);
     ck_assert_uint_eq(report().age_ms, 0);
 }
-END_TEST
 
-START_TEST(a_stop_waits_for_the_page_in_progress)
+TEST(a_stop_waits_for_the_page_in_progress)
 {
     while (!jobs[0])
         time_passes(100);
@@ -543,7 +525,6 @@ START_TEST(a_stop_waits_for_the_page_in_progress)
     time_passes(LONG_MS);
     ck_assert_ptr_null(jobs[0]);
 }
-END_TEST
 
 /* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
 static void run_with_a_failing_allocation(unsigned failing_allocation)
@@ -558,36 +539,13 @@ static void run_with_a_failing_allocation(unsigned failing_allocation)
     memset(jobs, 0, sizeof jobs);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     census_free(census);
     memory_sweep(run_with_a_failing_allocation);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_count_reads_each_key_once, 1},
-        {keys_without_metadata_have_no_size, 1},
-        {a_size_from_another_generation_is_not_counted, 1},
-        {the_index_is_read_again_only_after_it_has_changed, 1},
-        {volumes_fail_and_return_without_a_new_count, 1},
-        {the_first_count_continues_after_a_volume_fails, 1},
-        {a_small_index_that_has_changed_is_counted_again, 1},
-        {a_follower_does_not_vouch_for_a_count_from_before_a_repair, 1},
-        {a_repair_waits_for_a_count_that_has_found_under_replicated_keys, 1},
-        {a_repair_does_not_wait_for_a_count_that_has_found_nothing_wrong, 1},
-        {only_the_first_count_runs_at_full_speed, 1},
-        {under_replicated_keys_from_an_outage_need_a_new_count, 1},
-        {a_queued_key_with_all_its_replicas_needs_no_new_count, 1},
-        {an_outage_that_leaves_the_repair_queue_empty_needs_no_new_count, 1},
-        {the_index_is_counted_again_if_the_counts_cannot_be_updated, 1},
-        {totals_are_current_until_the_index_changes, 1},
-        {a_corrupt_record_is_skipped_and_reported_to_the_index, 1},
-        {an_unreadable_index_leaves_the_last_count, 1},
-        {a_stop_waits_for_the_page_in_progress, 1},
-        {memory_may_run_out_anywhere, 1},
-        {NULL, 0}};
-    return play_all("master_census", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -175,7 +175,7 @@ static void check_whole(void)
     ck_assert_uint_eq(checkpoint_reader_header(reader)->sequence, 7);
 }
 
-START_TEST(all_of_it)
+LOOP_TEST(all_of_it, 3)
 {
     fake.keys = _i == 0 ? KEYS : _i == 1 ? 1 : 0;
     ask("");
@@ -185,9 +185,8 @@ START_TEST(all_of_it)
     ck_assert_uint_ge(count_words(trace, "piece"), _i ? 1 : 3);
     ck_assert_uint_eq(fake.open, 0);
 }
-END_TEST
 
-START_TEST(it_goes_on_after_a_break)
+TEST(it_goes_on_after_a_break)
 {
     unsigned breaks = 0;
     ask("");
@@ -207,9 +206,8 @@ START_TEST(it_goes_on_after_a_break)
     check_whole();
     ck_assert_uint_eq(fake.open, 0);
 }
-END_TEST
 
-START_TEST(a_snapshot_is_held_for_a_while)
+LOOP_TEST(a_snapshot_is_held_for_a_while, 2)
 {
     ask("");
     break_off(1);
@@ -220,9 +218,8 @@ START_TEST(a_snapshot_is_held_for_a_while)
     ck_assert_int_eq(client.status, _i ? 410 : 200);
     ck_assert_uint_eq(fake.open, 0);
 }
-END_TEST
 
-START_TEST(bad_questions)
+LOOP_TEST(bad_questions, 5)
 {
     static const char *const queries[] = {
         "id=x", "id=0123456789abcdef0123456789abcdef",
@@ -234,18 +231,16 @@ START_TEST(bad_questions)
     ask(queries[_i]);
     ck_trace("reply:400 ");
 }
-END_TEST
 
-START_TEST(one_that_is_not_held)
+TEST(one_that_is_not_held)
 {
     ask("id=0123456789abcdef0123456789abcdef&entries=1&bytes=0&chain="
         "0123456789abcdef0123456789abcdef");
     finish();
     ck_trace("reply:410 ");
 }
-END_TEST
 
-START_TEST(more_than_may_be)
+TEST(more_than_may_be)
 {
     struct snapshot *taken[SNAPSHOTS_MAX];
     for (int i = 0; i < SNAPSHOTS_MAX; i++)
@@ -266,9 +261,8 @@ START_TEST(more_than_may_be)
     for (int i = 1; i < SNAPSHOTS_MAX; i++)
         snapshots_release(fake_master.snapshots, taken[i], false);
 }
-END_TEST
 
-START_TEST(a_refused_reader_lets_go_of_nothing)
+TEST(a_refused_reader_lets_go_of_nothing)
 {
     struct snapshot *taken[SNAPSHOTS_MAX];
     char query[160];
@@ -290,17 +284,15 @@ START_TEST(a_refused_reader_lets_go_of_nothing)
         snapshots_release(fake_master.snapshots, taken[i], false);
     ck_assert_uint_eq(fake.open, 0);
 }
-END_TEST
 
-START_TEST(the_pool_is_full)
+TEST(the_pool_is_full)
 {
     fake_pool.full = true;
     ask("");
     ck_trace("reply:503 ");
 }
-END_TEST
 
-START_TEST(the_index_fails)
+LOOP_TEST(the_index_fails, 4)
 {
     if (_i == 0)
         fake.take_fails = ST_IO;
@@ -317,9 +309,8 @@ START_TEST(the_index_fails)
     /* A snapshot of a database that is gone is released. */
     ck_assert_uint_eq(fake.open, _i == 1 ? 1 : 0);
 }
-END_TEST
 
-START_TEST(it_ends_where_the_master_stops)
+TEST(it_ends_where_the_master_stops)
 {
     ask("");
     pool_runs();
@@ -327,7 +318,6 @@ START_TEST(it_ends_where_the_master_stops)
     finish();
     ck_assert(!client.whole);
 }
-END_TEST
 
 /* Advances the clock in small steps, because the fake pool holds only one job at a time. */
 static void time_goes_by(unsigned seconds)
@@ -341,7 +331,7 @@ static void time_goes_by(unsigned seconds)
 
 /* Otherwise, a slow client could hold its snapshot indefinitely. With `_i` 1, the client reads its
  * block just in time. */
-START_TEST(a_reader_that_takes_next_to_nothing_is_cut_off)
+LOOP_TEST(a_reader_that_takes_next_to_nothing_is_cut_off, 2)
 {
     time_passes(3); /* This keeps the timeout from coinciding with the periodic check. */
 
@@ -370,7 +360,6 @@ START_TEST(a_reader_that_takes_next_to_nothing_is_cut_off)
     time_goes_by(SNAPSHOTS_HELD_MS / 1000 + 10);
     ck_assert_uint_eq(fake.open, 0);
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -386,26 +375,12 @@ static void play_without_memory(unsigned k)
         ck_assert(client.status == 500 || !client.whole);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{all_of_it, 3},
-                                   {it_goes_on_after_a_break, 1},
-                                   {a_snapshot_is_held_for_a_while, 2},
-                                   {bad_questions, 5},
-                                   {one_that_is_not_held, 1},
-                                   {more_than_may_be, 1},
-                                   {a_refused_reader_lets_go_of_nothing, 1},
-                                   {the_pool_is_full, 1},
-                                   {the_index_fails, 4},
-                                   {it_ends_where_the_master_stops, 1},
-                                   {a_reader_that_takes_next_to_nothing_is_cut_off, 2},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_checkpoint", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

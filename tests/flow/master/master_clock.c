@@ -152,7 +152,7 @@ static void setup(void)
 }
 
 /* In each row, the master stops at the trusted time 0 and starts again. One tick follows. */
-START_TEST(a_wrong_clock_never_hastens_expiry)
+TEST(a_wrong_clock_never_hastens_expiry)
 {
     enum { LATER_MS = 1234 }; /* Both times must keep advancing during this arbitrary pause. */
     static const struct row {
@@ -287,9 +287,8 @@ START_TEST(a_wrong_clock_never_hastens_expiry)
             ck_row(clock_retention_start_ms(&fake_master) == clock_latest_ms(&fake_master));
     }
 }
-END_TEST
 
-START_TEST(only_a_clock_that_is_set_can_be_confirmed)
+TEST(only_a_clock_that_is_set_can_be_confirmed)
 {
     const int64_t year_2000 = 946684800000 - ORIGIN;
 
@@ -311,9 +310,8 @@ START_TEST(only_a_clock_that_is_set_can_be_confirmed)
     ck_assert(clock_confirm(&fake_master));
     ck_assert_int_eq(earliest(), 0);
 }
-END_TEST
 
-START_TEST(the_median_time_of_the_volume_servers_limits_the_trusted_time)
+TEST(the_median_time_of_the_volume_servers_limits_the_trusted_time)
 {
     static const struct row {
         const char *name;
@@ -349,7 +347,6 @@ START_TEST(the_median_time_of_the_volume_servers_limits_the_trusted_time)
         ck_row(earliest() == row->median * HOUR);
     }
 }
-END_TEST
 
 /* Advances the clock, and then runs the work that the clock job has given to the thread pool. */
 static void run_clock_job_after(uint64_t ms)
@@ -359,7 +356,7 @@ static void run_clock_job_after(uint64_t ms)
         pool_runs();
 }
 
-START_TEST(only_an_empty_store_follows_a_jump)
+TEST(only_an_empty_store_follows_a_jump)
 {
     static const struct row {
         const char *name;
@@ -394,9 +391,8 @@ START_TEST(only_an_empty_store_follows_a_jump)
             timed_job_free(job);
         }
 }
-END_TEST
 
-START_TEST(the_time_is_saved_after_a_change_and_hourly)
+TEST(the_time_is_saved_after_a_change_and_hourly)
 {
     struct clock_job *job = clock_job_new(&fake_worker);
 
@@ -430,16 +426,8 @@ START_TEST(the_time_is_saved_after_a_change_and_hourly)
 
     timed_job_free(job);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_wrong_clock_never_hastens_expiry, 1},
-        {only_a_clock_that_is_set_can_be_confirmed, 1},
-        {the_median_time_of_the_volume_servers_limits_the_trusted_time, 1},
-        {only_an_empty_store_follows_a_jump, 1},
-        {the_time_is_saved_after_a_change_and_hourly, 1},
-        {NULL, 0}};
-    return play_all("master_clock", tests, setup, NULL);
+    return run_tests_with_fixture(setup, NULL);
 }

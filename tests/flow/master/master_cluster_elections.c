@@ -13,7 +13,7 @@
  */
 #include "tests/flow/master/cluster_fixture.h"
 
-START_TEST(a_master_is_ready_once_it_has_started_as_a_follower)
+TEST(a_master_is_ready_once_it_has_started_as_a_follower)
 {
     prepare();
     ck_assert(cluster_is_starting(node));
@@ -28,7 +28,6 @@ START_TEST(a_master_is_ready_once_it_has_started_as_a_follower)
     ck_assert_uint_eq(node->read_lease_until_ms, 0);
     ck_assert(!cluster_is_starting(node));
 }
-END_TEST
 
 /* Starts as a follower, ends the leader's lease, and wins the election. */
 static void win_an_election(void)
@@ -47,7 +46,7 @@ static void take_over_as_leader(void)
     ck_assert(has_term());
 }
 
-START_TEST(a_term_begins_after_the_read_lease_of_the_predecessor)
+TEST(a_term_begins_after_the_read_lease_of_the_predecessor)
 {
     win_an_election();
 
@@ -64,9 +63,8 @@ START_TEST(a_term_begins_after_the_read_lease_of_the_predecessor)
     ck_assert(node->proposed == HEAD);
     ck_assert(cluster_has_epoch(node));
 }
-END_TEST
 
-START_TEST(writes_on_the_leader_wait_while_its_index_lacks_an_epoch)
+TEST(writes_on_the_leader_wait_while_its_index_lacks_an_epoch)
 {
     take_over_as_leader();
 
@@ -75,9 +73,8 @@ START_TEST(writes_on_the_leader_wait_while_its_index_lacks_an_epoch)
     ck_assert(!cluster_has_epoch(node));
     ck_assert(!handover_may_skip(node));
 }
-END_TEST
 
-START_TEST(an_idle_leader_keeps_its_term_without_writing_to_etcd)
+TEST(an_idle_leader_keeps_its_term_without_writing_to_etcd)
 {
     take_over_as_leader();
     db.lacks_epoch = true; /* A missing epoch must not end the term either. */
@@ -91,9 +88,8 @@ START_TEST(an_idle_leader_keeps_its_term_without_writing_to_etcd)
     ck_assert_uint_eq(db.claims, 1);    /* It has claimed the volumes only once. */
     ck_assert_int_eq(server.grants, 1); /* It still has its first lease. */
 }
-END_TEST
 
-START_TEST(a_stop_removes_the_leader_key_and_the_member_key_but_keeps_the_position)
+TEST(a_stop_removes_the_leader_key_and_the_member_key_but_keeps_the_position)
 {
     take_over_as_leader();
     elapse(14000);
@@ -106,7 +102,6 @@ START_TEST(a_stop_removes_the_leader_key_and_the_member_key_but_keeps_the_positi
     ck_assert(!etcd_has("/members/a:1"));
     ck_assert(etcd_has("/positions/a:1"));
 }
-END_TEST
 
 static void let_b_take_the_leader_key_first(const struct etcd *etcd)
 {
@@ -114,7 +109,7 @@ static void let_b_take_the_leader_key_first(const struct etcd *etcd)
         put("/writer", "b:1", OTHER_LEASE);
 }
 
-START_TEST(only_a_master_with_the_complete_log_leads)
+TEST(only_a_master_with_the_complete_log_leads)
 {
     static const struct {
         const char *name;
@@ -171,9 +166,8 @@ START_TEST(only_a_master_with_the_complete_log_leads)
         ck_row(has_term() == row->leads);
     }
 }
-END_TEST
 
-START_TEST(the_lease_is_rounded_up_to_seconds_and_counts_from_the_request)
+TEST(the_lease_is_rounded_up_to_seconds_and_counts_from_the_request)
 {
     prepare();
     options.session_ttl_ms = 2001;
@@ -186,7 +180,6 @@ START_TEST(the_lease_is_rounded_up_to_seconds_and_counts_from_the_request)
     ck_assert_int_eq(server.ttl_s, 3);
     ck_assert_uint_eq(node->lease_until_ms, requested_ms + LEASE_MS);
 }
-END_TEST
 
 /* Starts a leader that sends a keepalive, and then a poll ETCD_DELAY_MS later. Nothing renews its
  * leases afterwards. Returns the time at which the keepalive was sent. */
@@ -204,7 +197,7 @@ static uint64_t start_leader_and_renew_its_leases_once(void)
     return keepalive_sent_ms;
 }
 
-START_TEST(a_read_lease_counts_from_the_sending_of_the_poll)
+TEST(a_read_lease_counts_from_the_sending_of_the_poll)
 {
     uint64_t poll_sent_ms = start_leader_and_renew_its_leases_once() + ETCD_DELAY_MS;
 
@@ -216,24 +209,10 @@ START_TEST(a_read_lease_counts_from_the_sending_of_the_poll)
     ck_assert(!election_has_read_lease(node));
     ck_assert(!handover_may_skip(node));
 }
-END_TEST
 
-START_TEST(a_read_lease_counts_only_if_all_masters_know_about_read_leases)
-{
-    uint64_t poll_sent_ms = start_leader_and_renew_its_leases_once() + ETCD_DELAY_MS;
-    fake_now = poll_sent_ms + READ_LEASE_MS - 1;
-    ck_assert(election_has_read_lease(node));
-
-    node->abilities = ~(unsigned)ABILITY_READ_LEASES;
-
-    ck_assert(!election_has_read_lease(node));
-}
-END_TEST
-
-START_TEST(neither_a_read_lease_nor_parking_outlasts_the_lease_in_etcd)
+TEST(neither_a_read_lease_nor_parking_outlasts_the_lease_in_etcd)
 {
     uint64_t keepalive_sent_ms = start_leader_and_renew_its_leases_once();
-    node->abilities = ABILITIES_ALL;
     fake_now = keepalive_sent_ms + LEASE_MS - 1;
     ck_assert(cluster_may_write(node));
     election_extend_read_lease(node, clock_boot_ms());
@@ -246,11 +225,10 @@ START_TEST(neither_a_read_lease_nor_parking_outlasts_the_lease_in_etcd)
     node->parked = true;
     ck_assert(!election_is_parked(node));
 }
-END_TEST
 
 /* The member that leads etcd renews leases without a quorum, so only a keepalive through another
  * member may briefly count as a poll. This master uses member 0 of etcd. */
-START_TEST(a_keepalive_gives_no_read_lease_and_proves_no_quorum)
+TEST(a_keepalive_gives_no_read_lease_and_proves_no_quorum)
 {
     static const struct {
         const char *name;
@@ -281,10 +259,9 @@ START_TEST(a_keepalive_gives_no_read_lease_and_proves_no_quorum)
         ck_row(has_counted_as_poll == row->counts_as_poll);
     }
 }
-END_TEST
 
 /* A poll is valid for three seconds, and for longer while the link to etcd is congested. */
-START_TEST(a_leader_that_was_last_seen_long_ago_is_unknown)
+TEST(a_leader_that_was_last_seen_long_ago_is_unknown)
 {
     char leader[CLUSTER_ADDRESS_MAX];
     prepare();
@@ -301,7 +278,6 @@ START_TEST(a_leader_that_was_last_seen_long_ago_is_unknown)
     fake_now += HTTP_CONGESTION_GRACE_MS;
     ck_assert(!cluster_leader(node, leader));
 }
-END_TEST
 
 static void revoke_the_lease(void)
 {
@@ -330,7 +306,7 @@ static void roll_the_log_back(void)
     put("/head", "99", NO_LEASE);
 }
 
-START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
+TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
 {
     static const struct {
         const char *name;
@@ -381,9 +357,8 @@ START_TEST(a_term_ends_unless_a_full_etcd_could_elect_nobody)
         ck_row((cluster_why_no_index(node) != NULL) == row->gives_up_its_index);
     }
 }
-END_TEST
 
-START_TEST(a_follower_registers_again_and_notices_only_a_real_loss_of_the_log)
+TEST(a_follower_registers_again_and_notices_only_a_real_loss_of_the_log)
 {
     prepare();
     start_as_follower();
@@ -400,9 +375,8 @@ START_TEST(a_follower_registers_again_and_notices_only_a_real_loss_of_the_log)
     poll_now();
     ck_assert(server.is_emptied);
 }
-END_TEST
 
-START_TEST(an_append_succeeds_only_within_the_term_and_the_lease)
+TEST(an_append_succeeds_only_within_the_term_and_the_lease)
 {
     static const struct {
         const char *name;
@@ -412,7 +386,6 @@ START_TEST(an_append_succeeds_only_within_the_term_and_the_lease)
         bool has_ended; /* The index is in a later term than the append. */
         bool has_expired;
         bool has_new_key, has_new_lease; /* The leader key in etcd has changed in this way. */
-        bool skips;                      /* The entry is a long skip of sequence numbers. */
     } rows[] = {
         {.name = "success", .st = ST_OK, .proposed = HEAD + 2},
         {.name = "etcd is full", .st = ST_NO_SPACE, .proposed = HEAD, .writes = FAULT_FULL},
@@ -433,16 +406,10 @@ START_TEST(an_append_succeeds_only_within_the_term_and_the_lease)
          .st = ST_NOT_LEADER,
          .proposed = HEAD + 2,
          .has_new_lease = true},
-        {.name = "a long skip with an old master",
-         .st = ST_TOO_LARGE,
-         .proposed = HEAD,
-         .skips = true},
     };
 
     FOR_EACH (row, rows) {
         prepare();
-        put("/positions/b:1", "100",
-            NO_LEASE); /* A position without abilities is from an old release. */
         start_as_leader();
         freeze(ELECTION);
 
@@ -460,7 +427,7 @@ START_TEST(an_append_succeeds_only_within_the_term_and_the_lease)
         fake_etcd.writes = row->writes;
         server.delay_ms = ETCD_DELAY_MS;
 
-        enum status st = append_two_changes(term, row->skips ? INDEX_SEQUENCE : "/key");
+        enum status st = append_two_changes(term);
 
         /* Only a successful append advances the log and extends the read lease. */
         ck_row(st == row->st);
@@ -476,26 +443,8 @@ START_TEST(an_append_succeeds_only_within_the_term_and_the_lease)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_master_is_ready_once_it_has_started_as_a_follower, 1},
-        {a_term_begins_after_the_read_lease_of_the_predecessor, 1},
-        {writes_on_the_leader_wait_while_its_index_lacks_an_epoch, 1},
-        {an_idle_leader_keeps_its_term_without_writing_to_etcd, 1},
-        {a_stop_removes_the_leader_key_and_the_member_key_but_keeps_the_position, 1},
-        {only_a_master_with_the_complete_log_leads, 1},
-        {the_lease_is_rounded_up_to_seconds_and_counts_from_the_request, 1},
-        {a_read_lease_counts_from_the_sending_of_the_poll, 1},
-        {a_read_lease_counts_only_if_all_masters_know_about_read_leases, 1},
-        {neither_a_read_lease_nor_parking_outlasts_the_lease_in_etcd, 1},
-        {a_keepalive_gives_no_read_lease_and_proves_no_quorum, 1},
-        {a_leader_that_was_last_seen_long_ago_is_unknown, 1},
-        {a_term_ends_unless_a_full_etcd_could_elect_nobody, 1},
-        {a_follower_registers_again_and_notices_only_a_real_loss_of_the_log, 1},
-        {an_append_succeeds_only_within_the_term_and_the_lease, 1},
-        {NULL, 0}};
-    return play_all("master_cluster_elections", tests, be_quiet, stop);
+    return run_tests_with_fixture(be_quiet, stop);
 }

@@ -1,21 +1,20 @@
 /*
  * How a master joins a cluster: whether its index belongs to the log, how it catches up, and how it
- * compares its abilities and options with those of the other masters.
- *
- * An ability is a feature of a release that may be used only if every master has it.
+ * compares its release and options with those of the other masters.
  *
  * The master "a:1" runs with all its threads on a fake clock. `node` is its state, `db` is its
  * index, and `server` and `fake_etcd` are etcd. prepare() resets them, so that the index and the
  * log end at the change HEAD (100). elapse() runs the threads for some milliseconds.
  * cluster_fixture.h describes the keys of etcd and the other helpers.
  */
+#include "common/base/version.h"
 #include "tests/flow/master/cluster_fixture.h"
 
 /* The log belongs to the store "ours". Its only entry has the changes 91 to 100, from term 1, and
  * `mark` is the first change and the hash (here, the term) of the index's last entry.
  * `is_managed` sets --cluster-maintain. Member 0 of etcd is on this machine, and member 1 is
  * elsewhere. */
-START_TEST(an_index_must_belong_to_the_log)
+TEST(an_index_must_belong_to_the_log)
 {
     static const struct {
         const char *name;
@@ -101,9 +100,8 @@ START_TEST(an_index_must_belong_to_the_log)
         ck_row(db.born_ms == (adopts ? 5 : 0));
     }
 }
-END_TEST
 
-START_TEST(a_master_refuses_to_start_with_the_index_of_another_store)
+TEST(a_master_refuses_to_start_with_the_index_of_another_store)
 {
     prepare();
     put_entry(91, HEAD);
@@ -115,7 +113,6 @@ START_TEST(a_master_refuses_to_start_with_the_index_of_another_store)
 
     ck_assert_int_eq(st, ST_FOREIGN);
 }
-END_TEST
 
 static void create_another_log(void)
 {
@@ -123,7 +120,7 @@ static void create_another_log(void)
     put("/head", "7", NO_LEASE);
 }
 
-START_TEST(only_the_first_master_creates_the_log)
+TEST(only_the_first_master_creates_the_log)
 {
     static const struct {
         const char *name;
@@ -179,9 +176,8 @@ START_TEST(only_the_first_master_creates_the_log)
         ck_row(server.is_pinned == !row->joins);
     }
 }
-END_TEST
 
-START_TEST(a_follower_that_misses_entries_loads_a_checkpoint)
+TEST(a_follower_that_misses_entries_loads_a_checkpoint)
 {
     static const struct {
         const char *name;
@@ -245,77 +241,122 @@ START_TEST(a_follower_that_misses_entries_loads_a_checkpoint)
         ck_row(cluster_ready(node) == ST_LAGGING);
     }
 }
-END_TEST
 
-/* An ability is a feature of a release, which a master lists after the number in its position. */
-START_TEST(a_master_that_has_not_started_assumes_no_abilities)
+/* The positions that each release writes, after it has synced the change 1. */
+#define POSITION_1_5 "1 versions leases skips deposits fragments conditions if-match client-keys"
+#define POSITION_1_7 POSITION_1_5 " caller-arns"
+#define POSITION_NOW POSITION_1_7 " release=" LARDER_VERSION
+#define RUNNING      "{\"role\":\"follower\"}"
+
+TEST(the_worst_release_is_unknown_until_etcd_has_been_read)
 {
+    char address[CLUSTER_ADDRESS_MAX];
     prepare();
 
-    char old_master[CLUSTER_ADDRESS_MAX];
-    ck_assert(!cluster_old_master(node, old_master));
-    ck_assert_uint_eq(cluster_abilities(node), 0);
+    ck_assert_int_eq(cluster_worst_release(node, address), RELEASE_UNKNOWN);
 }
-END_TEST
 
-#define POSITION_OF_C "1 versions leases skips deposits fragments conditions"
-
-START_TEST(an_ability_needs_every_master)
+TEST(only_a_running_master_is_called_old)
 {
     static const struct {
-        const char *name; /* The position of the oldest master, "b:1". */
-        unsigned added;   /* The abilities that the previous row lacks. */
+        const char *name, *position;
+        bool is_running;
+        enum release worst;
     } rows[] = {
-        {"1", 0},
-        {"1 versions", ABILITY_VERSIONS},
-        {"1 versions leases", ABILITY_READ_LEASES},
-        {"1 versions leases skips", ABILITY_LONG_SKIPS},
-        {"1 versions leases skips deposits", ABILITY_DEPOSITS},
-        {"1 versions leases skips deposits fragments", ABILITY_FRAGMENTS},
-        {POSITION_OF_C, ABILITY_POLICIES_1_4},
+        {"0.1.0", "1", true, RELEASE_REFUSED},
+        {"1.5.0", POSITION_1_5, true, RELEASE_REFUSED},
+        {"1.5.0, offline", POSITION_1_5, false, RELEASE_UNKNOWN},
+        {"1.7.0", POSITION_1_7, true, RELEASE_BEHIND},
+        {"1.7.0, offline", POSITION_1_7, false, RELEASE_UNKNOWN},
+        {"this release", POSITION_NOW, true, RELEASE_CURRENT},
+        {"this release, offline", POSITION_NOW, false, RELEASE_CURRENT},
+        {"a later release without the old words", "1 release=99.0.0", true, RELEASE_CURRENT},
     };
 
-    unsigned expected = 0;
-    char address[CLUSTER_ADDRESS_MAX];
+    FOR_EACH (row, rows) {
+        char address[CLUSTER_ADDRESS_MAX];
+        prepare();
+        start_as_follower();
 
+        put("/positions/c:1", row->position, NO_LEASE);
+        if (row->is_running)
+            put("/members/c:1", RUNNING, OTHER_LEASE);
+        elapse(2000);
+
+        ck_row(cluster_worst_release(node, address) == row->worst);
+        ck_row(!strcmp(address, row->worst == RELEASE_CURRENT ? "" : "c:1"));
+    }
+}
+
+TEST(a_master_writes_nothing_until_a_master_of_a_refused_release_has_stopped)
+{
     prepare();
+    put("/positions/b:1", POSITION_1_5, NO_LEASE);
+    put("/members/b:1", RUNNING, OTHER_LEASE);
+
+    start();
+    elapse(10000);
+    ck_assert_ptr_nonnull(strstr(cluster_why_no_index(node), RELEASE_UPGRADE_STEP));
+    ck_assert(!etcd_has("/positions/a:1"));
+    ck_assert(!etcd_has("/members/a:1"));
+    ck_assert(!etcd_has("/writer"));
+
+    /* The position of the stopped master remains, and is no obstacle. */
+    end_lease(OTHER_LEASE);
+    elapse(10000);
+    ck_assert(etcd_has("/positions/b:1"));
+    ck_assert_ptr_null(cluster_why_no_index(node));
+    ck_assert(cluster_may_write(node));
+}
+
+TEST(a_leader_of_a_refused_release_that_starts_later_gets_no_requests)
+{
+    char leader[CLUSTER_ADDRESS_MAX];
+    prepare();
+    start_as_follower();
+    ck_assert(cluster_leader(node, leader));
+
+    put("/positions/b:1", POSITION_1_5, NO_LEASE);
+    put("/members/b:1", RUNNING, OTHER_LEASE);
+    elapse(2000);
+
+    ck_assert(!cluster_leader(node, leader));
+}
+
+TEST(a_master_runs_beside_the_previous_release_and_announces_what_that_needs)
+{
+    prepare();
+    put("/positions/b:1", POSITION_1_7, NO_LEASE);
+    put("/members/b:1", RUNNING, OTHER_LEASE);
 
     start_as_follower();
+    elapse(2000);
 
-    /* The cluster has only the abilities of its oldest master. */
-    FOR_EACH (row, rows) {
-        put("/positions/b:1", row->name, NO_LEASE);
-        put("/positions/c:1", POSITION_OF_C, NO_LEASE);
-        put("/positions/d:1", value_of("/positions/a:1"), NO_LEASE);
-        elapse(2000);
-        expected |= row->added;
+    ck_assert_ptr_null(cluster_why_no_index(node));
+    ck_assert_str_eq(strchr(value_of("/positions/a:1"), ' '), strchr(POSITION_NOW, ' '));
+}
 
-        /* The master "b:1" is reported as old only while it has no ability at all. */
-        ck_row(cluster_old_master(node, address));
-        ck_row(!strcmp(address, expected ? "" : "b:1"));
-        ck_row(cluster_abilities(node) == expected);
-    }
+TEST(a_master_restores_its_position_and_forgets_those_that_were_dropped)
+{
+    char address[CLUSTER_ADDRESS_MAX];
+    prepare();
+    start_as_follower();
+    put("/positions/b:1", POSITION_NOW, NO_LEASE);
+    put("/positions/d:1", POSITION_NOW, NO_LEASE);
+    elapse(2000);
 
-    /* Once the old masters are gone, all abilities apply. This master restores its own position. */
     remove_key(fake_key_find("/positions/a:1"));
     remove_key(fake_key_find("/positions/b:1"));
-    remove_key(fake_key_find("/positions/c:1"));
     elapse(3000);
-    expected |= ABILITY_POLICIES_1_5 | ABILITY_GROUPS | ABILITY_CLIENT_KEYS | ABILITY_CALLER_ARNS;
-    ck_assert(cluster_abilities(node) == expected);
-    ck_assert(etcd_has("/positions/a:1"));
-    ck_assert_str_eq(
-        strchr(value_of("/positions/a:1"), ' '),
-        " versions leases skips deposits fragments conditions if-match client-keys caller-arns");
 
     /* Only two masters are still known: this one and "d:1". */
+    ck_assert(etcd_has("/positions/a:1"));
     ck_assert(node->rank == 1);
     ck_assert(cluster_known_master(node, 1, address));
     ck_assert(!cluster_known_master(node, 2, address));
 }
-END_TEST
 
-START_TEST(options_that_differ_for_ten_seconds_are_reported)
+TEST(options_that_differ_for_ten_seconds_are_reported)
 {
     char text[CLUSTER_DIFFERENCE_MAX];
     prepare();
@@ -335,17 +376,8 @@ START_TEST(options_that_differ_for_ten_seconds_are_reported)
     ck_assert_str_eq(text, "b:1 runs with --min-replicas=3, but a:1 with --min-replicas=2; "
                            "a:1 runs with --s3-domain=d, but b:1 without it");
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{an_index_must_belong_to_the_log, 1},
-                                   {a_master_refuses_to_start_with_the_index_of_another_store, 1},
-                                   {only_the_first_master_creates_the_log, 1},
-                                   {a_follower_that_misses_entries_loads_a_checkpoint, 1},
-                                   {a_master_that_has_not_started_assumes_no_abilities, 1},
-                                   {an_ability_needs_every_master, 1},
-                                   {options_that_differ_for_ten_seconds_are_reported, 1},
-                                   {NULL, 0}};
-    return play_all("master_cluster_joining", tests, be_quiet, stop);
+    return run_tests_with_fixture(be_quiet, stop);
 }

@@ -52,7 +52,7 @@ static void begin_read(struct read_index_wait *request)
 
 /* A write is held for 10 seconds at most. That time includes an earlier wait of the same write, and
  * the time for which etcd has already been unavailable. */
-START_TEST(a_write_waits_for_a_leader_that_is_confirmed)
+TEST(a_write_waits_for_a_leader_that_is_confirmed)
 {
     static const struct {
         const char *name;
@@ -102,9 +102,8 @@ START_TEST(a_write_waits_for_a_leader_that_is_confirmed)
         assert_request_ends_after(row->name, row->expected_wait_ms, row->st);
     }
 }
-END_TEST
 
-START_TEST(each_read_of_a_batch_waits_for_its_own_slot)
+TEST(each_read_of_a_batch_waits_for_its_own_slot)
 {
     static struct read_index_wait other = {.done = record_outcome, .slot = 6};
     prepare();
@@ -121,7 +120,6 @@ START_TEST(each_read_of_a_batch_waits_for_its_own_slot)
     ck_assert_uint_eq(other.sequence, 101);
     ck_assert_uint_eq(pending.sequence, 102);
 }
-END_TEST
 
 static void start_follower_at_100_with_the_log_at_103(void)
 {
@@ -142,7 +140,7 @@ static void apply_changes_until_the_request_ends(void)
 
 /* The leader responds with "LEASE CHANGE", or with "LEASE -" if the slot is just being changed.
  * Without a usable response, the follower needs the head of the log in etcd. */
-START_TEST(a_read_on_a_follower_waits_for_what_it_must_see)
+TEST(a_read_on_a_follower_waits_for_what_it_must_see)
 {
     static const struct {
         const char *name;
@@ -178,7 +176,6 @@ START_TEST(a_read_on_a_follower_waits_for_what_it_must_see)
         ck_row(db.sequence == row->needed);
     }
 }
-END_TEST
 
 /* The follower has served one read, for which it has applied the log up to 103. The leader is
  * frozen, so each further read needs etcd. */
@@ -191,7 +188,7 @@ static void start_follower_of_a_frozen_leader(void)
     ck_assert_int_eq(outcome, ST_OK);
 }
 
-START_TEST(a_read_that_needs_a_change_beyond_the_log_fails_after_three_seconds)
+TEST(a_read_that_needs_a_change_beyond_the_log_fails_after_three_seconds)
 {
     start_follower_of_a_frozen_leader();
 
@@ -199,9 +196,8 @@ START_TEST(a_read_that_needs_a_change_beyond_the_log_fails_after_three_seconds)
 
     assert_request_ends_after("the read", 3000, ST_LAGGING);
 }
-END_TEST
 
-START_TEST(without_etcd_the_first_read_fails_after_five_seconds_and_the_next_at_once)
+TEST(without_etcd_the_first_read_fails_after_five_seconds_and_the_next_at_once)
 {
     start_follower_of_a_frozen_leader();
     poll_now();
@@ -220,9 +216,8 @@ START_TEST(without_etcd_the_first_read_fails_after_five_seconds_and_the_next_at_
     begin_read(new_request(NO_SLOT));
     assert_request_ends_after("a malformed head", 0, ST_LAGGING);
 }
-END_TEST
 
-START_TEST(a_read_on_the_leader_waits_for_its_own_append)
+TEST(a_read_on_the_leader_waits_for_its_own_append)
 {
     unsigned slot = read_slot_of_object("/key", strlen("/key"));
     unsigned other_slot = slot + 1;
@@ -232,7 +227,7 @@ START_TEST(a_read_on_the_leader_waits_for_its_own_append)
     /* An append that is not applied yet affects only its own slot, and reads without a slot.
      * Followers are told this master's lease, 8, and "-" for the busy slot. */
     ck_assert(read_index_is_current(node, NO_SLOT));
-    enum status st = append_two_changes(db.term, "/key");
+    enum status st = append_two_changes(db.term);
     ck_assert_int_eq(st, ST_OK);
     ck_assert(!read_index_is_current(node, NO_SLOT));
     ck_assert(!read_index_is_current(node, slot));
@@ -270,17 +265,8 @@ START_TEST(a_read_on_the_leader_waits_for_its_own_append)
     elapse(500);
     ck_assert_int_eq(outcome, ST_OK);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_write_waits_for_a_leader_that_is_confirmed, 1},
-        {each_read_of_a_batch_waits_for_its_own_slot, 1},
-        {a_read_on_a_follower_waits_for_what_it_must_see, 1},
-        {a_read_that_needs_a_change_beyond_the_log_fails_after_three_seconds, 1},
-        {without_etcd_the_first_read_fails_after_five_seconds_and_the_next_at_once, 1},
-        {a_read_on_the_leader_waits_for_its_own_append, 1},
-        {NULL, 0}};
-    return play_all("master_cluster_requests", tests, be_quiet, stop);
+    return run_tests_with_fixture(be_quiet, stop);
 }

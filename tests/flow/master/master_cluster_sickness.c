@@ -16,7 +16,7 @@ static enum sickness_kind sickness(void)
 }
 
 /* The store has three volumes, and an upload needs two unless the row sets `min_replicas`. */
-START_TEST(a_symptom_that_lasts_makes_a_master_sick)
+TEST(a_symptom_that_lasts_makes_a_master_sick)
 {
     static const struct {
         const char *name;
@@ -78,9 +78,8 @@ START_TEST(a_symptom_that_lasts_makes_a_master_sick)
         ck_row(sickness() == SICK_NOT);
     }
 }
-END_TEST
 
-START_TEST(each_sickness_has_its_severity)
+TEST(each_sickness_has_its_severity)
 {
     static const struct {
         const char *name;
@@ -102,9 +101,8 @@ START_TEST(each_sickness_has_its_severity)
         ck_row(sickness_severity(sickness_from(row->name, "").kind) == row->severity);
     }
 }
-END_TEST
 
-START_TEST(a_leader_gives_way_only_to_a_better_master)
+TEST(a_leader_gives_way_only_to_a_better_master)
 {
     static const struct {
         const char *name;
@@ -135,18 +133,14 @@ START_TEST(a_leader_gives_way_only_to_a_better_master)
         {.name = "half cannot reach it",
          .status_of_b = FOLLOWS(MISSES_A),
          .status_of_c = FOLLOWS(REACHES_ALL)},
-        {.name = "an old release has no vote",
-         .status_of_b = FOLLOWS(MISSES_A),
-         .status_of_c = FOLLOWS(""),
-         .steps_down = true},
         {.name = "the witness reaches no volumes",
          .status_of_b = FOLLOWS(MISSES_A SICK("no-volumes"))},
         {.name = "the witness is stuck",
          .status_of_b = FOLLOWS(MISSES_A SICK("loop-stuck")),
-         .status_of_c = FOLLOWS("")},
+         .status_of_c = FOLLOWS(REACHES_ALL SICK("no-volumes"))},
         {.name = "the witness is cut off",
          .status_of_b = FOLLOWS(MISSES_A SICK("cut-off")),
-         .status_of_c = FOLLOWS(""),
+         .status_of_c = FOLLOWS(REACHES_ALL SICK("no-volumes")),
          .steps_down = true},
     };
 
@@ -167,7 +161,6 @@ START_TEST(a_leader_gives_way_only_to_a_better_master)
         ck_row(cluster_may_write(node) == !row->steps_down);
     }
 }
-END_TEST
 
 enum leadership { FOLLOWING, LEADING };
 
@@ -194,7 +187,7 @@ static void set_own_status(const char *own)
 
 /* A sick leader waits 3 seconds before it steps down. The wait doubles if the same sickness recurs
  * within 30 minutes. Load cannot cause a disk to be full, to hang or to fail. */
-START_TEST(a_sickness_that_load_can_cause_doubles_the_wait)
+TEST(a_sickness_that_load_can_cause_doubles_the_wait)
 {
     /* The rows run in order. */
     static const struct {
@@ -249,7 +242,6 @@ START_TEST(a_sickness_that_load_can_cause_doubles_the_wait)
         ck_row(seconds_to_return == 3);
     }
 }
-END_TEST
 
 /* Runs the checks of other masters for some ticks of 500 ms, and ends each check with `st`. Any
  * HTTP response, even 503, shows that a master is reachable. */
@@ -264,7 +256,7 @@ static void run_peer_checks(unsigned ticks, enum status st)
     }
 }
 
-START_TEST(a_master_knows_when_a_check_from_every_other_master_has_reached_it)
+TEST(a_master_knows_when_a_check_from_every_other_master_has_reached_it)
 {
 
     prepare();
@@ -277,9 +269,8 @@ START_TEST(a_master_knows_when_a_check_from_every_other_master_has_reached_it)
     peer_check_note(node, "b:1");
     ck_assert(peer_check_all_arrived(node));
 }
-END_TEST
 
-START_TEST(a_master_is_unreachable_after_three_checks_and_five_seconds)
+TEST(a_master_is_unreachable_after_three_checks_and_five_seconds)
 {
     prepare();
     put("/members/b:1", FOLLOWS(""), OTHER_LEASE);
@@ -316,17 +307,8 @@ START_TEST(a_master_is_unreachable_after_three_checks_and_five_seconds)
 
     peer_check_free(check);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_symptom_that_lasts_makes_a_master_sick, 1},
-        {each_sickness_has_its_severity, 1},
-        {a_leader_gives_way_only_to_a_better_master, 1},
-        {a_sickness_that_load_can_cause_doubles_the_wait, 1},
-        {a_master_knows_when_a_check_from_every_other_master_has_reached_it, 1},
-        {a_master_is_unreachable_after_three_checks_and_five_seconds, 1},
-        {NULL, 0}};
-    return play_all("master_cluster_sickness", tests, be_quiet, stop);
+    return run_tests_with_fixture(be_quiet, stop);
 }

@@ -10,7 +10,7 @@
 
 /* `position` is that of "b:1", and `is_dropped` means that the leader deletes this position.
  * `trimmed` is the last change that must be deleted from the log. */
-START_TEST(the_log_keeps_what_a_master_needs)
+TEST(the_log_keeps_what_a_master_needs)
 {
     static const struct {
         const char *name, *position; /* --log-retain covers the changes after 69. */
@@ -91,9 +91,8 @@ START_TEST(the_log_keeps_what_a_master_needs)
         ck_row((server.compacted != 0) == must_compact);
     }
 }
-END_TEST
 
-START_TEST(the_position_and_the_trimming_follow_what_is_on_the_disk)
+TEST(the_position_and_the_trimming_follow_what_is_on_the_disk)
 {
     /* The position is published only once the log's collector runs, and omits unsynced changes. */
     prepare();
@@ -113,7 +112,6 @@ START_TEST(the_position_and_the_trimming_follow_what_is_on_the_disk)
     ck_assert(server.trimmed == HEAD);
     ck_assert(server.compacted);
 }
-END_TEST
 
 /* etcd reports that it is full. Its member 1 has no quorum, and "b:1" needs the log after 80. */
 static void prepare_a_full_etcd(void)
@@ -129,7 +127,7 @@ static void prepare_a_full_etcd(void)
 /* The trace has "OPERATION@MEMBER" for each request to etcd. Member 1 is skipped. */
 #define MAINTENANCE "compaction@0 defragment@0 defragment@2 alarm@2 "
 
-START_TEST(a_follower_defragments_a_full_etcd_only_after_more_than_a_minute)
+TEST(a_follower_defragments_a_full_etcd_only_after_more_than_a_minute)
 {
     prepare_a_full_etcd();
     start_as_follower();
@@ -140,9 +138,8 @@ START_TEST(a_follower_defragments_a_full_etcd_only_after_more_than_a_minute)
     elapse(1000);
     ck_trace(MAINTENANCE);
 }
-END_TEST
 
-START_TEST(the_leader_defragments_a_full_etcd_before_it_gives_up_the_log)
+TEST(the_leader_defragments_a_full_etcd_before_it_gives_up_the_log)
 {
     prepare_a_full_etcd();
     start_as_leader();
@@ -159,11 +156,10 @@ START_TEST(the_leader_defragments_a_full_etcd_before_it_gives_up_the_log)
     ck_assert(server.trimmed == HEAD);
     ck_assert(!node->must_trim);
 }
-END_TEST
 
 /* The members 0, 1 and 2 of etcd run on "a", "b" and "c", and have the IDs 1, 2 and 3. Only "b" has
  * a healthy disk. */
-START_TEST(the_leader_of_etcd_leaves_a_slow_disk)
+TEST(the_leader_of_etcd_leaves_a_slow_disk)
 {
     static const struct {
         const char *name;
@@ -197,16 +193,8 @@ START_TEST(the_leader_of_etcd_leaves_a_slow_disk)
         ck_row(node->unanswered_ms[2] != 0);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {the_log_keeps_what_a_master_needs, 1},
-        {the_position_and_the_trimming_follow_what_is_on_the_disk, 1},
-        {a_follower_defragments_a_full_etcd_only_after_more_than_a_minute, 1},
-        {the_leader_defragments_a_full_etcd_before_it_gives_up_the_log, 1},
-        {the_leader_of_etcd_leaves_a_slow_disk, 1},
-        {NULL, 0}};
-    return play_all("master_cluster_trimming", tests, be_quiet, stop);
+    return run_tests_with_fixture(be_quiet, stop);
 }

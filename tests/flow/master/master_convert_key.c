@@ -222,7 +222,7 @@ static void finish_and_check_the_index(void)
     record_free(&rec);
 }
 
-START_TEST(a_failure_at_any_step_leaves_a_complete_object)
+LOOP_TEST(a_failure_at_any_step_leaves_a_complete_object, EVENTS)
 {
     const int events_before = _i;
     start_and_advance(events_before);
@@ -231,9 +231,8 @@ START_TEST(a_failure_at_any_step_leaves_a_complete_object)
     finish_and_check_the_index();
     ck_assert_int_eq(progress.outcome, CONVERSION_FAILED);
 }
-END_TEST
 
-START_TEST(an_edit_waits_only_for_a_commit_in_progress)
+LOOP_TEST(an_edit_waits_only_for_a_commit_in_progress, EVENTS)
 {
     const int events_before = _i;
     start_and_advance(events_before);
@@ -245,9 +244,8 @@ START_TEST(an_edit_waits_only_for_a_commit_in_progress)
     ck_assert(progress.has_finished);
     finish_and_check_the_index();
 }
-END_TEST
 
-START_TEST(after_the_loss_of_a_volume_new_files_are_suspect)
+LOOP_TEST(after_the_loss_of_a_volume_new_files_are_suspect, EVENTS)
 {
     const int events_before = _i;
     start_and_advance(events_before);
@@ -265,9 +263,8 @@ START_TEST(after_the_loss_of_a_volume_new_files_are_suspect)
     else
         ck_assert_uint_eq(strlen(fake_index.value), record_length);
 }
-END_TEST
 
-START_TEST(a_replaced_disk_is_left_to_repairs)
+LOOP_TEST(a_replaced_disk_is_left_to_repairs, NEW_FILES)
 {
     const int volume = _i; /* The test runs once for each volume. */
     fake_volumes[volume].replaced = true;
@@ -277,7 +274,6 @@ START_TEST(a_replaced_disk_is_left_to_repairs)
     ck_assert_int_eq(progress.outcome, CONVERSION_REFUSED);
     ck_assert_uint_eq(progress.succeeded[FRAGMENT_CUT], 0);
 }
-END_TEST
 
 /* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
 static void run_with_a_failing_allocation(unsigned failing_allocation)
@@ -290,35 +286,32 @@ static void run_with_a_failing_allocation(unsigned failing_allocation)
     teardown();
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(run_with_a_failing_allocation);
 }
-END_TEST
 
 /* The index has this object's size only in its metadata. */
 static const struct record one_replica = {
     .state = KEY_LIVE, .md5 = MD5, .locations = (char *[]){NULL}, .location_count = 1};
 
-START_TEST(an_object_stays_a_candidate_if_its_metadata_cannot_be_read)
+TEST(an_object_stays_a_candidate_if_its_metadata_cannot_be_read)
 {
     memory_arm(1); /* The next allocation fails, and so does the reading of the metadata. */
 
     ck_assert(conversion_wants(&fake_master, &fake_key, &one_replica));
     ck_assert(memory.failed);
 }
-END_TEST
 
-START_TEST(an_object_without_metadata_is_no_candidate)
+TEST(an_object_without_metadata_is_no_candidate)
 {
     fake_index.meta = NULL;
 
     ck_assert(!conversion_wants(&fake_master, &fake_key, &one_replica));
 }
-END_TEST
 
 /* The proof must need the parity, and no source may be corrupt. */
-START_TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
+TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
 {
     const struct meta *meta = fake_index.meta;
     /* The object has two replicas, and the first is corrupt. */
@@ -334,9 +327,8 @@ START_TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
     ck_assert_str_eq(fake_index.work,
                      "W1;due 1700003000;garbage 7 larder v1:1;garbage 7 larder v2:1;");
 }
-END_TEST
 
-START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
+TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
 {
     static const struct {
         const char *name;
@@ -370,11 +362,10 @@ START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
         ck_assert_msg(progress.outcome == row->outcome, "%s: %s", row->name, trace);
     }
 }
-END_TEST
 
 /* An unlinked object is soft-deleted. The fake fragment_call_start() checks the mark in each
  * request. The conversion ends after the first half. */
-START_TEST(the_replicas_of_an_unlinked_object_are_marked_unlinked)
+TEST(the_replicas_of_an_unlinked_object_are_marked_unlinked)
 {
     const char *after_the_state = &OLD_CODE[strlen("L2 live ")];
     (void)snprintf(fake_index.value, sizeof fake_index.value, "L2 unlinked %s", after_the_state);
@@ -384,21 +375,8 @@ START_TEST(the_replicas_of_an_unlinked_object_are_marked_unlinked)
 
     ck_trace("lock commit decode:123>1 decode:123>2 decode:123>3 commit unlock ");
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_failure_at_any_step_leaves_a_complete_object, EVENTS},
-        {an_edit_waits_only_for_a_commit_in_progress, EVENTS},
-        {after_the_loss_of_a_volume_new_files_are_suspect, EVENTS},
-        {a_replaced_disk_is_left_to_repairs, NEW_FILES},
-        {memory_may_run_out_anywhere, 1},
-        {an_object_stays_a_candidate_if_its_metadata_cannot_be_read, 1},
-        {an_object_without_metadata_is_no_candidate, 1},
-        {replicas_become_garbage_only_after_the_proof_and_the_seals, 1},
-        {nothing_is_converted_without_a_current_record_and_a_complete_form, 1},
-        {the_replicas_of_an_unlinked_object_are_marked_unlinked, 1},
-        {NULL, 0}};
-    return play_all("master_convert_key", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

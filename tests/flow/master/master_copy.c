@@ -2,7 +2,7 @@
  * stall. */
 #include "tests/flow/master/copy_fixture.h"
 
-START_TEST(copies_to_all_targets)
+TEST(copies_to_all_targets)
 {
     /* The source's first bytes start an upload to both targets, with the object's metadata. */
     struct http_call *call = start_copy();
@@ -28,11 +28,10 @@ START_TEST(copies_to_all_targets)
     ck_assert(stored[0] && stored[1]);
     ck_assert_uint_eq(copied, 5);
 }
-END_TEST
 
 /* A plain volume cannot verify an MD5, so the master must verify it before it sends the last
  * byte. */
-START_TEST(another_kind_of_volume_has_it_checked_here)
+TEST(another_kind_of_volume_has_it_checked_here)
 {
     fake_volumes[4].kind = VOLUME_WEBDAV;
     struct http_call *call = start_copy();
@@ -42,9 +41,8 @@ START_TEST(another_kind_of_volume_has_it_checked_here)
     upload_ends(ST_OK, "SS");
     ck_assert_int_eq(ended, ST_OK);
 }
-END_TEST
 
-START_TEST(without_an_md5_the_source_verifies)
+TEST(without_an_md5_the_source_verifies)
 {
     record_md5 = "";
     struct http_call *call = start_copy();
@@ -54,9 +52,8 @@ START_TEST(without_an_md5_the_source_verifies)
     upload_ends(ST_OK, "SS");
     ck_assert_int_eq(ended, ST_OK);
 }
-END_TEST
 
-START_TEST(a_long_voltimeout_gives_the_source_more_time)
+LOOP_TEST(a_long_voltimeout_gives_the_source_more_time, 2)
 {
     fake_config.voltimeout_ms = _i ? 60000 : 1000;
     struct http_call *call = start_copy();
@@ -65,9 +62,8 @@ START_TEST(a_long_voltimeout_gives_the_source_more_time)
     call_ends(call, ST_OK, 200);
     upload_ends(ST_OK, "SS");
 }
-END_TEST
 
-START_TEST(one_target_is_enough)
+TEST(one_target_is_enough)
 {
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, "value"));
@@ -76,9 +72,8 @@ START_TEST(one_target_is_enough)
     ck_assert_int_eq(ended, ST_OK);
     ck_assert(!stored[0] && stored[1]);
 }
-END_TEST
 
-START_TEST(targets_that_fail_end_it)
+TEST(targets_that_fail_end_it)
 {
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, "val"));
@@ -86,11 +81,10 @@ START_TEST(targets_that_fail_end_it)
     ck_assert_int_eq(ended, ST_UNAVAILABLE);
     ck_trace("upload:2 cancel:v1:1 ");
 }
-END_TEST
 
 /* --- A slow target makes the source wait --- */
 
-START_TEST(a_full_window_pauses_the_source)
+TEST(a_full_window_pauses_the_source)
 {
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, ""));
@@ -113,9 +107,8 @@ START_TEST(a_full_window_pauses_the_source)
     ck_trace("upload:2 upload-end ");
     upload_ends(ST_OK, "SS");
 }
-END_TEST
 
-START_TEST(the_source_ends_while_the_window_is_full)
+TEST(the_source_ends_while_the_window_is_full)
 {
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, ""));
@@ -128,11 +121,10 @@ START_TEST(the_source_ends_while_the_window_is_full)
     upload_ends(ST_OK, "SS");
     ck_assert_uint_eq(copied, 5);
 }
-END_TEST
 
 /* --- If a source fails, the copy starts again from the next source --- */
 
-START_TEST(the_source_cannot_be_reached)
+LOOP_TEST(the_source_cannot_be_reached, 3)
 {
     static const enum status why[] = {ST_UNAVAILABLE, ST_PEER_TIMEOUT, ST_PEER};
     call_ends(start_copy(), why[_i], 0);
@@ -140,9 +132,8 @@ START_TEST(the_source_cannot_be_reached)
     ck_assert_uint_eq(fake_volumes[0].failures, _i < 2);
     second_source_is_good();
 }
-END_TEST
 
-START_TEST(the_source_breaks_off)
+TEST(the_source_breaks_off)
 {
     struct http_call *call = start_copy();
     ck_assert(call_brings(call, "val"));
@@ -150,9 +141,8 @@ START_TEST(the_source_breaks_off)
     ck_trace("upload:2 GET:v2:1 ");
     second_source_is_good();
 }
-END_TEST
 
-START_TEST(the_source_has_no_copy)
+LOOP_TEST(the_source_has_no_copy, 2)
 {
     struct http_call *call = start_copy();
     call->status = 404;
@@ -165,49 +155,88 @@ START_TEST(the_source_has_no_copy)
     ck_trace("GET:v2:1 ");
     second_source_is_good();
 }
-END_TEST
 
-START_TEST(the_source_is_damaged)
+/* Lets the targets report a wrong MD5, and the first source send `bytes` again. The upload that
+ * the master verifies is still in progress afterwards. */
+static void first_source_sends_twice(const char *bytes)
 {
     struct http_call *call = start_copy();
+    ck_assert(call_brings(call, bytes));
+    call_ends(call, ST_OK, 200);
+    upload_ends(ST_DIGEST, "FF");
+    ck_trace("upload:2 upload-end GET:v1:1 ");
+
+    call = call_to("v1:1");
+    call->status = 200;
+    ck_assert(call_brings(call, bytes));
+    call_ends(call, ST_OK, 200);
+    ck_trace("upload:2 upload-end ");
+    ck_assert(uploads.rep->spec.digest && !uploads.rep->spec.volumes_verify);
+    ck_assert(uploads.rep->spec.volumes_verify_too);
+    ck_assert_str_eq(uploads.rep->spec.expected_md5, FAKE_MD5);
+}
+
+TEST(the_source_is_damaged)
+{
+    first_source_sends_twice("vague");
+
+    upload_ends(ST_DIGEST, "FF");
+
+    ck_trace("GET:v2:1 ");
+    second_source_is_good();
+}
+
+TEST(corruption_on_the_way_to_the_targets_is_not_blamed_on_the_source)
+{
+    first_source_sends_twice("value");
+
+    /* The master finds the right MD5, but the targets reject the bytes again. */
+    upload_ends(ST_UNAVAILABLE, "FF");
+
+    ck_assert_int_eq(ended, ST_UNAVAILABLE);
+}
+
+TEST(every_source_is_damaged)
+{
+    first_source_sends_twice("vague");
+    upload_ends(ST_DIGEST, "FF");
+
+    struct http_call *call = call_to("v2:1");
+    call->status = 200;
     ck_assert(call_brings(call, "vague"));
     call_ends(call, ST_OK, 200);
     upload_ends(ST_DIGEST, "FF");
-    ck_trace("upload:2 upload-end GET:v2:1 ");
-    second_source_is_good();
+
+    ck_assert_int_eq(ended, ST_CORRUPT);
+    ck_assert_uint_eq(copied, 0);
 }
-END_TEST
 
-START_TEST(no_source_is_good)
+LOOP_TEST(no_source_is_good, 3)
 {
-    static const enum status results[] = {ST_UNAVAILABLE, ST_NOT_FOUND, ST_NOT_FOUND, ST_CORRUPT};
+    static const enum status results[] = {ST_UNAVAILABLE, ST_NOT_FOUND, ST_NOT_FOUND};
 
-    /* Both sources are unreachable (0), lack the file (1, 2), or send the wrong bytes (3). */
+    /* Both sources are unreachable (0), or lack the file (1, 2). */
     (void)start_copy();
     for (int i = 0; i < 2; i++) {
         struct http_call *call = call_to(sources[i]);
-        call->status = _i == 3 ? 200 : 404;
-        if (_i >= 2)
+        call->status = 404;
+        if (_i == 2)
             (void)call_brings(call, "text");
         call_ends(call, _i == 0 ? ST_UNAVAILABLE : _i == 2 ? ST_CLOSED : ST_OK, call->status);
-        if (_i == 3)
-            upload_ends(ST_DIGEST, "FF");
     }
 
     ck_assert_int_eq(ended, results[_i]); /* No result blames the client. */
     ck_assert_uint_eq(copied, 0);
 }
-END_TEST
 
-START_TEST(calls_cannot_be_started)
+TEST(calls_cannot_be_started)
 {
     calls.fail_at = 1;
     ck_assert_int_eq(copy_from(2), ST_NO_MEMORY);
     ends = 1; /* The callback must not have run. */
 }
-END_TEST
 
-START_TEST(the_upload_cannot_be_started)
+TEST(the_upload_cannot_be_started)
 {
     struct http_call *call = start_copy();
     uploads.cannot_start = true;
@@ -217,7 +246,6 @@ START_TEST(the_upload_cannot_be_started)
     ck_trace("GET:v2:1 ");
     second_source_is_good();
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -245,30 +273,12 @@ static void play_without_memory(unsigned k)
     ends = 1;
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{copies_to_all_targets, 1},
-                                   {another_kind_of_volume_has_it_checked_here, 1},
-                                   {without_an_md5_the_source_verifies, 1},
-                                   {a_long_voltimeout_gives_the_source_more_time, 2},
-                                   {one_target_is_enough, 1},
-                                   {targets_that_fail_end_it, 1},
-                                   {a_full_window_pauses_the_source, 1},
-                                   {the_source_ends_while_the_window_is_full, 1},
-                                   {the_source_cannot_be_reached, 3},
-                                   {the_source_breaks_off, 1},
-                                   {the_source_has_no_copy, 2},
-                                   {the_source_is_damaged, 1},
-                                   {no_source_is_good, 4},
-                                   {calls_cannot_be_started, 1},
-                                   {the_upload_cannot_be_started, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_copy", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

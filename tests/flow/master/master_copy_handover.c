@@ -21,7 +21,7 @@ static void answers(const char *target, enum status st, int status, const char *
     call_ends(call_to(target), st, status);
 }
 
-START_TEST(targets_fetch_a_large_value)
+TEST(targets_fetch_a_large_value)
 {
     start_handover();
     answers("v5:1", ST_OK, 201, FAKE_MD5);
@@ -34,9 +34,8 @@ START_TEST(targets_fetch_a_large_value)
     ck_assert_uint_eq(copied, LARGE);
     ck_trace("");
 }
-END_TEST
 
-START_TEST(one_target_that_fetched_it_is_enough)
+TEST(one_target_that_fetched_it_is_enough)
 {
     start_handover();
     answers("v4:1", ST_UNAVAILABLE, 0, NULL);
@@ -47,11 +46,10 @@ START_TEST(one_target_that_fetched_it_is_enough)
     ck_assert(!stored[0] && stored[1]);
     ck_trace("");
 }
-END_TEST
 
 /* The master relays the bytes itself if the targets refuse this master, lack the feature, cannot
  * reach the source, or do not confirm the right MD5. */
-START_TEST(targets_that_cannot_fetch_it)
+LOOP_TEST(targets_that_cannot_fetch_it, 5)
 {
     static const int refusals[] = {403, 411, 502, 201, 201};
     start_handover();
@@ -63,9 +61,8 @@ START_TEST(targets_that_cannot_fetch_it)
     ck_trace("GET:v2:1 ");
     second_source_is_good();
 }
-END_TEST
 
-START_TEST(a_target_goes_down)
+TEST(a_target_goes_down)
 {
     start_handover();
     fake_volumes[3].lost = true;
@@ -75,9 +72,8 @@ START_TEST(a_target_goes_down)
     loop_turns();
     ck_assert(!stored[0] && stored[1]);
 }
-END_TEST
 
-START_TEST(other_kinds_of_volumes_fetch_nothing)
+LOOP_TEST(other_kinds_of_volumes_fetch_nothing, 2)
 {
     static const size_t plain[] = {0, 4};
     fake_volumes[plain[_i]].kind = VOLUME_WEBDAV;
@@ -87,7 +83,6 @@ START_TEST(other_kinds_of_volumes_fetch_nothing)
     call_ends(call_to("v1:1"), ST_OK, 404);
     ck_assert_int_eq(ended, ST_NOT_FOUND);
 }
-END_TEST
 
 static void play_handover_without_memory(unsigned k)
 {
@@ -107,20 +102,12 @@ static void play_handover_without_memory(unsigned k)
     ends = 1;
 }
 
-START_TEST(memory_may_run_out_in_a_handover)
+TEST(memory_may_run_out_in_a_handover)
 {
     memory_sweep(play_handover_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{targets_fetch_a_large_value, 1},
-                                   {one_target_that_fetched_it_is_enough, 1},
-                                   {targets_that_cannot_fetch_it, 5},
-                                   {a_target_goes_down, 1},
-                                   {other_kinds_of_volumes_fetch_nothing, 2},
-                                   {memory_may_run_out_in_a_handover, 1},
-                                   {NULL, 0}};
-    return play_all("master_copy_handover", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -58,7 +58,7 @@ static void start(void)
 
 /* --- The usual case --- */
 
-START_TEST(deletes_a_key)
+TEST(deletes_a_key)
 {
     /* The object stays in the index until its tombstone is durable. */
     start();
@@ -78,9 +78,8 @@ START_TEST(deletes_a_key)
     ck_index("", "");
     ck_trace("unlock reply:204 ");
 }
-END_TEST
 
-START_TEST(deletes_an_unlinked_key)
+TEST(deletes_an_unlinked_key)
 {
     fake_config.protect = true;
     index_holds("DELETED" VALUE, "");
@@ -91,9 +90,8 @@ START_TEST(deletes_an_unlinked_key)
     ck_index("", "");
     ck_assert_int_eq(client.status, 204);
 }
-END_TEST
 
-START_TEST(the_tombstone_covers_what_failed_puts_left)
+TEST(the_tombstone_covers_what_failed_puts_left)
 {
     index_holds(VALUE, "W1;few;garbage 77 larder v4:1;");
     start();
@@ -106,12 +104,11 @@ START_TEST(the_tombstone_covers_what_failed_puts_left)
     ck_index("", "W1;tombstone 77;garbage 77 larder v4:1;holder v1:1;");
     ck_assert_int_eq(client.status, 204);
 }
-END_TEST
 
 /* The old tombstone's files have an older generation, so after a rebuild they would not cover the
  * version that is deleted now. Their volumes thus do not count as holders of the new tombstone, but
  * must still be told to drop it in the end. */
-START_TEST(an_older_tombstone_is_not_taken_for_this_one)
+TEST(an_older_tombstone_is_not_taken_for_this_one)
 {
     index_holds("L1 live 9 larder - v1:1",
                 "W1;tombstone 5;garbage 5 larder v6:1;holder v2:1;holder v3:1;");
@@ -122,7 +119,6 @@ START_TEST(an_older_tombstone_is_not_taken_for_this_one)
     burial_ends("v6:1", "v2:1");
     index_commits();
 }
-END_TEST
 
 /* --- Refusals --- */
 
@@ -135,7 +131,7 @@ static void is_refused(int status)
                              : "lock unlock reply:500 ");
 }
 
-START_TEST(refuses_by_the_record)
+TEST(refuses_by_the_record)
 {
     /* With --protect, an object that was not unlinked cannot be deleted. */
     fake_config.protect = true;
@@ -155,11 +151,10 @@ START_TEST(refuses_by_the_record)
     fake_index.read_fails = ST_IO;
     is_refused(500);
 }
-END_TEST
 
 /* --- Steps that fail --- */
 
-START_TEST(the_tombstone_cannot_be_saved)
+LOOP_TEST(the_tombstone_cannot_be_saved, 2)
 {
     fake_index.fail_at = 1;
     fake_index.fail_with = _i ? ST_IO : ST_NO_SPACE;
@@ -168,9 +163,8 @@ START_TEST(the_tombstone_cannot_be_saved)
     ck_trace(_i ? "lock commit unlock reply:500 " : "lock commit unlock reply:507 ");
     ck_index(VALUE, "");
 }
-END_TEST
 
-START_TEST(burying_cannot_be_started)
+TEST(burying_cannot_be_started)
 {
     burial.cannot_start = true;
     start();
@@ -178,9 +172,8 @@ START_TEST(burying_cannot_be_started)
     ck_trace("lock commit unlock reply:500 ");
     ck_index("", TOMBSTONE); /* The key is hidden, and the janitor finishes the work. */
 }
-END_TEST
 
-START_TEST(a_volume_is_away)
+TEST(a_volume_is_away)
 {
     start();
     index_commits();
@@ -190,9 +183,8 @@ START_TEST(a_volume_is_away)
     ck_trace("unlock reply:204 ");
     ck_index("", "W1;tombstone 0;garbage 0 mkv v2:1;holder v1:1;");
 }
-END_TEST
 
-START_TEST(nobody_can_keep_the_tombstone)
+TEST(nobody_can_keep_the_tombstone)
 {
     start();
     index_commits();
@@ -201,9 +193,8 @@ START_TEST(nobody_can_keep_the_tombstone)
     ck_trace("lock commit bury commit-lazy unlock reply:503 ");
     ck_index("", "W1;tombstone 0;garbage 0 mkv v2:1;");
 }
-END_TEST
 
-START_TEST(a_retry_fails_until_a_volume_has_the_tombstone)
+LOOP_TEST(a_retry_fails_until_a_volume_has_the_tombstone, 2)
 {
     index_holds("", TOMBSTONE);
     start();
@@ -212,9 +203,8 @@ START_TEST(a_retry_fails_until_a_volume_has_the_tombstone)
     index_commits();
     ck_assert_int_eq(client.status, _i ? 404 : 503);
 }
-END_TEST
 
-START_TEST(a_failed_put_is_removed_or_gets_a_tombstone)
+LOOP_TEST(a_failed_put_is_removed_or_gets_a_tombstone, 2)
 {
     index_holds("", "W1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;");
     start();
@@ -232,10 +222,9 @@ START_TEST(a_failed_put_is_removed_or_gets_a_tombstone)
                     : "W1;garbage 0 mkv v1:1;garbage 0 mkv v2:1;");
     ck_assert_int_eq(client.status, 404);
 }
-END_TEST
 
 /* Plain volumes cannot keep a tombstone, and minikeyvalue has no tombstones either. */
-START_TEST(plain_volumes_cannot_keep_tombstones)
+TEST(plain_volumes_cannot_keep_tombstones)
 {
     for (int i = 0; i < FAKE_VOLUMES; i++)
         fake_volumes[i].kind = VOLUME_WEBDAV;
@@ -245,10 +234,9 @@ START_TEST(plain_volumes_cannot_keep_tombstones)
     index_commits();
     ck_assert_int_eq(client.status, 204);
 }
-END_TEST
 
 /* The deletion is durable by then. The index only fails to record that the files are gone. */
-START_TEST(the_end_cannot_be_saved)
+TEST(the_end_cannot_be_saved)
 {
     fake_index.fail_at = 2;
     fake_index.fail_with = ST_NO_SPACE;
@@ -259,7 +247,6 @@ START_TEST(the_end_cannot_be_saved)
     ck_trace("lock commit bury commit-lazy unlock reply:204 ");
     ck_index("", TOMBSTONE);
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -281,14 +268,13 @@ static void play_without_memory(unsigned k)
         ck_assert_int_eq(client.status, 500);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 /* An earlier DELETE failed, but takes effect if the empty commit can reopen the index. */
-START_TEST(a_record_that_may_be_outdated_is_read_again)
+LOOP_TEST(a_record_that_may_be_outdated_is_read_again, 2)
 {
     fake_index.has_hidden_write = true;
     fake_index.fail_at = (unsigned)_i;
@@ -301,7 +287,6 @@ START_TEST(a_record_that_may_be_outdated_is_read_again)
     loop_turns();
     ck_trace(_i ? "reply:507 " : "lock unlock reply:404 ");
 }
-END_TEST
 
 /* --- In a cluster --- */
 
@@ -329,7 +314,7 @@ static void delete_in_cluster(void)
 }
 
 /* The janitor finishes the work if the last commit fails, as it does after a change of leader. */
-START_TEST(a_cluster_responds_before_the_last_commit)
+LOOP_TEST(a_cluster_responds_before_the_last_commit, 2)
 {
     fake_index.fail_at = _i ? 2 : 0;
     fake_index.fail_with = ST_NOT_LEADER;
@@ -340,9 +325,8 @@ START_TEST(a_cluster_responds_before_the_last_commit)
     ck_index("", _i ? TOMBSTONE : "");
     ck_assert_uint_eq(client.answers, 1);
 }
-END_TEST
 
-START_TEST(the_next_edit_hurries_the_last_commit_and_gets_no_conflict)
+TEST(the_next_edit_hurries_the_last_commit_and_gets_no_conflict)
 {
     delete_in_cluster();
     start();
@@ -351,9 +335,8 @@ START_TEST(the_next_edit_hurries_the_last_commit_and_gets_no_conflict)
     time_passes(1);
     ck_trace("unlock lock unlock reply:404 ");
 }
-END_TEST
 
-START_TEST(a_cluster_waits_for_the_last_commit_if_a_replica_remains)
+LOOP_TEST(a_cluster_waits_for_the_last_commit_if_a_replica_remains, 2)
 {
     join_cluster();
     start();
@@ -363,36 +346,14 @@ START_TEST(a_cluster_waits_for_the_last_commit_if_a_replica_remains)
     index_commits();
     ck_assert_int_eq(client.status, _i ? 204 : 503);
 }
-END_TEST
 
-START_TEST(memory_may_run_out_in_a_cluster)
+TEST(memory_may_run_out_in_a_cluster)
 {
     join_cluster();
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{deletes_a_key, 1},
-                                   {deletes_an_unlinked_key, 1},
-                                   {the_tombstone_covers_what_failed_puts_left, 1},
-                                   {an_older_tombstone_is_not_taken_for_this_one, 1},
-                                   {refuses_by_the_record, 1},
-                                   {the_tombstone_cannot_be_saved, 2},
-                                   {burying_cannot_be_started, 1},
-                                   {a_volume_is_away, 1},
-                                   {nobody_can_keep_the_tombstone, 1},
-                                   {a_retry_fails_until_a_volume_has_the_tombstone, 2},
-                                   {a_failed_put_is_removed_or_gets_a_tombstone, 2},
-                                   {plain_volumes_cannot_keep_tombstones, 1},
-                                   {the_end_cannot_be_saved, 1},
-                                   {a_record_that_may_be_outdated_is_read_again, 2},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {a_cluster_responds_before_the_last_commit, 2},
-                                   {the_next_edit_hurries_the_last_commit_and_gets_no_conflict, 1},
-                                   {a_cluster_waits_for_the_last_commit_if_a_replica_remains, 2},
-                                   {memory_may_run_out_in_a_cluster, 1},
-                                   {NULL, 0}};
-    return play_all("master_delete", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -407,7 +407,7 @@ static void respond_to_heads(const char *head_responses)
     questions.answered(questions.arg, responses, 3);
 }
 
-START_TEST(a_reported_file_is_deleted_only_if_nothing_needs_it)
+TEST(a_reported_file_is_deleted_only_if_nothing_needs_it)
 {
     FOR_EACH (row, findings) {
         set_scene(&row->scene);
@@ -432,7 +432,6 @@ START_TEST(a_reported_file_is_deleted_only_if_nothing_needs_it)
         expect_response_and_free_client(row->name, row->result);
     }
 }
-END_TEST
 
 /* --- Lost objects --- */
 
@@ -528,7 +527,7 @@ static const struct loss {
      .result = ST_NOT_FOUND},
 };
 
-START_TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
+TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
 {
     FOR_EACH (row, losses) {
 
@@ -554,7 +553,6 @@ START_TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
                       row->name, fake_index.work);
     }
 }
-END_TEST
 
 /* --- Volumes that are given up --- */
 
@@ -703,7 +701,7 @@ static void count_entry(struct last_replicas *last, const char *name, const char
         ck_assert(!last_replicas_add(last, &fake_master, name, strlen(name), value, strlen(value)));
 }
 
-START_TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
+TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
 {
     static struct meta meta;
     FOR_EACH (row, departures) {
@@ -722,13 +720,8 @@ START_TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
         ck_row(last.unreadable == (row->last == UNREADABLE ? 1 : 0));
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_reported_file_is_deleted_only_if_nothing_needs_it, 1},
-                                   {a_loss_is_acknowledged_only_if_no_file_can_help, 1},
-                                   {a_key_that_needs_a_leaving_volume_is_counted_once, 1},
-                                   {NULL, 0}};
-    return play_all("master_discarding", tests, NULL, NULL);
+    return run_tests();
 }

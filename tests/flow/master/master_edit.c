@@ -81,14 +81,13 @@ static void set_disks_are_being_claimed(bool are_being_claimed)
     fake_settling = are_being_claimed;
 }
 
-START_TEST(a_write_without_obstacles_runs_at_once)
+TEST(a_write_without_obstacles_runs_at_once)
 {
     write_arrives();
     ck_trace("lock begin unlock reply:204 ");
 }
-END_TEST
 
-START_TEST(a_write_waits_for_brief_obstacles)
+TEST(a_write_waits_for_brief_obstacles)
 {
     /* The write waits while the disks are being claimed, and while the janitor has the lock. */
     set_disks_are_being_claimed(true);
@@ -108,9 +107,8 @@ START_TEST(a_write_waits_for_brief_obstacles)
     time_passes(10000);
     ck_trace("");
 }
-END_TEST
 
-START_TEST(a_write_gives_up_if_the_janitor_keeps_the_lock)
+TEST(a_write_gives_up_if_the_janitor_keeps_the_lock)
 {
     set_janitor_has_lock(true);
 
@@ -121,9 +119,8 @@ START_TEST(a_write_gives_up_if_the_janitor_keeps_the_lock)
     time_passes(1);
     ck_trace("reply:409 ");
 }
-END_TEST
 
-START_TEST(a_write_stops_waiting_for_the_disks_and_fails_if_another_request_has_the_lock)
+TEST(a_write_stops_waiting_for_the_disks_and_fails_if_another_request_has_the_lock)
 {
     set_disks_are_being_claimed(true);
     fake_lock.taken = true;
@@ -135,9 +132,8 @@ START_TEST(a_write_stops_waiting_for_the_disks_and_fails_if_another_request_has_
     time_passes(1);
     ck_trace("reply:409 ");
 }
-END_TEST
 
-START_TEST(a_restored_index_refuses_a_write_that_has_waited)
+TEST(a_restored_index_refuses_a_write_that_has_waited)
 {
     set_disks_are_being_claimed(true);
     write_arrives();
@@ -146,7 +142,6 @@ START_TEST(a_restored_index_refuses_a_write_that_has_waited)
     time_passes(RETRY_MS);
     ck_trace("reply:503 ");
 }
-END_TEST
 
 /* The master checks a condition on an ETag or a date by sending a HEAD to each replica. */
 static const struct condition_case {
@@ -202,7 +197,7 @@ static const struct condition_case {
      .head_responses = "412 200 200 200"},
 };
 
-START_TEST(a_write_runs_only_if_its_conditions_hold)
+LOOP_TEST(a_write_runs_only_if_its_conditions_hold, ROW_COUNT(conditions))
 {
     const struct condition_case *row = &conditions[_i];
     client.match = row->match;
@@ -221,9 +216,8 @@ START_TEST(a_write_runs_only_if_its_conditions_hold)
     unsigned expected_runs = row->expected_status == 204 ? 1 : 0;
     ck_row(count_words(trace, "begin") == expected_runs);
 }
-END_TEST
 
-START_TEST(if_none_match_holds_for_a_missing_key_without_a_head_request)
+TEST(if_none_match_holds_for_a_missing_key_without_a_head_request)
 {
     index_holds("", ""); /* The key does not exist. */
     client.none_match = "*";
@@ -233,9 +227,8 @@ START_TEST(if_none_match_holds_for_a_missing_key_without_a_head_request)
     ck_assert_int_eq(client.status, 204);
     ck_assert(!questions.pending);
 }
-END_TEST
 
-START_TEST(if_match_fails_for_a_missing_key_without_a_head_request)
+TEST(if_match_fails_for_a_missing_key_without_a_head_request)
 {
     index_holds("", ""); /* The key does not exist. */
     client.match = "\"a\"";
@@ -245,7 +238,6 @@ START_TEST(if_match_fails_for_a_missing_key_without_a_head_request)
     ck_assert_int_eq(client.status, 412);
     ck_assert(!questions.pending);
 }
-END_TEST
 
 /* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
 static void run_with_a_failing_allocation(unsigned failing_allocation)
@@ -267,24 +259,12 @@ static void run_with_a_failing_allocation(unsigned failing_allocation)
     ck_assert_ptr_null(fake_timers);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(run_with_a_failing_allocation);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_write_without_obstacles_runs_at_once, 1},
-        {a_write_waits_for_brief_obstacles, 1},
-        {a_write_gives_up_if_the_janitor_keeps_the_lock, 1},
-        {a_write_stops_waiting_for_the_disks_and_fails_if_another_request_has_the_lock, 1},
-        {a_restored_index_refuses_a_write_that_has_waited, 1},
-        {a_write_runs_only_if_its_conditions_hold, ROW_COUNT(conditions)},
-        {if_none_match_holds_for_a_missing_key_without_a_head_request, 1},
-        {if_match_fails_for_a_missing_key_without_a_head_request, 1},
-        {memory_may_run_out_anywhere, 1},
-        {NULL, 0}};
-    return play_all("master_edit", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -8,7 +8,7 @@
  */
 #include "tests/flow/master/exchange_fixture.h"
 
-START_TEST(nobody_signs_in_before_the_configuration_of_the_issuer_is_fetched)
+TEST(nobody_signs_in_before_the_configuration_of_the_issuer_is_fetched)
 {
     expect_exchange(&(struct row){
         .name = "before the first fetch", .is_console = true, NO_ISSUER("is not known")});
@@ -16,7 +16,6 @@ START_TEST(nobody_signs_in_before_the_configuration_of_the_issuer_is_fetched)
     tick_after(0); /* The background job fetches it. */
     expect_exchange(&(struct row){.name = "after the first fetch", .is_console = true});
 }
-END_TEST
 
 /* Lets the background job fetch the issuer's configuration, and then redeems a code. */
 static void sign_in_to_the_console(struct row row)
@@ -27,7 +26,7 @@ static void sign_in_to_the_console(struct row row)
 }
 
 /* The members of the group "operators" are admins. */
-START_TEST(the_console_accepts_only_a_valid_token_for_its_own_client_and_nonce)
+TEST(the_console_accepts_only_a_valid_token_for_its_own_client_and_nonce)
 {
     static const struct row rows[] = {
         {.name = "a person", .display_name = "oidc:ann"},
@@ -58,9 +57,8 @@ START_TEST(the_console_accepts_only_a_valid_token_for_its_own_client_and_nonce)
     FOR_EACH (row, rows)
         sign_in_to_the_console(*row);
 }
-END_TEST
 
-START_TEST(a_missing_claim_comes_from_userinfo_about_the_same_subject)
+TEST(a_missing_claim_comes_from_userinfo_about_the_same_subject)
 {
     static const struct row rows[] = {
         {.name = "the claim from userinfo",
@@ -86,9 +84,8 @@ START_TEST(a_missing_claim_comes_from_userinfo_about_the_same_subject)
     FOR_EACH (row, rows)
         sign_in_to_the_console(*row);
 }
-END_TEST
 
-START_TEST(a_sign_in_fails_if_the_issuer_refuses_the_code)
+TEST(a_sign_in_fails_if_the_issuer_refuses_the_code)
 {
     static const struct row rows[] = {
         {.name = "a used code", .token_status = 400, REFUSED("HTTP 400")},
@@ -99,9 +96,8 @@ START_TEST(a_sign_in_fails_if_the_issuer_refuses_the_code)
     FOR_EACH (row, rows)
         sign_in_to_the_console(*row);
 }
-END_TEST
 
-START_TEST(nobody_is_an_admin_without_the_option_oidc_admin)
+TEST(nobody_is_an_admin_without_the_option_oidc_admin)
 {
     tick_after(0); /* The background job fetches the issuer's configuration. */
     config.oidc.admin = NULL;
@@ -110,9 +106,8 @@ START_TEST(nobody_is_an_admin_without_the_option_oidc_admin)
                                   .is_console = true,
                                   .userinfo = "'sub':'ann','groups':['operators','readonly']"});
 }
-END_TEST
 
-START_TEST(the_client_authenticates_with_a_method_that_the_issuer_supports)
+TEST(the_client_authenticates_with_a_method_that_the_issuer_supports)
 {
 #define FORM  "grant_type=authorization_code&code=c%26d&code_verifier=v&redirect_uri=uri"
 #define BASIC "\nAuthorization: Basic bGFyZGVyOmElMjZi" /* larder:a%26b */
@@ -146,19 +141,8 @@ START_TEST(the_client_authenticates_with_a_method_that_the_issuer_supports)
         assert_text(row->name, remote.redemption, row->sent);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        nobody_signs_in_before_the_configuration_of_the_issuer_is_fetched,
-        the_console_accepts_only_a_valid_token_for_its_own_client_and_nonce,
-        a_missing_claim_comes_from_userinfo_about_the_same_subject,
-        a_sign_in_fails_if_the_issuer_refuses_the_code,
-        nobody_is_an_admin_without_the_option_oidc_admin,
-        the_client_authenticates_with_a_method_that_the_issuer_supports,
-        NULL};
-    Suite *suite = suite_create("master_exchange_console");
-    tcase_add_checked_fixture(suite_case(suite, "master_exchange_console", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

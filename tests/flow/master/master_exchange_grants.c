@@ -9,7 +9,7 @@
  */
 #include "tests/flow/master/exchange_fixture.h"
 
-START_TEST(a_group_grants_the_listed_policy_of_the_same_name)
+TEST(a_group_grants_the_listed_policy_of_the_same_name)
 {
     static const struct row rows[] = {
         {.name = "a text", .claims = "'groups':'writeonly'", .grants = "writeonly"},
@@ -39,9 +39,8 @@ START_TEST(a_group_grants_the_listed_policy_of_the_same_name)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(a_claim_may_name_any_policy_if_that_is_allowed_but_is_never_a_pattern)
+TEST(a_claim_may_name_any_policy_if_that_is_allowed_but_is_never_a_pattern)
 {
     static const struct row rows[] = {
         {.name = "MinIO's list",
@@ -69,9 +68,8 @@ START_TEST(a_claim_may_name_any_policy_if_that_is_allowed_but_is_never_a_pattern
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(a_subject_that_matches_exactly_has_policies_of_its_own)
+TEST(a_subject_that_matches_exactly_has_policies_of_its_own)
 {
     static const struct row rows[] = {
         {.name = "a subject",
@@ -93,9 +91,8 @@ START_TEST(a_subject_that_matches_exactly_has_policies_of_its_own)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(the_name_of_the_claim_may_be_a_path)
+TEST(the_name_of_the_claim_may_be_a_path)
 {
     static const struct row rows[] = {
         {.name = "a nested claim",
@@ -115,9 +112,8 @@ START_TEST(the_name_of_the_claim_may_be_a_path)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(a_session_policy_alone_grants_nothing)
+TEST(a_session_policy_alone_grants_nothing)
 {
     static const struct row rows[] = {
         {.name = "a session policy", .session_policy = "{}"},
@@ -130,9 +126,8 @@ START_TEST(a_session_policy_alone_grants_nothing)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(the_display_name_is_escaped)
+TEST(the_display_name_is_escaped)
 {
     static const struct row rows[] = {
         {.name = "a name",
@@ -146,9 +141,8 @@ START_TEST(the_display_name_is_escaped)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(a_group_with_a_path_names_a_policy_only_at_the_top_level)
+TEST(a_group_with_a_path_names_a_policy_only_at_the_top_level)
 {
     /* If paths are allowed, the group "/p0" names the policy p0, but a nested path names none. */
     any_policy = (struct option_list)LIST("*", "/*");
@@ -158,15 +152,13 @@ START_TEST(a_group_with_a_path_names_a_policy_only_at_the_top_level)
                       .allows_any_policy = true,
                       .grants = "p0,p3"});
 }
-END_TEST
 
-START_TEST(an_exchange_is_refused_while_policies_may_be_missing)
+TEST(an_exchange_is_refused_while_policies_may_be_missing)
 {
     load_policies(WITH_SECRET, "policies may be missing");
     expect_exchange(&(struct row){
         .name = "incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
 }
-END_TEST
 
 /* The name of a role has the SHA-1 of a client ID, which is "larder" or "app" here. */
 #define ROLE        "role/u8a_GOC7IT-gAyfL7cP0fr34_-0"
@@ -174,7 +166,7 @@ END_TEST
 
 /* The role grants p1. REFUSED(ROLE) means that the message names the role which the client needs.
  */
-START_TEST(only_the_client_of_a_role_gets_its_policies)
+TEST(only_the_client_of_a_role_gets_its_policies)
 {
     static const struct row rows[] = {
         {.name = "the role", .role = "arn:minio:iam:::" ROLE, .grants = "readonly,p1"},
@@ -194,18 +186,16 @@ START_TEST(only_the_client_of_a_role_gets_its_policies)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(a_role_is_refused_if_one_of_its_policies_is_missing)
+TEST(a_role_is_refused_if_one_of_its_policies_is_missing)
 {
     tick_after(0); /* The background job fetches the issuer's configuration. */
     config.oidc.role_policies = (struct option_list)LIST("p1", "limits");
     expect_exchange(&(struct row){
         .name = "a missing policy", .is_console = true, REFUSED("'limits', which does not")});
 }
-END_TEST
 
-START_TEST(each_issuer_has_its_own_keys_and_grants)
+TEST(each_issuer_has_its_own_keys_and_grants)
 {
 /* This makes a token that the extra issuer https://ci has issued and signed. */
 #define OF_CI(more) .claims = "'iss':'https://ci'," more, .signature = "ci"
@@ -249,10 +239,9 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
     ck_assert(web_session_grants_to_subject("p1"));
     ck_assert(web_session_grants_to_subject("p2"));
 }
-END_TEST
 
 /* The master must not drop policies to make them fit, because one may have a Deny. */
-START_TEST(a_session_has_at_most_32_policies)
+TEST(a_session_has_at_most_32_policies)
 {
     SCOPED_BUF names = BUF_INIT;
     SCOPED_BUF claims = BUF_INIT;
@@ -280,9 +269,8 @@ START_TEST(a_session_has_at_most_32_policies)
                                   .result = EXCHANGE_TOO_LARGE,
                                   .cause = "more than 32"});
 }
-END_TEST
 
-START_TEST(the_subject_and_the_session_policy_must_fit_into_a_session)
+TEST(the_subject_and_the_session_policy_must_fit_into_a_session)
 {
     /* A subject may have 255 bytes, and a session policy 2048, but both together do not fit. */
     SCOPED_BUF claims = BUF_INIT;
@@ -302,26 +290,8 @@ START_TEST(the_subject_and_the_session_policy_must_fit_into_a_session)
     expect_exchange(
         &(struct row){.name = "a longer subject", .claims = claims.data, INVALID("('sub')")});
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_group_grants_the_listed_policy_of_the_same_name,
-        a_claim_may_name_any_policy_if_that_is_allowed_but_is_never_a_pattern,
-        a_subject_that_matches_exactly_has_policies_of_its_own,
-        the_name_of_the_claim_may_be_a_path,
-        a_session_policy_alone_grants_nothing,
-        the_display_name_is_escaped,
-        a_group_with_a_path_names_a_policy_only_at_the_top_level,
-        an_exchange_is_refused_while_policies_may_be_missing,
-        only_the_client_of_a_role_gets_its_policies,
-        a_role_is_refused_if_one_of_its_policies_is_missing,
-        each_issuer_has_its_own_keys_and_grants,
-        a_session_has_at_most_32_policies,
-        the_subject_and_the_session_policy_must_fit_into_a_session,
-        NULL};
-    Suite *suite = suite_create("master_exchange_grants");
-    tcase_add_checked_fixture(suite_case(suite, "master_exchange_grants", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

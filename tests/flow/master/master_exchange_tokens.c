@@ -9,7 +9,7 @@
  */
 #include "tests/flow/master/exchange_fixture.h"
 
-START_TEST(a_token_needs_a_signature_from_a_key_of_the_issuer)
+TEST(a_token_needs_a_signature_from_a_key_of_the_issuer)
 {
     static const struct row rows[] = {
         {.name = "white space", .signature = "first\t\r\n"},
@@ -23,9 +23,8 @@ START_TEST(a_token_needs_a_signature_from_a_key_of_the_issuer)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(the_header_must_name_a_supported_algorithm_and_type)
+TEST(the_header_must_name_a_supported_algorithm_and_type)
 {
     static const struct row rows[] = {
         {.name = "the algorithm 'none'", .header = "{'alg':'none'}", INVALID("algorithm")},
@@ -42,9 +41,8 @@ START_TEST(the_header_must_name_a_supported_algorithm_and_type)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(the_issuer_must_match_exactly)
+TEST(the_issuer_must_match_exactly)
 {
     static const struct row rows[] = {
         {.name = "no issuer", .without = "'iss'", INVALID("('iss')")},
@@ -58,9 +56,8 @@ START_TEST(the_issuer_must_match_exactly)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(the_audience_or_the_authorized_party_must_be_configured)
+TEST(the_audience_or_the_authorized_party_must_be_configured)
 {
     static const struct row rows[] = {
         {.name = "several audiences", .claims = "'aud':['other','larder']"},
@@ -90,9 +87,8 @@ START_TEST(the_audience_or_the_authorized_party_must_be_configured)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(the_subject_must_be_a_text_without_a_nul)
+TEST(the_subject_must_be_a_text_without_a_nul)
 {
     static const struct row rows[] = {
         {.name = "no subject", .without = "'sub'", INVALID("('sub')")},
@@ -103,10 +99,9 @@ START_TEST(the_subject_must_be_a_text_without_a_nul)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
 /* The time is 1000, and the issuer's clock may be five minutes ahead. */
-START_TEST(a_token_is_valid_only_between_its_start_and_its_expiry)
+TEST(a_token_is_valid_only_between_its_start_and_its_expiry)
 {
     static const struct row rows[] = {
         {.name = "half a second is left", .claims = "'exp':1000.5"},
@@ -125,9 +120,8 @@ START_TEST(a_token_is_valid_only_between_its_start_and_its_expiry)
     FOR_EACH (row, rows)
         expect_exchange(row);
 }
-END_TEST
 
-START_TEST(an_exchange_waits_ten_seconds_for_the_sign_in_secret)
+TEST(an_exchange_waits_ten_seconds_for_the_sign_in_secret)
 {
     load_policies(WITHOUT_SECRET, NULL);
     expect_exchange(&(struct row){.name = "no secret",
@@ -135,18 +129,16 @@ START_TEST(an_exchange_waits_ten_seconds_for_the_sign_in_secret)
                                   .result = EXCHANGE_NOT_READY,
                                   .cause = "no sign-in secret"});
 }
-END_TEST
 
-START_TEST(a_waiting_exchange_succeeds_once_the_sign_in_secret_exists)
+TEST(a_waiting_exchange_succeeds_once_the_sign_in_secret_exists)
 {
     load_policies(WITHOUT_SECRET, NULL);
     expect_exchange(&(struct row){.name = "a late secret", .waits_ms = 2000, .gets_secret = true});
 }
-END_TEST
 
 #define ISSUER_IS_DOWN NULL
 
-START_TEST(keys_are_cached_for_five_minutes_or_for_a_day_during_an_outage)
+TEST(keys_are_cached_for_five_minutes_or_for_a_day_during_an_outage)
 {
     /* Each step begins `after_ms` after the one before. The issuer then offers `key`, or is down if
      * that is NULL, and must be asked `fetches` times. The master fetches the keys every five
@@ -220,9 +212,8 @@ START_TEST(keys_are_cached_for_five_minutes_or_for_a_day_during_an_outage)
         ck_assert_msg(remote.fetches == row->fetches, "%s", row->exchange.name);
     }
 }
-END_TEST
 
-START_TEST(tokens_and_codes_are_refused_while_the_thread_pool_is_full)
+TEST(tokens_and_codes_are_refused_while_the_thread_pool_is_full)
 {
     /* The issuer has withdrawn all keys, so a token needs the pool to fetch them again. */
     remote.key = "";
@@ -232,22 +223,8 @@ START_TEST(tokens_and_codes_are_refused_while_the_thread_pool_is_full)
     expect_exchange(&(struct row){
         .name = "a flood of codes", .is_console = true, NO_ISSUER("too many sign-ins")});
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_token_needs_a_signature_from_a_key_of_the_issuer,
-                                  the_header_must_name_a_supported_algorithm_and_type,
-                                  the_issuer_must_match_exactly,
-                                  the_audience_or_the_authorized_party_must_be_configured,
-                                  the_subject_must_be_a_text_without_a_nul,
-                                  a_token_is_valid_only_between_its_start_and_its_expiry,
-                                  an_exchange_waits_ten_seconds_for_the_sign_in_secret,
-                                  a_waiting_exchange_succeeds_once_the_sign_in_secret_exists,
-                                  keys_are_cached_for_five_minutes_or_for_a_day_during_an_outage,
-                                  tokens_and_codes_are_refused_while_the_thread_pool_is_full,
-                                  NULL};
-    Suite *suite = suite_create("master_exchange_tokens");
-    tcase_add_checked_fixture(suite_case(suite, "master_exchange_tokens", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -440,7 +440,7 @@ static void setup(void)
 
 /* --- Tests --- */
 
-START_TEST(a_current_version_expires_by_age_or_by_date)
+TEST(a_current_version_expires_by_age_or_by_date)
 {
     static const struct row rows[] = {
         {.name = "days",
@@ -470,9 +470,8 @@ START_TEST(a_current_version_expires_by_age_or_by_date)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
-START_TEST(a_rule_selects_objects_by_prefix_size_and_tag)
+TEST(a_rule_selects_objects_by_prefix_size_and_tag)
 {
     static const struct row rows[] = {
         {.name = "prefix",
@@ -526,9 +525,8 @@ START_TEST(a_rule_selects_objects_by_prefix_size_and_tag)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
-START_TEST(noncurrent_versions_expire_by_age_or_by_number)
+TEST(noncurrent_versions_expire_by_age_or_by_number)
 {
     static const struct row rows[] = {
         {.name = "a version ages from its successor",
@@ -583,9 +581,8 @@ START_TEST(noncurrent_versions_expire_by_age_or_by_number)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
-START_TEST(a_delete_marker_is_removed_only_if_it_is_the_last_version)
+TEST(a_delete_marker_is_removed_only_if_it_is_the_last_version)
 {
     static const struct row rows[] = {
         {.name = "only a lone marker goes",
@@ -600,10 +597,9 @@ START_TEST(a_delete_marker_is_removed_only_if_it_is_the_last_version)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
 /* Of the other refusals, only ST_PROTECTED and ST_IO are counted. */
-START_TEST(refused_deletions_are_counted_by_their_cause)
+TEST(refused_deletions_are_counted_by_their_cause)
 {
     static const struct row rows[] = {
         {.name = "locked",
@@ -629,9 +625,8 @@ START_TEST(refused_deletions_are_counted_by_their_cause)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
-START_TEST(an_upload_ends_only_by_a_rule_for_uploads_that_matches_its_name)
+TEST(an_upload_ends_only_by_a_rule_for_uploads_that_matches_its_name)
 {
     static const struct row rows[] = {
         {.name = "a rule",
@@ -655,9 +650,8 @@ START_TEST(an_upload_ends_only_by_a_rule_for_uploads_that_matches_its_name)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
-START_TEST(abandoned_uploads_and_leftover_parts_are_removed_without_a_rule)
+TEST(abandoned_uploads_and_leftover_parts_are_removed_without_a_rule)
 {
     static const struct row rows[] = {
         {.name = "abandoned",
@@ -687,9 +681,8 @@ START_TEST(abandoned_uploads_and_leftover_parts_are_removed_without_a_rule)
     FOR_EACH (given, rows)
         check_with_each_page_size(given);
 }
-END_TEST
 
-START_TEST(a_master_that_may_be_outdated_deletes_nothing)
+TEST(a_master_that_may_be_outdated_deletes_nothing)
 {
     static const struct row overdue = {
         .rule = {.noncurrent_days = 1},
@@ -731,19 +724,8 @@ START_TEST(a_master_that_may_be_outdated_deletes_nothing)
         run_jobs_and_check(&combined, ITEMS_MAX);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_current_version_expires_by_age_or_by_date, 1},
-        {a_rule_selects_objects_by_prefix_size_and_tag, 1},
-        {noncurrent_versions_expire_by_age_or_by_number, 1},
-        {a_delete_marker_is_removed_only_if_it_is_the_last_version, 1},
-        {refused_deletions_are_counted_by_their_cause, 1},
-        {an_upload_ends_only_by_a_rule_for_uploads_that_matches_its_name, 1},
-        {abandoned_uploads_and_leftover_parts_are_removed_without_a_rule, 1},
-        {a_master_that_may_be_outdated_deletes_nothing, 1},
-        {NULL, 0}};
-    return play_all("master_expiry", tests, setup, NULL);
+    return run_tests_with_fixture(setup, NULL);
 }

@@ -58,7 +58,7 @@ static void send_deletes(size_t count)
     ck_assert_uint_eq(callbacks, 0); /* The callback never runs before the start has returned. */
 }
 
-START_TEST(all_requests_start_at_once_with_their_own_url_and_headers)
+TEST(all_requests_start_at_once_with_their_own_url_and_headers)
 {
     send_deletes(3);
 
@@ -74,9 +74,8 @@ START_TEST(all_requests_start_at_once_with_their_own_url_and_headers)
     while (calls.first)
         call_ends(calls.first, ST_OK, 204);
 }
-END_TEST
 
-START_TEST(the_results_arrive_together_in_the_order_of_the_items)
+TEST(the_results_arrive_together_in_the_order_of_the_items)
 {
     send_deletes(3);
     call_to("v2:1")->md5 = "nonsense";
@@ -96,9 +95,8 @@ START_TEST(the_results_arrive_together_in_the_order_of_the_items)
     ck_assert_int_eq(results[2].length, 500);
     ck_assert_str_eq(results[2].md5, "00112233445566778899aabbccddeeff");
 }
-END_TEST
 
-START_TEST(a_failed_request_yields_its_error)
+TEST(a_failed_request_yields_its_error)
 {
     send_deletes(3);
 
@@ -117,9 +115,8 @@ START_TEST(a_failed_request_yields_its_error)
     ck_assert_uint_eq(fake_volumes[1].failures, 1);
     ck_assert_uint_eq(fake_volumes[2].failures, 0);
 }
-END_TEST
 
-START_TEST(a_delete_does_not_wait_for_an_unresponsive_volume)
+TEST(a_delete_does_not_wait_for_an_unresponsive_volume)
 {
     send_deletes(3);
     call_ends(call_to("v1:1"), ST_OK, 204);
@@ -132,9 +129,8 @@ START_TEST(a_delete_does_not_wait_for_an_unresponsive_volume)
     ck_assert_int_eq(results[1].st, ST_UNAVAILABLE);
     ck_assert_int_eq(results[2].http, 204);
 }
-END_TEST
 
-START_TEST(an_empty_fanout_still_calls_back)
+TEST(an_empty_fanout_still_calls_back)
 {
     send_deletes(0);
     loop_turns();
@@ -142,9 +138,8 @@ START_TEST(an_empty_fanout_still_calls_back)
     ck_assert_uint_eq(callbacks, 1);
     ck_assert_uint_eq(result_count, 0);
 }
-END_TEST
 
-START_TEST(a_call_that_cannot_start_fails_only_its_item)
+TEST(a_call_that_cannot_start_fails_only_its_item)
 {
     calls.fail_at = 2; /* The second call, which is for v2, cannot start. */
 
@@ -156,9 +151,8 @@ START_TEST(a_call_that_cannot_start_fails_only_its_item)
     ck_assert_int_eq(results[1].st, ST_NO_MEMORY);
     ck_assert_int_eq(results[2].http, 204);
 }
-END_TEST
 
-START_TEST(the_callback_runs_once_even_if_no_call_can_start)
+TEST(the_callback_runs_once_even_if_no_call_can_start)
 {
     calls.fail_all = true;
 
@@ -168,7 +162,6 @@ START_TEST(the_callback_runs_once_even_if_no_call_can_start)
     ck_assert_uint_eq(callbacks, 1);
     ck_assert_int_eq(results[2].st, ST_NO_MEMORY);
 }
-END_TEST
 
 /* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
@@ -194,22 +187,12 @@ static void play_without_memory(unsigned k)
             ck_assert_str_eq(results[i].md5, MD5);
 }
 
-START_TEST(a_failed_allocation_fails_the_start_or_single_items)
+TEST(a_failed_allocation_fails_the_start_or_single_items)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{all_requests_start_at_once_with_their_own_url_and_headers, 1},
-                                   {the_results_arrive_together_in_the_order_of_the_items, 1},
-                                   {a_failed_request_yields_its_error, 1},
-                                   {a_delete_does_not_wait_for_an_unresponsive_volume, 1},
-                                   {an_empty_fanout_still_calls_back, 1},
-                                   {a_call_that_cannot_start_fails_only_its_item, 1},
-                                   {the_callback_runs_once_even_if_no_call_can_start, 1},
-                                   {a_failed_allocation_fails_the_start_or_single_items, 1},
-                                   {NULL, 0}};
-    return play_all("master_fanout", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

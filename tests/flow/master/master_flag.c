@@ -59,7 +59,7 @@ static void flag(enum flag_reason reason)
     ck_assert(flag_start(&fake_worker, &fake_key, reason, has_flagged, &ends));
 }
 
-START_TEST(a_key_is_flagged)
+LOOP_TEST(a_key_is_flagged, 2)
 {
     index_holds(VALUE, "");
     flag(_i ? FLAG_SUSPECT : FLAG_UNDER_REPLICATED);
@@ -79,11 +79,10 @@ START_TEST(a_key_is_flagged)
     ck_assert_str_eq(fake_index.value, VALUE);
     record_free(&rec);
 }
-END_TEST
 
 /* The rest of the record stays as it is, including the time since which the key has needed
  * repair. */
-START_TEST(other_work_stays)
+TEST(other_work_stays)
 {
     struct record rec;
     index_holds(VALUE, "W1;garbage 3 larder v4:1;few;since 1234;");
@@ -97,9 +96,8 @@ START_TEST(other_work_stays)
     ck_assert_uint_eq(rec.location_count, 2);
     record_free(&rec);
 }
-END_TEST
 
-START_TEST(an_unlinked_key_is_visible_too)
+TEST(an_unlinked_key_is_visible_too)
 {
     index_holds("DELETED" VALUE, "");
     flag(FLAG_UNDER_REPLICATED);
@@ -107,10 +105,9 @@ START_TEST(an_unlinked_key_is_visible_too)
     ck_assert_str_eq(fake_index.value, "DELETED" VALUE);
     ck_assert_ptr_nonnull(strstr(fake_index.work, "few"));
 }
-END_TEST
 
 /* No flag is written if the key is gone, is being written or deleted, or has the flag already. */
-START_TEST(nothing_is_written)
+LOOP_TEST(nothing_is_written, 4)
 {
     static const struct {
         const char *value, *work;
@@ -124,9 +121,8 @@ START_TEST(nothing_is_written)
     ck_index(cases[_i].value, cases[_i].work);
     ck_assert_uint_eq(ends, 1);
 }
-END_TEST
 
-START_TEST(it_cannot_be_read)
+TEST(it_cannot_be_read)
 {
     index_holds(VALUE, "");
     fake_index.read_fails = ST_CORRUPT;
@@ -135,11 +131,10 @@ START_TEST(it_cannot_be_read)
     ck_assert_uint_eq(ends, 1);
     ck_assert_int_eq(ended, ST_CORRUPT);
 }
-END_TEST
 
 /* A reader is waiting for a suspect key. The keys that a sweep flags are repaired after the
  * sweep. */
-START_TEST(the_janitor_is_called_to_a_suspect_key)
+LOOP_TEST(the_janitor_is_called_to_a_suspect_key, 3)
 {
     index_holds(VALUE, "");
     fake_index.fail_at = _i == 2;
@@ -149,9 +144,8 @@ START_TEST(the_janitor_is_called_to_a_suspect_key)
     index_commits();
     ck_assert_uint_eq(rings, _i == 0);
 }
-END_TEST
 
-START_TEST(it_cannot_be_written)
+TEST(it_cannot_be_written)
 {
     index_holds(VALUE, "");
     fake_index.fail_at = 1;
@@ -163,9 +157,8 @@ START_TEST(it_cannot_be_written)
     ck_assert_uint_eq(ends, 1);
     ck_assert_int_eq(ended, ST_NO_SPACE); /* The sweep will try again. */
 }
-END_TEST
 
-START_TEST(somebody_works_on_the_key_for_a_while)
+TEST(somebody_works_on_the_key_for_a_while)
 {
     index_holds(VALUE, "");
     fake_lock.taken = true;
@@ -179,10 +172,9 @@ START_TEST(somebody_works_on_the_key_for_a_while)
     ck_trace("lock commit unlock ");
     ck_assert_uint_eq(ends, 1);
 }
-END_TEST
 
 /* The attempt is given up after two seconds. */
-START_TEST(somebody_works_on_the_key_for_long)
+TEST(somebody_works_on_the_key_for_long)
 {
     index_holds(VALUE, "");
     fake_lock.taken = true;
@@ -200,10 +192,9 @@ START_TEST(somebody_works_on_the_key_for_long)
     ck_index(VALUE, "");
     ck_assert_int_eq(ended, ST_BUSY); /* The caller will try again. */
 }
-END_TEST
 
 /* A reader's flag has no callback, and is not retried if the key is locked. */
-START_TEST(nobody_waits_for_the_end)
+TEST(nobody_waits_for_the_end)
 {
     index_holds(VALUE, "");
     fake_lock.taken = true;
@@ -215,7 +206,6 @@ START_TEST(nobody_waits_for_the_end)
     ck_trace("lock commit unlock ");
     ck_assert_ptr_nonnull(strstr(fake_index.work, "suspect"));
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -236,25 +226,12 @@ static void play_without_memory(unsigned k)
     ck_assert_ptr_null(fake_timers);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_key_is_flagged, 2},
-                                   {other_work_stays, 1},
-                                   {an_unlinked_key_is_visible_too, 1},
-                                   {nothing_is_written, 4},
-                                   {it_cannot_be_read, 1},
-                                   {the_janitor_is_called_to_a_suspect_key, 3},
-                                   {it_cannot_be_written, 1},
-                                   {somebody_works_on_the_key_for_a_while, 1},
-                                   {somebody_works_on_the_key_for_long, 1},
-                                   {nobody_waits_for_the_end, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_flag", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

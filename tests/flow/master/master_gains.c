@@ -85,7 +85,7 @@ static enum use_extent extent_of_reading(const struct account *account)
     return result.extents[USE_READ];
 }
 
-START_TEST(a_policy_allows_reading_all_some_or_no_keys)
+TEST(a_policy_allows_reading_all_some_or_no_keys)
 {
     static const struct {
         const char *name;
@@ -148,9 +148,8 @@ START_TEST(a_policy_allows_reading_all_some_or_no_keys)
         account_release(ann);
     }
 }
-END_TEST
 
-START_TEST(a_single_action_counts_for_its_use)
+TEST(a_single_action_counts_for_its_use)
 {
     static const struct {
         const char *name;
@@ -186,7 +185,6 @@ START_TEST(a_single_action_counts_for_its_use)
         account_release(ann);
     }
 }
-END_TEST
 
 static bool may_read(const struct account *account, const char *path)
 {
@@ -221,7 +219,7 @@ static enum use_extent extent_by_trying(const struct account *account)
     return readable == key_count ? EXTENT_YES : EXTENT_PARTLY;
 }
 
-START_TEST(the_samples_give_the_same_extent_as_trying_every_key)
+TEST(the_samples_give_the_same_extent_as_trying_every_key)
 {
     static const char *const patterns[] = {"*",   "b/x*",  "b/xy*", "b/y", "*y",
                                            "*x*", "b/x*y", "*/y*",  "b/??"};
@@ -238,10 +236,9 @@ START_TEST(the_samples_give_the_same_extent_as_trying_every_key)
                 account_release(ann);
             }
 }
-END_TEST
 
 /* An access key may read the bucket only while it works. */
-START_TEST(the_state_of_an_access_key_says_why_it_does_not_work)
+TEST(the_state_of_an_access_key_says_why_it_does_not_work)
 {
     static const struct {
         const char *name;
@@ -280,7 +277,6 @@ START_TEST(the_state_of_an_access_key_says_why_it_does_not_work)
         account_release(ann);
     }
 }
-END_TEST
 
 /* Replaces the policy that three users share, and describes what they may newly read, or else their
  * other actions. One of them has expired, which must not hide its gains. */
@@ -320,7 +316,7 @@ static enum status find_gains(struct reach reach, const char *before, const char
 /* A gain is written "BUCKET EXTENT USERS;", where "*" stands for all other buckets, and 0 users
  * means that only a future user would gain. "drops" means that users gain buckets from which the
  * policy had kept them by name. */
-START_TEST(an_edit_reports_only_what_it_newly_allows)
+TEST(an_edit_reports_only_what_it_newly_allows)
 {
     static const struct {
         const char *name, *before, *after, *gains;
@@ -440,27 +436,16 @@ START_TEST(an_edit_reports_only_what_it_newly_allows)
                       buf_text(&gains));
     }
 }
-END_TEST
 
-START_TEST(a_report_ends_at_its_deadline)
+TEST(a_report_ends_at_its_deadline)
 {
     SCOPED_BUF gains = BUF_INIT;
     const struct reach too_late = {.deadline_ms = 0};
 
     ck_assert_int_eq(find_gains(too_late, DENY_ALL_READS, READ("*"), &gains), ST_TIMEOUT);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_policy_allows_reading_all_some_or_no_keys,
-                                  a_single_action_counts_for_its_use,
-                                  the_samples_give_the_same_extent_as_trying_every_key,
-                                  the_state_of_an_access_key_says_why_it_does_not_work,
-                                  an_edit_reports_only_what_it_newly_allows,
-                                  a_report_ends_at_its_deadline,
-                                  NULL};
-    Suite *suite = suite_create("master_gains");
-    suite_case(suite, "gains", tests);
-    return suite_run(suite);
+    return run_tests();
 }

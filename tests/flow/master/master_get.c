@@ -70,7 +70,7 @@ static char sent_to(void)
     return at ? at[strlen("Location: http://v")] : 0;
 }
 
-START_TEST(sends_readers_to_all_copies)
+TEST(sends_readers_to_all_copies)
 {
     bool seen[FAKE_VOLUMES + 1] = {false};
 
@@ -89,9 +89,8 @@ START_TEST(sends_readers_to_all_copies)
     ck_assert(answer_has("Key-Volumes: v1:1,v2:1,v3:1"));
     ck_assert(answer_has("Key-Balance: balanced"));
 }
-END_TEST
 
-START_TEST(what_was_read_is_kept)
+TEST(what_was_read_is_kept)
 {
     /* A record that was read from the index is offered to the cache. */
     get();
@@ -110,9 +109,8 @@ START_TEST(what_was_read_is_kept)
     get();
     ck_assert_uint_eq(fake_index.kept, 0); /* A missing key is not cached. */
 }
-END_TEST
 
-START_TEST(says_where_a_later_version_is)
+TEST(says_where_a_later_version_is)
 {
     index_holds("L1 live 17 larder - v2:1,v1:1,v3:1", "W1;garbage 0 larder v1:1;");
     get();
@@ -120,9 +118,8 @@ START_TEST(says_where_a_later_version_is)
     ck_assert(answer_has("Key-Balance: unbalanced")); /* The replicas are in another order. */
     ck_assert_ptr_null(strstr(client.fields, "Content-Md5"));
 }
-END_TEST
 
-START_TEST(passes_over_volumes_that_are_down)
+TEST(passes_over_volumes_that_are_down)
 {
     /* Readers are sent only to a volume that can serve them. */
     fake_volumes[0].state = VOLUME_DOWN;
@@ -139,9 +136,8 @@ START_TEST(passes_over_volumes_that_are_down)
     get();
     ck_trace("reply:503 "); /* The object exists, so this is never a 404. */
 }
-END_TEST
 
-START_TEST(a_volume_that_may_stand_still_comes_last)
+TEST(a_volume_that_may_stand_still_comes_last)
 {
     fake_volumes[0].hesitates = true;
     fake_volumes[2].hesitates = true;
@@ -153,9 +149,8 @@ START_TEST(a_volume_that_may_stand_still_comes_last)
     get();
     ck_assert_int_ne(sent_to(), '2'); /* A slow volume is better than none. */
 }
-END_TEST
 
-START_TEST(avoids_what_the_reader_has_seen_fail)
+TEST(avoids_what_the_reader_has_seen_fail)
 {
     /* The reader is sent to the remaining replica, and the URL passes the list on. */
     client.query = "avoid=v1:1,v3:1";
@@ -176,10 +171,9 @@ START_TEST(avoids_what_the_reader_has_seen_fail)
     get();
     ck_trace("reply:302 ");
 }
-END_TEST
 
 /* Redirects and `avoid` use a volume's current address, and not its name. */
-START_TEST(one_that_has_moved)
+TEST(one_that_has_moved)
 {
     fake_volumes[1].moved = true;
 
@@ -202,10 +196,9 @@ START_TEST(one_that_has_moved)
     ck_assert_int_eq(client.status, 302);
     ck_assert_uint_eq(flags, 0);
 }
-END_TEST
 
 /* A key is unbalanced while it has a replica on a volume whose replicas do not count. */
-START_TEST(balanced_is_where_copies_count)
+TEST(balanced_is_where_copies_count)
 {
     fake_volumes[1].discounted = true;
     get();
@@ -214,9 +207,8 @@ START_TEST(balanced_is_where_copies_count)
     get();
     ck_assert(answer_has("Key-Balance: balanced"));
 }
-END_TEST
 
-START_TEST(what_is_not_visible_is_not_found)
+LOOP_TEST(what_is_not_visible_is_not_found, 4)
 {
     static const char *const values[] = {"", "", HIDDEN, ""};
     static const char *const works[] = {"", "W1;garbage 0 larder v1:1;", "", "W1;tombstone 1;"};
@@ -228,9 +220,8 @@ START_TEST(what_is_not_visible_is_not_found)
     ck_trace("reply:302 ");
     ck_assert(answer_has("Location: http://other:3000/k"));
 }
-END_TEST
 
-START_TEST(damage_is_no_absence)
+TEST(damage_is_no_absence)
 {
     index_holds("L1 garbled", "");
     get();
@@ -242,7 +233,6 @@ START_TEST(damage_is_no_absence)
     get();
     ck_trace("reply:503 ");
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -267,26 +257,13 @@ static void play_fallback_without_memory(unsigned k)
     ck_assert(client.status == 500 || answer_has("Location: http://other:3000/k"));
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
     memory_sweep(play_fallback_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{sends_readers_to_all_copies, 1},
-                                   {what_was_read_is_kept, 1},
-                                   {says_where_a_later_version_is, 1},
-                                   {passes_over_volumes_that_are_down, 1},
-                                   {a_volume_that_may_stand_still_comes_last, 1},
-                                   {avoids_what_the_reader_has_seen_fail, 1},
-                                   {one_that_has_moved, 1},
-                                   {balanced_is_where_copies_count, 1},
-                                   {what_is_not_visible_is_not_found, 4},
-                                   {damage_is_no_absence, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_get", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

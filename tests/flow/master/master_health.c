@@ -132,6 +132,20 @@ bool cluster_reaches_etcd(struct cluster *cluster UNUSED)
     return !is_starting;
 }
 
+static enum release worst_release = RELEASE_CURRENT; /* that of the master "m:1" */
+
+enum release cluster_worst_release(struct cluster *cluster UNUSED,
+                                   char address[CLUSTER_ADDRESS_MAX])
+{
+    (void)stpcpy(address, "m:1");
+    return worst_release;
+}
+
+bool cluster_is_attaching(struct cluster *cluster UNUSED)
+{
+    return false;
+}
+
 bool cluster_options_differ(struct cluster *cluster UNUSED, char text[CLUSTER_DIFFERENCE_MAX])
 {
     *text = 0;
@@ -190,7 +204,7 @@ static void all_are_up(void)
         (void)checked(i, "");
 }
 
-START_TEST(not_asked_yet)
+TEST(not_asked_yet)
 {
     (void)checked(0, "");
     ck_sentence(
@@ -200,18 +214,30 @@ START_TEST(not_asked_yet)
     ck_sentence("ready");
     ck_assert(health_is_ready(&verdict));
 }
-END_TEST
 
-START_TEST(etcd_not_polled_yet)
+TEST(etcd_not_polled_yet)
 {
     all_are_up();
     is_starting = true;
     ck_sentence("writes and reads are refused: this master is starting, and has not read the log "
                 "in etcd yet");
 }
-END_TEST
 
-START_TEST(too_few_volumes)
+TEST(a_master_of_a_refused_release_that_starts_later_is_reported)
+{
+    all_are_up();
+    fake_master.cluster = (struct cluster *)&worst_release; /* The fakes never read it. */
+    fake_master.may_write = cluster_reaches_etcd;
+
+    worst_release = RELEASE_BEHIND;
+    ck_sentence("ready");
+
+    worst_release = RELEASE_REFUSED;
+    ck_sentence("ready, but the master m:1 " RELEASE_REFUSAL
+                ", and may misread what the others store");
+}
+
+TEST(too_few_volumes)
 {
     volumes_free(volumes);
     volumes = volumes_new(3, 600000);
@@ -224,9 +250,8 @@ START_TEST(too_few_volumes)
     ck_sentence("ready, but --replicas 3 requires 3 volumes, and the store has only 2");
     ck_assert(strstr(verdict.list[0].advice, "or lower --replicas") != NULL);
 }
-END_TEST
 
-START_TEST(down)
+TEST(down)
 {
     all_are_up();
     volumes_failed(volumes, "a:1/sv00");
@@ -240,10 +265,9 @@ START_TEST(down)
     ck_sentence("writes and reads are refused: 3 volumes are down (a:1, b:1, b:1/sub), and a write "
                 "needs 2 available volumes");
 }
-END_TEST
 
 /* A full disk affects only the keys that are placed on it. */
-START_TEST(full_disks)
+TEST(full_disks)
 {
     all_are_up();
     checked_subvolume(0, "sv00", VOLUME_FULL);
@@ -257,10 +281,9 @@ START_TEST(full_disks)
     checked_subvolume(1, "sv03", VOLUME_FULL);
     ck_sentence("ready");
 }
-END_TEST
 
 /* Disks that do not exist yet will be created in the volume's root directory. */
-START_TEST(full_volumes)
+TEST(full_volumes)
 {
     all_are_up();
     checked_subvolume(0, "", VOLUME_FULL);
@@ -268,9 +291,8 @@ START_TEST(full_volumes)
     ck_sentence("writes are refused: 1 volume is read-only (b:1/sub), 1 volume is full (a:1), and "
                 "a write needs 2 available volumes");
 }
-END_TEST
 
-START_TEST(drained)
+TEST(drained)
 {
     struct volume_facts facts;
     all_are_up();
@@ -290,10 +312,9 @@ START_TEST(drained)
                 "available volumes");
     ck_assert(strstr(verdict.list[0].advice, "larder add-volume") != NULL);
 }
-END_TEST
 
 /* Quarantined replicas and missing extended attributes cause warnings, but no refusals. */
-START_TEST(disks_that_need_a_look)
+TEST(disks_that_need_a_look)
 {
     struct volume_report report = {
         .address = "a:1", .responded = true, .kind = VOLUME_LARDER, .subvolume_count = 1};
@@ -309,9 +330,8 @@ START_TEST(disks_that_need_a_look)
     ck_assert_str_eq(verdict.list[1].what, "3 corrupt replicas were quarantined (a:1)");
     ck_assert_int_eq(health_effect(&verdict), HEALTH_WARNING);
 }
-END_TEST
 
-START_TEST(a_shards_advice_to_give_up_a_volume_is_replaced)
+TEST(a_shards_advice_to_give_up_a_volume_is_replaced)
 {
     struct status_problem list[] = {
         {.problem = "a", .advice = "Give it up", .refuses = HEALTH_ALL, .suggests_lost = true},
@@ -324,9 +344,8 @@ START_TEST(a_shards_advice_to_give_up_a_volume_is_replaced)
     ck_assert_int_eq(verdict.list[1].effect, HEALTH_SOME_WRITES);
     ck_assert_str_eq(verdict.list[1].advice, "Do not use --lost");
 }
-END_TEST
 
-START_TEST(the_worst_comes_first)
+TEST(the_worst_comes_first)
 {
     struct buf text = BUF_INIT;
     verdict.count = 0;
@@ -355,20 +374,8 @@ START_TEST(the_worst_comes_first)
     ck_assert_uint_eq(verdict.count, HEALTH_FINDINGS);
     ck_assert_int_eq(health_effect(&verdict), HEALTH_ALL);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{not_asked_yet, 1},
-                                   {etcd_not_polled_yet, 1},
-                                   {down, 1},
-                                   {full_disks, 1},
-                                   {full_volumes, 1},
-                                   {drained, 1},
-                                   {disks_that_need_a_look, 1},
-                                   {a_shards_advice_to_give_up_a_volume_is_replaced, 1},
-                                   {the_worst_comes_first, 1},
-                                   {too_few_volumes, 1},
-                                   {NULL, 0}};
-    return play_all("master_health", tests, setup, no_volumes);
+    return run_tests_with_fixture(setup, no_volumes);
 }

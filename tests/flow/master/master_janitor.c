@@ -272,7 +272,7 @@ static void teardown(void)
         ck_assert_ptr_nonnull(fake_pool.job);                                                      \
     } while (0)
 
-START_TEST(only_small_objects_are_repaired_in_greater_numbers)
+LOOP_TEST(only_small_objects_are_repaired_in_greater_numbers, 2)
 {
     bool small = _i;
     object_size = small ? 16384 : 16385;
@@ -295,10 +295,9 @@ START_TEST(only_small_objects_are_repaired_in_greater_numbers)
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, 3UL * SMALL_AT_ONCE);
 }
-END_TEST
 
 /* Clients that lose nothing do not limit repair to the few keys at which garbage is removed. */
-START_TEST(more_volumes_get_more_repairs_beside_clients)
+LOOP_TEST(more_volumes_get_more_repairs_beside_clients, 2)
 {
     writable = _i ? 12 : 4;
     keys_are(100, SUSPECT);
@@ -310,7 +309,6 @@ START_TEST(more_volumes_get_more_repairs_beside_clients)
     ck_assert_uint_eq(repairs.under_way, 2 * writable);
     round_ends(REPAIR_KEY_DONE);
 }
-END_TEST
 
 static void check_counters(uint64_t waiting, uint64_t settled)
 {
@@ -321,7 +319,7 @@ static void check_counters(uint64_t waiting, uint64_t settled)
     ck_assert_uint_eq(is_settled, settled);
 }
 
-START_TEST(goes_through_all_keys_with_work)
+TEST(goes_through_all_keys_with_work)
 {
     /* The first round starts all ten keys. */
     ck_begins_after(500);
@@ -341,10 +339,9 @@ START_TEST(goes_through_all_keys_with_work)
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, 17);
 }
-END_TEST
 
 /* A slow key holds up no other key, even if it is the last of a page. */
-START_TEST(works_on_a_few_at_once)
+TEST(works_on_a_few_at_once)
 {
     keys_are(PAGE + AT_ONCE, GARBAGE);
     ck_begins_after(500);
@@ -361,10 +358,9 @@ START_TEST(works_on_a_few_at_once)
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, PAGE + AT_ONCE);
 }
-END_TEST
 
 /* The janitor works on fewer keys, because the clients' requests need the same disks. */
-START_TEST(clients_are_busy)
+TEST(clients_are_busy)
 {
     keys_are(100, GARBAGE);
     time_passes(250);
@@ -378,10 +374,9 @@ START_TEST(clients_are_busy)
     ck_assert_uint_eq(repairs.under_way, AT_ONCE);
     round_ends(REPAIR_KEY_DONE);
 }
-END_TEST
 
 /* A master that has just started does not know yet whether the clients are quiet. */
-START_TEST(an_md5_waits_for_a_quiet_second)
+TEST(an_md5_waits_for_a_quiet_second)
 {
     keys_are(1, "W1\nmd5-pending 1699999000\n"); /* This is a second before WALL_MS. */
     time_passes(500);
@@ -395,7 +390,6 @@ START_TEST(an_md5_waits_for_a_quiet_second)
     round_ends(REPAIR_KEY_DONE); /* The fake starts no MD5 job, so the key's other work begins. */
     ck_assert_uint_eq(repairs.started, 1);
 }
-END_TEST
 
 static const struct {
     unsigned upload_ms;
@@ -411,7 +405,7 @@ static const struct {
 };
 enum { BESIDE_UPLOADS = sizeof beside_uploads / sizeof beside_uploads[0] };
 
-START_TEST(an_md5_waits_for_large_uploads)
+LOOP_TEST(an_md5_waits_for_large_uploads, BESIDE_UPLOADS)
 {
     static char work[64];
     (void)snprintf(work, sizeof work, "W1\n%smd5-pending %" PRIu64 "\n",
@@ -433,10 +427,9 @@ START_TEST(an_md5_waits_for_large_uploads)
     ck_assert_uint_ge(started_ms, beside_uploads[_i].due_ms);
     ck_assert_uint_le(started_ms, beside_uploads[_i].due_ms + 500);
 }
-END_TEST
 
 /* While no key can be settled, the pause between rounds grows to four seconds. */
-START_TEST(pauses_grow_while_nothing_can_be_settled)
+TEST(pauses_grow_while_nothing_can_be_settled)
 {
     static const unsigned pauses[] = {500, 1000, 2000, 4000, 4000};
     for (int i = 0; i < 5; i++) {
@@ -448,10 +441,9 @@ START_TEST(pauses_grow_while_nothing_can_be_settled)
     ck_begins_after(500);
     round_ends(REPAIR_KEY_DONE);
 }
-END_TEST
 
 /* Failing repairs are retried less and less often, but that does not slow down the other work. */
-START_TEST(repairs_have_a_pause_of_their_own)
+TEST(repairs_have_a_pause_of_their_own)
 {
     keys_are(10, SUSPECT);
     unsigned tries = 0;
@@ -468,9 +460,8 @@ START_TEST(repairs_have_a_pause_of_their_own)
     ck_assert_uint_le(tries, 8); /* They come after 1, 3, 7, 15, 30, 45 and 60 seconds. */
     ck_assert_uint_ge(rounds, 15);
 }
-END_TEST
 
-START_TEST(a_due_repair_does_not_wait_for_much_garbage)
+TEST(a_due_repair_does_not_wait_for_much_garbage)
 {
     keys_are(100, GARBAGE);
     fake_cursor.every = 100;
@@ -499,10 +490,9 @@ START_TEST(a_due_repair_does_not_wait_for_much_garbage)
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.repairs, 1);
 }
-END_TEST
 
 /* The keys with the fewest replicas come first, once a round has found any to repair. */
-START_TEST(the_most_urgent_come_first)
+TEST(the_most_urgent_come_first)
 {
     keys_are(3, "W1\nfew 2\n");
     fake_cursor.every = 2;
@@ -521,10 +511,9 @@ START_TEST(the_most_urgent_come_first)
     round_ends(REPAIR_KEY_DONE);
     check_counters(0, 3);
 }
-END_TEST
 
 /* A second disk is lost during a long repair, and leaves the first key with one replica. */
-START_TEST(another_loss_does_not_wait_for_a_long_round)
+TEST(another_loss_does_not_wait_for_a_long_round)
 {
     keys_are(100, "W1\nfew 2\n");
     time_passes(500);
@@ -555,9 +544,8 @@ START_TEST(another_loss_does_not_wait_for_a_long_round)
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, AT_ONCE + 1 + 100);
 }
-END_TEST
 
-START_TEST(a_wake_up_ends_the_pause)
+LOOP_TEST(a_wake_up_ends_the_pause, 3)
 {
     janitor_wake(NULL);
     fake_posts.wait = true;
@@ -589,11 +577,10 @@ START_TEST(a_wake_up_ends_the_pause)
     ck_assert_ptr_null(fake_pool.job);
     fake_posts.wait = false;
 }
-END_TEST
 
 /* A round begins when a volume is lost or returns. Another follows once the volume has settled, to
  * remove its garbage. */
-START_TEST(so_does_a_volume)
+LOOP_TEST(so_does_a_volume, 2)
 {
     time_passes(500);
     round_ends(REPAIR_KEY_LATER);
@@ -616,9 +603,8 @@ START_TEST(so_does_a_volume)
     ck_assert_ptr_nonnull(fake_pool.job);
     round_ends(REPAIR_KEY_DONE);
 }
-END_TEST
 
-START_TEST(garbage_that_is_not_due_stays)
+TEST(garbage_that_is_not_due_stays)
 {
     keys_are(10, "W1\ndue 1700007000\ngarbage 3 larder v4:1\n");
 
@@ -636,11 +622,10 @@ START_TEST(garbage_that_is_not_due_stays)
     ck_assert_uint_ge(repairs.started, 10);
     ck_assert_uint_eq(repairs.repairs, 0);
 }
-END_TEST
 
 /* The janitor probes the index itself, because clients may not write while the master is not
  * ready. */
-START_TEST(a_broken_index_is_tried_again)
+TEST(a_broken_index_is_tried_again)
 {
     /* A round probes an index that has failed. */
     fake_health = ST_NO_SPACE;
@@ -662,9 +647,8 @@ START_TEST(a_broken_index_is_tried_again)
     ck_assert_ptr_nonnull(fake_probe);
     fake_probe = NULL;
 }
-END_TEST
 
-START_TEST(failures_only_delay)
+TEST(failures_only_delay)
 {
     fake_pool.full = true;
     time_passes(600);
@@ -678,9 +662,8 @@ START_TEST(failures_only_delay)
     round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, 10);
 }
-END_TEST
 
-START_TEST(stopping_begins_no_more)
+LOOP_TEST(stopping_begins_no_more, 2)
 {
     keys_are(100, GARBAGE);
     time_passes(500);
@@ -705,28 +688,8 @@ START_TEST(stopping_begins_no_more)
     time_passes(60000);
     ck_assert_ptr_null(fake_pool.job);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{goes_through_all_keys_with_work, 1},
-                                   {works_on_a_few_at_once, 1},
-                                   {clients_are_busy, 1},
-                                   {an_md5_waits_for_a_quiet_second, 1},
-                                   {an_md5_waits_for_large_uploads, BESIDE_UPLOADS},
-                                   {pauses_grow_while_nothing_can_be_settled, 1},
-                                   {repairs_have_a_pause_of_their_own, 1},
-                                   {a_due_repair_does_not_wait_for_much_garbage, 1},
-                                   {the_most_urgent_come_first, 1},
-                                   {only_small_objects_are_repaired_in_greater_numbers, 2},
-                                   {more_volumes_get_more_repairs_beside_clients, 2},
-                                   {another_loss_does_not_wait_for_a_long_round, 1},
-                                   {a_wake_up_ends_the_pause, 3},
-                                   {so_does_a_volume, 2},
-                                   {garbage_that_is_not_due_stays, 1},
-                                   {a_broken_index_is_tried_again, 1},
-                                   {failures_only_delay, 1},
-                                   {stopping_begins_no_more, 2},
-                                   {NULL, 0}};
-    return play_all("master_janitor", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -74,7 +74,7 @@ static void check_page(const char *keys, const char *next)
     json_free(page);
 }
 
-START_TEST(gives_records_in_pages)
+TEST(gives_records_in_pages)
 {
     fanout_keys("limit=2&start=/k00001");
     ck_trace("reply:200 ");
@@ -82,34 +82,30 @@ START_TEST(gives_records_in_pages)
     fanout_keys("start=/k00008");
     check_page("/k00008 /k00009 ", "");
 }
-END_TEST
 
-START_TEST(gives_keys_with_work)
+TEST(gives_keys_with_work)
 {
     fanout_keys("work&limit=2");
     check_page("/k00000 /k00004 ", "/k00008");
     fanout_keys("work&start=/k00008");
     check_page("/k00008 ", "");
 }
-END_TEST
 
-START_TEST(keys_that_go_meanwhile_are_left_out)
+TEST(keys_that_go_meanwhile_are_left_out)
 {
     fake_scan.gone = 0;
     fanout_keys("limit=3");
     check_page("/k00001 /k00002 ", "/k00003");
 }
-END_TEST
 
-START_TEST(bad_questions_are_refused)
+LOOP_TEST(bad_questions_are_refused, 4)
 {
     static const char *const queries[] = {"limit=0", "limit=10001", "limit=x", "start=%z"};
     fanout_keys(queries[_i]);
     ck_trace("reply:400 ");
 }
-END_TEST
 
-START_TEST(failures_are_told)
+TEST(failures_are_told)
 {
     fake_scan.read_fails = ST_IO;
     fanout_keys("");
@@ -123,9 +119,8 @@ START_TEST(failures_are_told)
     fanout_keys("");
     ck_trace("reply:503 ");
 }
-END_TEST
 
-START_TEST(gives_one_record)
+TEST(gives_one_record)
 {
     /* The response has the record, and the volumes on which the key belongs. */
     ck_assert_int_eq(key_from_bytes(&fake_key, "/k00005", 7), ST_OK);
@@ -145,7 +140,6 @@ START_TEST(gives_one_record)
     keys_record(&fake_worker, client_asks(), &fake_key);
     ck_assert_int_eq(client.status, 500);
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -158,21 +152,12 @@ static void play_without_memory(unsigned k)
         ck_assert_int_eq(client.status, 500);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{gives_records_in_pages, 1},
-                                   {gives_keys_with_work, 1},
-                                   {keys_that_go_meanwhile_are_left_out, 1},
-                                   {bad_questions_are_refused, 4},
-                                   {failures_are_told, 1},
-                                   {gives_one_record, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_keys", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -220,7 +220,7 @@ static const struct tag_race {
      .tags_change = true},
 };
 
-START_TEST(a_version_stays_if_its_tags_have_changed)
+LOOP_TEST(a_version_stays_if_its_tags_have_changed, ROW_COUNT(tag_races))
 {
     const struct tag_race *row = &tag_races[_i];
     const char *tag = "<Tag><Key>temp</Key><Value>yes</Value></Tag>";
@@ -252,7 +252,6 @@ START_TEST(a_version_stays_if_its_tags_have_changed)
     uint64_t removed = finish_job();
     ck_row(removed == (row->tags_change ? 0 : 1));
 }
-END_TEST
 
 /* The positions in job.entries of the three newer versions. */
 enum { CURRENT, NULL_VERSION, SECOND_NONCURRENT };
@@ -276,15 +275,14 @@ static void client_deletes_version(size_t position)
     ck_assert_int_eq(run(&delete_flow, op), ST_OK);
 }
 
-START_TEST(the_oldest_version_is_removed_if_no_client_interferes)
+TEST(the_oldest_version_is_removed_if_no_client_interferes)
 {
     start_job_that_would_remove_the_oldest_of_four();
 
     ck_assert_uint_eq(finish_job(), 1);
 }
-END_TEST
 
-START_TEST(the_oldest_version_stays_if_a_client_deletes_the_current_version)
+TEST(the_oldest_version_stays_if_a_client_deletes_the_current_version)
 {
     start_job_that_would_remove_the_oldest_of_four();
 
@@ -292,9 +290,8 @@ START_TEST(the_oldest_version_stays_if_a_client_deletes_the_current_version)
 
     ck_assert_uint_eq(finish_job(), 0);
 }
-END_TEST
 
-START_TEST(the_oldest_version_stays_if_a_client_deletes_the_null_version)
+TEST(the_oldest_version_stays_if_a_client_deletes_the_null_version)
 {
     start_job_that_would_remove_the_oldest_of_four();
 
@@ -302,9 +299,8 @@ START_TEST(the_oldest_version_stays_if_a_client_deletes_the_null_version)
 
     ck_assert_uint_eq(finish_job(), 0);
 }
-END_TEST
 
-START_TEST(the_oldest_version_stays_if_a_client_deletes_another_kept_version)
+TEST(the_oldest_version_stays_if_a_client_deletes_another_kept_version)
 {
     start_job_that_would_remove_the_oldest_of_four();
 
@@ -312,9 +308,8 @@ START_TEST(the_oldest_version_stays_if_a_client_deletes_another_kept_version)
 
     ck_assert_uint_eq(finish_job(), 0);
 }
-END_TEST
 
-START_TEST(the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version)
+TEST(the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version)
 {
     start_job_that_would_remove_the_oldest_of_four();
 
@@ -323,11 +318,10 @@ START_TEST(the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version
 
     ck_assert_uint_eq(finish_job(), 0);
 }
-END_TEST
 
 /* One rule removes the newest noncurrent version, because it is large. The other rule keeps the
  * next two versions, and must still remove the oldest. */
-START_TEST(the_job_continues_after_its_own_deletions)
+TEST(the_job_continues_after_its_own_deletions)
 {
     for (int i = 0; i < VERSIONS_MAX; i++)
         add_version(VERSIONING_ENABLED);
@@ -342,18 +336,8 @@ START_TEST(the_job_continues_after_its_own_deletions)
 
     ck_assert_uint_eq(finish_job(), 2);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_version_stays_if_its_tags_have_changed, ROW_COUNT(tag_races)},
-        {the_oldest_version_is_removed_if_no_client_interferes, 1},
-        {the_oldest_version_stays_if_a_client_deletes_the_current_version, 1},
-        {the_oldest_version_stays_if_a_client_deletes_the_null_version, 1},
-        {the_oldest_version_stays_if_a_client_deletes_another_kept_version, 1},
-        {the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version, 1},
-        {the_job_continues_after_its_own_deletions, 1},
-        {NULL, 0}};
-    return play_all("master_lifecycle", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

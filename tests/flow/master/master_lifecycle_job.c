@@ -112,7 +112,7 @@ static void teardown(void)
     free(rules);
 }
 
-START_TEST(buckets_take_turns)
+TEST(buckets_take_turns)
 {
     visit_two_pages_of_bucket_a();
 
@@ -131,9 +131,8 @@ START_TEST(buckets_take_turns)
     run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("a0 b0 c0 a1 b1 c1 a2 a3 a4 ");
 }
-END_TEST
 
-START_TEST(rules_that_change_during_a_visit_cause_a_second_visit)
+TEST(rules_that_change_during_a_visit_cause_a_second_visit)
 {
     visit_two_pages_of_bucket_a();
 
@@ -141,9 +140,8 @@ START_TEST(rules_that_change_during_a_visit_cause_a_second_visit)
     run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("a2 a3 a4 a0 a1 a2 a3 a4 ");
 }
-END_TEST
 
-START_TEST(a_visit_ends_when_its_rules_are_removed)
+TEST(a_visit_ends_when_its_rules_are_removed)
 {
     visit_two_pages_of_bucket_a();
 
@@ -151,9 +149,8 @@ START_TEST(a_visit_ends_when_its_rules_are_removed)
     run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("");
 }
-END_TEST
 
-START_TEST(a_master_that_leads_again_starts_over)
+TEST(a_master_that_leads_again_starts_over)
 {
     visit_two_pages_of_bucket_a();
 
@@ -170,14 +167,8 @@ START_TEST(a_master_that_leads_again_starts_over)
     time_passes(HOUR_MS - ticks_so_far_at_most * TICK_MS);
     ck_trace("");
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{buckets_take_turns, 1},
-                                   {rules_that_change_during_a_visit_cause_a_second_visit, 1},
-                                   {a_visit_ends_when_its_rules_are_removed, 1},
-                                   {a_master_that_leads_again_starts_over, 1},
-                                   {NULL, 0}};
-    return play_all("master_lifecycle_job", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -39,7 +39,7 @@ static void list(const char *path, const char *query)
     ck_assert_uint_eq(client.answers, 1);
 }
 
-START_TEST(lists_live_keys)
+TEST(lists_live_keys)
 {
     list("/k", "list");
     ck_assert_int_eq(client.status, 200);
@@ -48,16 +48,14 @@ START_TEST(lists_live_keys)
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00000\",\"/k00001\",\"/k00003\","
                                   "\"/k00004\",\"/k00006\",\"/k00007\",\"/k00009\"]}");
 }
-END_TEST
 
-START_TEST(lists_unlinked_keys)
+TEST(lists_unlinked_keys)
 {
     list("/k", "unlinked");
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00002\",\"/k00005\",\"/k00008\"]}");
 }
-END_TEST
 
-START_TEST(pages_follow_each_other)
+TEST(pages_follow_each_other)
 {
     /* Each page names the first key of the next page. Unlinked keys are left out. */
     list("/k", "list&limit=3");
@@ -77,9 +75,8 @@ START_TEST(pages_follow_each_other)
     list("/k0000", "list&limit=0"); /* 0 means no limit. */
     ck_assert(strstr(client.body, "\"/k00009\"]}") != NULL);
 }
-END_TEST
 
-START_TEST(prefixes_are_decoded)
+TEST(prefixes_are_decoded)
 {
     list("/k0000%31", "list");
     ck_assert_str_eq(buf_text(&fake_scan.prefix_asked), "/k00001");
@@ -87,9 +84,8 @@ START_TEST(prefixes_are_decoded)
     list("/nothing", "list");
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[]}");
 }
-END_TEST
 
-START_TEST(bad_questions_are_refused)
+LOOP_TEST(bad_questions_are_refused, 7)
 {
     static const char *const paths[] = {"/%zz", "/a%00", "/k", "/k", "/k", "/k", "/k"};
     static const char *const queries[] = {"list",          "list",          "list&limit=x",
@@ -98,24 +94,21 @@ START_TEST(bad_questions_are_refused)
     list(paths[_i], queries[_i]);
     ck_trace("reply:400 ");
 }
-END_TEST
 
-START_TEST(a_limit_has_a_limit)
+TEST(a_limit_has_a_limit)
 {
     list("/k", "list&limit=1000000");
     ck_trace("reply:200 ");
     list("/k", "list&limit=1000001");
     ck_trace("reply:413 ");
 }
-END_TEST
 
-START_TEST(the_pool_is_full)
+TEST(the_pool_is_full)
 {
     fake_pool.full = true;
     list("/k", "list");
     ck_trace("reply:503 ");
 }
-END_TEST
 
 /* --- Long responses are sent in pieces --- */
 
@@ -134,7 +127,7 @@ static void check_long_list(unsigned count)
     ck_assert_str_eq(at, "]}");
 }
 
-START_TEST(long_lists_go_in_pieces)
+TEST(long_lists_go_in_pieces)
 {
     scan_is(20000);
     list("/k", "list");
@@ -142,9 +135,8 @@ START_TEST(long_lists_go_in_pieces)
     ck_assert(client.whole);
     check_long_list(20000);
 }
-END_TEST
 
-START_TEST(long_pages_end_early)
+TEST(long_pages_end_early)
 {
     scan_is(16000);
     fake_scan.name_len = 1000;
@@ -165,9 +157,8 @@ START_TEST(long_pages_end_early)
     (void)snprintf(begin, sizeof begin, "{\"next\":\"\",\"keys\":[\"%s\"", name);
     ck_assert_int_eq(strncmp(client.body, begin, strlen(begin)), 0);
 }
-END_TEST
 
-START_TEST(the_reader_goes_away)
+TEST(the_reader_goes_away)
 {
     scan_is(20000);
     list_start(&fake_worker, client_asks());
@@ -178,19 +169,17 @@ START_TEST(the_reader_goes_away)
     ck_assert(!client.whole);
     ck_assert_ptr_null(fake_pool.job); /* The scan stops when the client has gone. */
 }
-END_TEST
 
 /* --- The index fails --- */
 
-START_TEST(the_index_fails_at_once)
+LOOP_TEST(the_index_fails_at_once, 2)
 {
     fake_scan.scan_fails = _i ? ST_CORRUPT : ST_IO;
     list("/k", _i ? "list&limit=5" : "list");
     ck_trace("reply:500 ");
 }
-END_TEST
 
-START_TEST(the_index_fails_in_the_middle)
+TEST(the_index_fails_in_the_middle)
 {
     scan_is(20000);
     fake_scan.scan_fails = ST_IO;
@@ -199,7 +188,6 @@ START_TEST(the_index_fails_in_the_middle)
     ck_assert_int_eq(client.status, 200); /* The status has been sent already. */
     ck_assert(!client.whole);             /* The client can tell that the body is incomplete. */
 }
-END_TEST
 
 static const char *question;
 
@@ -218,28 +206,13 @@ static void play_without_memory(unsigned k)
         ck_assert(client.status == 500 || !client.whole);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+LOOP_TEST(memory_may_run_out_anywhere, 2)
 {
     question = _i ? "list&limit=3334" : "list";
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{lists_live_keys, 1},
-                                   {lists_unlinked_keys, 1},
-                                   {pages_follow_each_other, 1},
-                                   {prefixes_are_decoded, 1},
-                                   {bad_questions_are_refused, 7},
-                                   {a_limit_has_a_limit, 1},
-                                   {the_pool_is_full, 1},
-                                   {long_lists_go_in_pieces, 1},
-                                   {long_pages_end_early, 1},
-                                   {the_reader_goes_away, 1},
-                                   {the_index_fails_at_once, 2},
-                                   {the_index_fails_in_the_middle, 1},
-                                   {memory_may_run_out_anywhere, 2},
-                                   {NULL, 0}};
-    return play_all("master_list", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -23,7 +23,7 @@
 #include "master/s3/objects/properties.h"
 #include "master/s3/objects/receipt.h"
 #include "master/s3/objects/versions.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/webdav_limits.h"
 #include "tests/flow/fakes/fake_base.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
@@ -64,7 +64,7 @@ struct row {
     bool has_failed_write; /* An earlier change of the lock has failed, and may have left files. */
     bool plain_bucket;     /* The bucket has no object lock. */
     enum status
-        old_servers;        /* ST_CONFLICT if a server is too old, ST_UNAVAILABLE if one is down. */
+        volumes; /* ST_CONFLICT with a WebDAV volume, or ST_UNAVAILABLE with an unknown one. */
     enum status edit_error; /* The change is submitted, and fails with this status. */
 
     /* The expected outcome. By default, the trace is empty, and there is no refusal. */
@@ -137,9 +137,10 @@ FAKE(bool, s3_may_lift_hold, const struct s3 *s3 UNUSED, const struct stored *ob
     return row->denied != ACTION_PutObjectLegalHold;
 }
 
-FAKE(enum status, old_servers_check, struct master *master UNUSED, char why[OLD_SERVERS_WHY] UNUSED)
+FAKE(enum status, webdav_check_versions, struct volumes *volumes UNUSED,
+     char why[VOLUMES_WHY] UNUSED)
 {
-    return row->old_servers;
+    return row->volumes;
 }
 
 FAKE(bool, index_has_versions, const struct index *index UNUSED)
@@ -272,7 +273,7 @@ static void create_bucket(struct s3 *s3)
              change.text[SETTING_OBJECT_LOCK] ? "locked " : "");
 }
 
-START_TEST(a_new_object_gets_the_requested_lock_if_it_is_valid)
+TEST(a_new_object_gets_the_requested_lock_if_it_is_valid)
 {
     static const struct row rows[] = {
         {.name = "no lock", .handler = put_object, .trace = "stored "},
@@ -346,9 +347,8 @@ START_TEST(a_new_object_gets_the_requested_lock_if_it_is_valid)
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
-START_TEST(a_new_bucket_gets_object_lock_on_request)
+TEST(a_new_bucket_gets_object_lock_on_request)
 {
     static const struct row rows[] = {
         {.name = "a plain bucket",
@@ -364,29 +364,28 @@ START_TEST(a_new_bucket_gets_object_lock_on_request)
          .headers = {{S3_BUCKET_LOCK, "true"}},
          .error = S3_AccessDenied,
          .denied = ACTION_PutBucketObjectLockConfiguration},
-        {.name = "with an old server",
+        {.name = "with a WebDAV volume",
          .handler = create_bucket,
          .headers = {{S3_BUCKET_LOCK, "true"}},
          .error = S3_InvalidBucketState,
-         .old_servers = ST_CONFLICT},
+         .volumes = ST_CONFLICT},
         {.name = "with an unknown server",
          .handler = create_bucket,
          .headers = {{S3_BUCKET_LOCK, "true"}},
          .error = S3_ServiceUnavailable,
-         .old_servers = ST_UNAVAILABLE},
+         .volumes = ST_UNAVAILABLE},
     };
 
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
 #define RETENTION_XML(mode, date) "<Mode>" mode "</Mode><RetainUntilDate>" date "</RetainUntilDate>"
 #define HOLD_XML(status)          "<Status>" status "</Status>"
 /* A request with an empty document removes the retention. This is the trace if it succeeds. */
 #define RETENTION_REMOVED PROPERTY_RETENTION "= 200 "
 
-START_TEST(a_change_of_a_lock_is_submitted_only_if_it_is_valid)
+TEST(a_change_of_a_lock_is_submitted_only_if_it_is_valid)
 {
     static const struct row rows[] = {
         {.name = "retain",
@@ -444,9 +443,8 @@ START_TEST(a_change_of_a_lock_is_submitted_only_if_it_is_valid)
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
-START_TEST(a_change_of_a_lock_depends_on_permissions_and_on_the_store)
+TEST(a_change_of_a_lock_depends_on_permissions_and_on_the_store)
 {
     static const struct row rows[] = {
         {.name = "remove",
@@ -502,17 +500,17 @@ START_TEST(a_change_of_a_lock_depends_on_permissions_and_on_the_store)
          .stored = LOST,
          .trace = RETENTION_REMOVED,
          .is_admin = true},
-        {.name = "an old server",
+        {.name = "a WebDAV volume",
          .handler = s3_put_legal_hold,
          .body = HOLD_XML("ON"),
-         .old_servers = ST_CONFLICT,
+         .volumes = ST_CONFLICT,
          .error = S3_InvalidBucketState},
         {.name = "a server that is down",
          .handler = s3_put_retention,
          .body = "",
          .stored = GOVERNED,
          .trace = RETENTION_REMOVED,
-         .old_servers = ST_UNAVAILABLE},
+         .volumes = ST_UNAVAILABLE},
         {.name = "an import",
          .handler = s3_put_retention,
          .body = "",
@@ -536,7 +534,6 @@ START_TEST(a_change_of_a_lock_depends_on_permissions_and_on_the_store)
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
 /* The part of HeadObject that reports the properties. */
 static void head_object(struct s3 *s3)
@@ -544,7 +541,7 @@ static void head_object(struct s3 *s3)
     s3_property_headers(s3, row->stored);
 }
 
-START_TEST(a_request_for_a_retention_or_a_hold_returns_the_stored_value)
+TEST(a_request_for_a_retention_or_a_hold_returns_the_stored_value)
 {
     static const struct row rows[] = {
         {.name = "a retention",
@@ -585,9 +582,8 @@ START_TEST(a_request_for_a_retention_or_a_hold_returns_the_stored_value)
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
-START_TEST(a_head_reports_only_the_properties_that_its_sender_may_read)
+TEST(a_head_reports_only_the_properties_that_its_sender_may_read)
 {
     static const struct row rows[] = {
         {.name = "HEAD without a lock", .handler = head_object, .stored = ""},
@@ -618,7 +614,6 @@ START_TEST(a_head_reports_only_the_properties_that_its_sender_may_read)
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
 /* Adds the headers that announce the expiry of an object of five bytes, and the abort of an upload.
  * Both date from 2 January 1970. The row's body is a lifecycle rule, whose days end at the
@@ -656,7 +651,7 @@ static void announce_expiry(struct s3 *s3)
     "</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
 #define ABORTS_ON(day) "x-amz-abort-date=" day " Jan 1970 00:00:00 GMT x-amz-abort-rule-id=a b "
 
-START_TEST(an_expiry_is_announced)
+TEST(an_expiry_is_announced)
 {
     static const struct row rows[] = {
         {.name = "by prefix",
@@ -688,18 +683,8 @@ START_TEST(an_expiry_is_announced)
     FOR_EACH (next, rows)
         run_and_check(next);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_new_object_gets_the_requested_lock_if_it_is_valid, 1},
-        {a_new_bucket_gets_object_lock_on_request, 1},
-        {a_change_of_a_lock_is_submitted_only_if_it_is_valid, 1},
-        {a_change_of_a_lock_depends_on_permissions_and_on_the_store, 1},
-        {a_request_for_a_retention_or_a_hold_returns_the_stored_value, 1},
-        {a_head_reports_only_the_properties_that_its_sender_may_read, 1},
-        {an_expiry_is_announced, 1},
-        {NULL, 0}};
-    return play_all("master_lock_requests", tests, be_quiet, NULL);
+    return run_tests_with_fixture(be_quiet, NULL);
 }

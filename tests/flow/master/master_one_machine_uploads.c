@@ -63,7 +63,7 @@ static enum one_machine_verdict judge(struct one_machine_upload *upload,
     return one_machine_judge(&master, upload, locations, 2);
 }
 
-START_TEST(an_upload_on_two_machines_is_published_at_once)
+TEST(an_upload_on_two_machines_is_published_at_once)
 {
     struct one_machine_upload upload = {0};
 
@@ -71,9 +71,8 @@ START_TEST(an_upload_on_two_machines_is_published_at_once)
 
     ck_assert(!one_machine_warns(&master, "b:3000"));
 }
-END_TEST
 
-START_TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
+TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
 {
     struct one_machine_upload upload = {0};
 
@@ -83,9 +82,8 @@ START_TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
     ck_assert(!one_machine_warns(&master, "a:3000"));
     one_machine_release();
 }
-END_TEST
 
-START_TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
+TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
 {
     struct one_machine_upload upload = {0};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
@@ -105,10 +103,9 @@ START_TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
     fake_now += SENT_WARNING_MS + 5000;
     ck_assert(!one_machine_warns(&master, "b:3000"));
 }
-END_TEST
 
 /* The reply may have come from "b", whose own failing probe does not keep it from being wiped. */
-START_TEST(a_reply_counts_only_for_the_machine_of_its_warning)
+TEST(a_reply_counts_only_for_the_machine_of_its_warning)
 {
     struct one_machine_upload upload_on_a = {0}, upload_on_b = {0};
     ck_assert_int_eq(judge(&upload_on_a, on_a), ONE_MACHINE_WAIT);
@@ -129,10 +126,9 @@ START_TEST(a_reply_counts_only_for_the_machine_of_its_warning)
     ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_WAIT);
     one_machine_release();
 }
-END_TEST
 
 /* The machine is back before the upload is judged again, so it is never seen offline. */
-START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
+TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 {
     struct one_machine_upload upload = {0};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
@@ -150,10 +146,9 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_FAIL);
     one_machine_release();
 }
-END_TEST
 
 /* Masters of earlier releases do not reply. */
-START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
+TEST(a_warning_without_a_reply_counts_after_38_seconds)
 {
     struct one_machine_upload upload = {0};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
@@ -169,9 +164,8 @@ START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
     ck_assert(one_machine_warns(&master, "b:3000"));
     ck_assert(!one_machine_warns(&master, "d:3000"));
 }
-END_TEST
 
-START_TEST(a_warned_master_reports_only_an_unbroken_failure)
+TEST(a_warned_master_reports_only_an_unbroken_failure)
 {
     const bool probe_passes = true;
     const bool probe_fails = false;
@@ -190,18 +184,8 @@ START_TEST(a_warned_master_reports_only_an_unbroken_failure)
     ck_assert(!one_machine_is_warned());
     ck_assert_uint_eq(one_machine_failing_ms(), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {an_upload_on_two_machines_is_published_at_once, 1},
-        {an_upload_on_one_machine_waits_and_only_other_machines_are_warned, 1},
-        {an_upload_is_published_only_while_a_reply_reports_a_long_failure, 1},
-        {a_reply_counts_only_for_the_machine_of_its_warning, 1},
-        {an_upload_fails_if_its_machine_was_wiped_meanwhile, 1},
-        {a_warning_without_a_reply_counts_after_38_seconds, 1},
-        {a_warned_master_reports_only_an_unbroken_failure, 1},
-        {NULL, 0}};
-    return play_all("master_one_machine_uploads", tests, setup, no_volumes);
+    return run_tests_with_fixture(setup, no_volumes);
 }

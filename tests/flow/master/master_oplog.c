@@ -5,6 +5,7 @@
 #include "master/cluster/oplog.h"
 
 #include "tests/flow/fakes/fake_etcd.h"
+#include "tests/unit/fake.h"
 
 #define WRITER "w1:3000"
 
@@ -13,6 +14,14 @@ static struct etcd etcd;
 static unsigned pauses, patience;
 static unsigned char usurper[ENTRY_TOKEN] = {42};
 
+static unsigned warnings;
+
+FAKE(void, log_event, enum log_level level, const char *component UNUSED, const char *format UNUSED,
+     ...)
+{
+    warnings += level == LOG_WARN;
+}
+
 static void put_text(const char *key, const char *text, int64_t lease)
 {
     fake_put(key, text, strlen(text), lease);
@@ -20,7 +29,7 @@ static void put_text(const char *key, const char *text, int64_t lease)
 
 static void setup(void)
 {
-    log_set_level((enum log_level)(LOG_ERROR + 1));
+    warnings = 0;
     fake_etcd_clear();
     ck_assert(oplog_keys_init(&keys, "/t"));
     put_text(keys.head, "10", 0);
@@ -88,7 +97,7 @@ static void ck_head(const char *expected)
     ck_assert_str_eq(fake_key_find(keys.head)->value, expected);
 }
 
-START_TEST(an_entry_moves_the_head)
+TEST(an_entry_moves_the_head)
 {
     struct entry entry;
     ck_assert_int_eq(append(&entry), ST_OK);
@@ -96,9 +105,8 @@ START_TEST(an_entry_moves_the_head)
     ck_head("13");
     ck_assert_uint_eq(fake_etcd.requests, 1);
 }
-END_TEST
 
-START_TEST(no_space_is_certain_only_where_nothing_is_in_doubt)
+TEST(no_space_is_certain_only_where_nothing_is_in_doubt)
 {
     struct entry entry;
     fake_etcd.script[0] = FAULT_FULL;
@@ -114,10 +122,9 @@ START_TEST(no_space_is_certain_only_where_nothing_is_in_doubt)
     ck_assert_int_eq(append(&entry), ST_OK);
     ck_assert(is_in_log(&entry));
 }
-END_TEST
 
 /* etcd checks its quota again after it has applied a transaction. */
-START_TEST(no_space_may_be_said_of_what_was_done)
+TEST(no_space_may_be_said_of_what_was_done)
 {
     struct entry entry;
     fake_etcd.script[0] = FAULT_FILLED;
@@ -125,10 +132,9 @@ START_TEST(no_space_may_be_said_of_what_was_done)
     ck_assert(is_in_log(&entry));
     ck_head("13");
 }
-END_TEST
 
 /* The check for the entry gets no response, so the outcome is in doubt until a retry succeeds. */
-START_TEST(no_space_and_no_look_is_doubt)
+TEST(no_space_and_no_look_is_doubt)
 {
     struct entry entry;
     patience = 1000;
@@ -137,9 +143,21 @@ START_TEST(no_space_and_no_look_is_doubt)
     ck_assert_int_eq(append(&entry), ST_OK); /* etcd has space again. */
     ck_assert(is_in_log(&entry));
 }
-END_TEST
 
-START_TEST(a_claim_that_ends_leaves_what_is_in_doubt_unknown)
+TEST(the_retries_of_an_append_log_one_warning)
+{
+    struct entry entry;
+    patience = 3;
+    for (size_t i = 0; i < FAKE_STEPS; i++)
+        fake_etcd.script[i] = FAULT_AWAY;
+
+    ck_assert_int_eq(append(&entry), ST_NOT_LEADER);
+
+    ck_assert_uint_eq(fake_etcd.requests, patience);
+    ck_assert_uint_eq(warnings, 1);
+}
+
+TEST(a_claim_that_ends_leaves_what_is_in_doubt_unknown)
 {
     struct entry entry;
     patience = 2;
@@ -154,10 +172,9 @@ START_TEST(a_claim_that_ends_leaves_what_is_in_doubt_unknown)
     ck_assert_int_eq(append(&entry), ST_NOT_LEADER); /* No request ever reached etcd. */
     ck_head("10");
 }
-END_TEST
 
 /* Tries every combination of faults in four requests, with and without retries. */
-START_TEST(what_is_told_is_what_came_of_it)
+TEST(what_is_told_is_what_came_of_it)
 {
     unsigned outcomes[3] = {0};
     for (unsigned n = 0; n < FAULTS * FAULTS * FAULTS * FAULTS * 2; n++) {
@@ -184,10 +201,9 @@ START_TEST(what_is_told_is_what_came_of_it)
     for (size_t i = 0; i < 3; i++)
         ck_assert_uint_gt(outcomes[i], 0);
 }
-END_TEST
 
 /* After a final refusal, an earlier attempt that arrives late must not succeed. */
-START_TEST(nothing_late_succeeds_after_a_refusal)
+TEST(nothing_late_succeeds_after_a_refusal)
 {
     struct entry entry;
     fake_etcd.script[0] = FAULT_LOST;
@@ -196,7 +212,6 @@ START_TEST(nothing_late_succeeds_after_a_refusal)
     ck_assert(!is_in_log(&entry));
     ck_head("11");
 }
-END_TEST
 
 static unsigned seen;
 
@@ -208,7 +223,7 @@ static enum status see(void *arg UNUSED, const struct entry *entry, size_t size)
     return ST_OK;
 }
 
-START_TEST(entries_are_fetched_and_damaged_ones_refused)
+TEST(entries_are_fetched_and_damaged_ones_refused)
 {
     struct entry entry;
     size_t count;
@@ -233,7 +248,6 @@ START_TEST(entries_are_fetched_and_damaged_ones_refused)
     ck_assert_int_eq(oplog_fetch(&keys, &etcd, 11, true, see, NULL, &count, &revision), ST_CORRUPT);
     ck_assert_uint_eq(seen, 1);
 }
-END_TEST
 
 static enum status read_view(struct oplog_view *view)
 {
@@ -242,7 +256,7 @@ static enum status read_view(struct oplog_view *view)
 }
 
 /* Between the two reads, another master becomes the leader, and appends. */
-START_TEST(the_writer_and_the_head_are_of_one_moment)
+TEST(the_writer_and_the_head_are_of_one_moment)
 {
     struct oplog_view view;
     int64_t term = fake_key_find(keys.leader)->created;
@@ -266,9 +280,8 @@ START_TEST(the_writer_and_the_head_are_of_one_moment)
     put_text(keys.head, "x", 0);
     ck_assert_int_eq(read_view(&view), ST_CORRUPT);
 }
-END_TEST
 
-START_TEST(the_head_must_be_a_number)
+TEST(the_head_must_be_a_number)
 {
     uint64_t head;
     ck_assert_int_eq(oplog_head(&keys, &etcd, 0, 0, &head), ST_OK);
@@ -278,22 +291,8 @@ START_TEST(the_head_must_be_a_number)
     fake_etcd.script[fake_etcd.requests] = FAULT_AWAY;
     ck_assert_int_eq(oplog_head(&keys, &etcd, 0, 0, &head), ST_UNAVAILABLE);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_entry_moves_the_head,
-                                  no_space_is_certain_only_where_nothing_is_in_doubt,
-                                  no_space_may_be_said_of_what_was_done,
-                                  no_space_and_no_look_is_doubt,
-                                  a_claim_that_ends_leaves_what_is_in_doubt_unknown,
-                                  what_is_told_is_what_came_of_it,
-                                  nothing_late_succeeds_after_a_refusal,
-                                  entries_are_fetched_and_damaged_ones_refused,
-                                  the_writer_and_the_head_are_of_one_moment,
-                                  the_head_must_be_a_number,
-                                  NULL};
-    Suite *suite = suite_create("master_oplog");
-    tcase_add_checked_fixture(suite_case(suite, "oplog", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -153,7 +153,7 @@ static void walk_is_over(uint64_t files, uint64_t removed)
     ck_assert_uint_eq(counts.orphans, removed);
 }
 
-START_TEST(a_file_in_no_record_is_removed)
+LOOP_TEST(a_file_in_no_record_is_removed, 6)
 {
     static const char *const records[][2] = {
         {"", ""},
@@ -182,10 +182,9 @@ START_TEST(a_file_in_no_record_is_removed)
     ck_index(records[_i][0], records[_i][1]);
     walk_is_over(1, 1);
 }
-END_TEST
 
 /* The key is this shard's in each case. While keys move, a rebuilt sender may have left it out. */
-START_TEST(a_shard_removes_nothing_while_keys_move)
+LOOP_TEST(a_shard_removes_nothing_while_keys_move, 3)
 {
     struct shard_map *map = shard_map_new(2);
     struct shards shards = {
@@ -206,9 +205,8 @@ START_TEST(a_shard_removes_nothing_while_keys_move)
     fake_master.shards = NULL;
     free(map);
 }
-END_TEST
 
-START_TEST(what_a_record_knows_stays)
+LOOP_TEST(what_a_record_knows_stays, 6)
 {
     static const char *const records[][2] = {
         {"L1 live 7 larder - v1:1", ""},      {"L1 live 7 larder - v2:1,v1:1", "W1;few;"},
@@ -225,9 +223,8 @@ START_TEST(what_a_record_knows_stays)
     ck_trace(*records[_i][0] ? "" : "lock unlock "); /* A version that lists it needs no lock. */
     walk_is_over(1, 0);
 }
-END_TEST
 
-START_TEST(a_copy_that_may_be_needed_stays)
+LOOP_TEST(a_copy_that_may_be_needed_stays, 5)
 {
     static const char *const work[] = {"W1;few;", "W1;suspect;", "", "", "W1;corrupt 1;"};
     static const enum volume_state other[] = {VOLUME_UP, VOLUME_UP, VOLUME_DOWN, VOLUME_FOREIGN,
@@ -246,7 +243,6 @@ START_TEST(a_copy_that_may_be_needed_stays)
     ck_assert_ptr_null(strstr(trace, "DELETE"));
     walk_is_over(1, 0);
 }
-END_TEST
 
 static const struct surplus {
     const char *name;
@@ -266,7 +262,7 @@ static const struct surplus {
 enum { SURPLUSES = sizeof surpluses / sizeof *surpluses };
 
 /* Nothing has flagged the key yet, and the key is locked at first. */
-START_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad)
+LOOP_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad, SURPLUSES)
 {
     const struct surplus *row = &surpluses[_i];
     index_holds(VALUE, "");
@@ -288,10 +284,9 @@ START_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad)
     ck_row(strstr(fake_index.work, "suspect"));
     walk_is_over(1, 0);
 }
-END_TEST
 
 /* The file may hold an object that was deleted before the key was written again. */
-START_TEST(a_reused_name_is_not_taken_back_without_an_md5)
+TEST(a_reused_name_is_not_taken_back_without_an_md5)
 {
     index_holds("v2:1", "");
     walk_to_file(NAME, STORED_MS);
@@ -302,9 +297,8 @@ START_TEST(a_reused_name_is_not_taken_back_without_an_md5)
     ck_assert_str_eq(fake_index.value, "v2:1");
     walk_is_over(1, 0);
 }
-END_TEST
 
-START_TEST(a_young_surplus_copy_stays)
+TEST(a_young_surplus_copy_stays)
 {
     index_holds(VALUE, "");
     walk_to_file(NAME ".7", WALL_MS);
@@ -313,9 +307,8 @@ START_TEST(a_young_surplus_copy_stays)
     ck_trace("lock ask:HEAD(v2:1@7) unlock ");
     walk_is_over(1, 0);
 }
-END_TEST
 
-START_TEST(a_scan_resumes_at_a_slice)
+TEST(a_scan_resumes_at_a_slice)
 {
     orphans = orphans_start(&fake_worker, 0x54, has_ended, &ends);
     step();
@@ -337,10 +330,9 @@ START_TEST(a_scan_resumes_at_a_slice)
     walk_is_over(0, 0);
     ck_assert(is_complete());
 }
-END_TEST
 
 /* Both volumes have an orphan of the same key. */
-START_TEST(volumes_are_listed_together_and_checked_in_turn)
+TEST(volumes_are_listed_together_and_checked_in_turn)
 {
     volumes_are(2);
     walk();
@@ -365,9 +357,8 @@ START_TEST(volumes_are_listed_together_and_checked_in_turn)
     ck_trace("lock ask:DELETE(v1:1@0) unlock lock ask:DELETE(v2:1@0) unlock ");
     walk_is_over(2, 2);
 }
-END_TEST
 
-START_TEST(too_young_or_older_than_the_index)
+LOOP_TEST(too_young_or_older_than_the_index, 8)
 {
     static const struct {
         uint64_t stored;
@@ -390,10 +381,9 @@ START_TEST(too_young_or_older_than_the_index)
     ck_trace(cases[_i].removed ? "unlock " : "");
     walk_is_over(1, cases[_i].removed);
 }
-END_TEST
 
 /* Files on nginx, and files that were written without an epoch, may belong to any store. */
-START_TEST(files_of_nobody_stay)
+LOOP_TEST(files_of_nobody_stay, 3)
 {
     char text[256] = "[{\"name\":\"" NAME "\",\"type\":\"file\","
                      "\"mtime\":\"Tue, 20 Jan 1970 16:12:30 GMT\"}]"; /* 50 s before WALL_MS */
@@ -410,36 +400,32 @@ START_TEST(files_of_nobody_stay)
     ck_trace(_i == 2 ? "unlock " : "");
     walk_is_over(1, _i == 2);
 }
-END_TEST
 
-START_TEST(somebody_works_on_the_key)
+TEST(somebody_works_on_the_key)
 {
     fake_lock.taken = true;
     walk_to_file(NAME ".7", STORED_MS);
     ck_trace("");
     walk_is_over(1, 0);
 }
-END_TEST
 
-START_TEST(the_record_cannot_be_read)
+LOOP_TEST(the_record_cannot_be_read, 2)
 {
     fake_index.read_fails = _i ? ST_IO : ST_CORRUPT;
     walk_to_file(NAME ".7", STORED_MS);
     ck_trace("lock unlock ");
     walk_is_over(1, 0);
 }
-END_TEST
 
-START_TEST(stray_files_stay)
+LOOP_TEST(stray_files_stay, 6)
 {
     static const char *const names[] = {"README", "L2w=", "L2s=.x", "L2s", "a/L2s=", "L2s=.07"};
     walk_to_file(names[_i], STORED_MS);
     ck_trace("");
     walk_is_over(0, 0);
 }
-END_TEST
 
-START_TEST(a_listing_that_cannot_be_parsed)
+LOOP_TEST(a_listing_that_cannot_be_parsed, 5)
 {
     static const char *const texts[] = {
         "", "<html>", "[{\"name\":\"" NAME "\",\"type\":\"file\",\"created\":1699950000}",
@@ -450,10 +436,9 @@ START_TEST(a_listing_that_cannot_be_parsed)
     ck_trace("");
     walk_is_over(0, 0);
 }
-END_TEST
 
 /* The listing is ignored, even if a part of it has arrived. */
-START_TEST(a_listing_fails)
+LOOP_TEST(a_listing_fails, 2)
 {
     walk_to_directory();
     struct http_call *call = calls.first;
@@ -462,10 +447,9 @@ START_TEST(a_listing_fails)
     walk_is_over(0, 0);
     ck_assert(counts.skipped == 1 && !is_complete());
 }
-END_TEST
 
 /* The directory has disappeared, or its volume is known to be down. */
-START_TEST(a_failed_listing_may_be_expected)
+LOOP_TEST(a_failed_listing_may_be_expected, 2)
 {
     walk_to_directory();
     fake_volumes[0].state = _i ? VOLUME_DOWN : VOLUME_UP;
@@ -473,9 +457,8 @@ START_TEST(a_failed_listing_may_be_expected)
     walk_is_over(0, 0);
     ck_assert(is_complete());
 }
-END_TEST
 
-START_TEST(lost_and_found_is_not_listed)
+TEST(lost_and_found_is_not_listed)
 {
     walk();
     listing_is("/?meta", DIRECTORY("sv01"));
@@ -484,9 +467,8 @@ START_TEST(lost_and_found_is_not_listed)
     walk_is_over(0, 0);
     ck_assert(is_complete());
 }
-END_TEST
 
-START_TEST(only_volumes_that_are_up)
+TEST(only_volumes_that_are_up)
 {
     volumes_are(6);
     fake_volumes[0].state = VOLUME_DOWN;
@@ -506,10 +488,9 @@ START_TEST(only_volumes_that_are_up)
     ck_trace("GET:v6:1 ");
     walk_is_over(0, 0);
 }
-END_TEST
 
 /* A search takes hours, during which the volume may be replaced or removed from the store. */
-START_TEST(the_volume_changes_on_the_way)
+LOOP_TEST(the_volume_changes_on_the_way, 3)
 {
     static const enum volume_state states[] = {VOLUME_READ_ONLY, VOLUME_DOWN, VOLUME_FOREIGN};
     walk_to_directory();
@@ -519,9 +500,8 @@ START_TEST(the_volume_changes_on_the_way)
     ck_trace("");
     walk_is_over(1, 0);
 }
-END_TEST
 
-START_TEST(subvolumes_are_locations_of_their_own)
+TEST(subvolumes_are_locations_of_their_own)
 {
     index_holds("L1 live 7 larder - v1:1/sv01", "");
 
@@ -544,9 +524,8 @@ START_TEST(subvolumes_are_locations_of_their_own)
     ck_trace("unlock ");
     walk_is_over(2, 1);
 }
-END_TEST
 
-START_TEST(directories_without_end)
+TEST(directories_without_end)
 {
     walk();
     for (unsigned i = 0; i < KEY_CAPACITY - 1; i++) {
@@ -559,11 +538,10 @@ START_TEST(directories_without_end)
     call_ends(calls.first, ST_OK, 200);
     walk_is_over(0, 0);
 }
-END_TEST
 
 /* The search is stopped while it pauses, lists a directory or removes a file. It must then remove
  * no further file. */
-START_TEST(stopped)
+LOOP_TEST(stopped, 3)
 {
     if (_i < 2)
         walk_to_directory();
@@ -585,7 +563,6 @@ START_TEST(stopped)
     ck_assert_uint_eq(counts.slice, _i ? 0x54 : ORPHANS_SLICES); /* It would resume here. */
     ck_assert_uint_eq(counts.orphans, _i == 2);
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -619,11 +596,10 @@ static void play_without_memory(unsigned k)
     ck_assert(!started || memory.failed || is_complete());
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 #define MD5 "00000000000000000000000000000001"
 /* A version that was written five seconds into 1970, long before this index was created. */
@@ -699,7 +675,7 @@ static void find_stray(const struct stray *row)
         orphans_stop(orphans);
 }
 
-START_TEST(a_stray_file_goes_only_if_no_version_can_need_it)
+TEST(a_stray_file_goes_only_if_no_version_can_need_it)
 {
     for (const struct stray *row = strays; row < strays + sizeof strays / sizeof *strays; row++) {
         setup();
@@ -733,35 +709,8 @@ START_TEST(a_stray_file_goes_only_if_no_version_can_need_it)
         teardown();
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_file_in_no_record_is_removed, 6},
-                                   {a_shard_removes_nothing_while_keys_move, 3},
-                                   {what_a_record_knows_stays, 6},
-                                   {a_copy_that_may_be_needed_stays, 5},
-                                   {a_surplus_copy_is_taken_back_if_the_others_are_bad, SURPLUSES},
-                                   {a_reused_name_is_not_taken_back_without_an_md5, 1},
-                                   {a_young_surplus_copy_stays, 1},
-                                   {a_scan_resumes_at_a_slice, 1},
-                                   {volumes_are_listed_together_and_checked_in_turn, 1},
-                                   {too_young_or_older_than_the_index, 8},
-                                   {files_of_nobody_stay, 3},
-                                   {somebody_works_on_the_key, 1},
-                                   {the_record_cannot_be_read, 2},
-                                   {stray_files_stay, 6},
-                                   {a_listing_that_cannot_be_parsed, 5},
-                                   {a_listing_fails, 2},
-                                   {a_failed_listing_may_be_expected, 2},
-                                   {lost_and_found_is_not_listed, 1},
-                                   {only_volumes_that_are_up, 1},
-                                   {the_volume_changes_on_the_way, 3},
-                                   {subvolumes_are_locations_of_their_own, 1},
-                                   {directories_without_end, 1},
-                                   {stopped, 3},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {a_stray_file_goes_only_if_no_version_can_need_it, 1},
-                                   {NULL, 0}};
-    return play_all("master_orphans", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

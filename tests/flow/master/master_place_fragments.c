@@ -389,7 +389,7 @@ static const struct repair_case {
      .still_needs_repair = true},
 };
 
-START_TEST(a_repair_completes_the_best_form)
+LOOP_TEST(a_repair_completes_the_best_form, ROW_COUNT(repairs))
 {
     const struct repair_case *row = &repairs[_i];
     fake_config.converts = true;
@@ -404,9 +404,8 @@ START_TEST(a_repair_completes_the_best_form)
     bool needs_repair = rec.suspect || rec.under_replicated;
     ck_row(needs_repair == row->still_needs_repair);
 }
-END_TEST
 
-START_TEST(the_only_free_volume_gets_the_missing_fragment)
+TEST(the_only_free_volume_gets_the_missing_fragment)
 {
     volumes_are(3);
     fake_volumes[V1] = (struct fake_volume){.state = VOLUME_DRAINING, .discounted = true};
@@ -422,9 +421,8 @@ START_TEST(the_only_free_volume_gets_the_missing_fragment)
     expect_record(CODED(ALL_THREE));
     ck_assert(rec.under_replicated); /* The fragment on the draining v1 does not count. */
 }
-END_TEST
 
-START_TEST(a_missing_fragment_makes_the_repair_urgent)
+TEST(a_missing_fragment_makes_the_repair_urgent)
 {
     load_record(CODED(ALL_THREE), "W1;few 2;");
 
@@ -432,9 +430,8 @@ START_TEST(a_missing_fragment_makes_the_repair_urgent)
 
     ck_assert_ptr_nonnull(strstr(fake_index.work, "few 1;"));
 }
-END_TEST
 
-START_TEST(a_corrupt_fragment_does_not_replace_its_duplicate)
+TEST(a_corrupt_fragment_does_not_replace_its_duplicate)
 {
     load_record(CODED(FRAGMENT(3, 3) "," FIRST_TWO "," FRAGMENT(3, 4)), "W1;suspect;corrupt 1;");
 
@@ -446,10 +443,9 @@ START_TEST(a_corrupt_fragment_does_not_replace_its_duplicate)
      */
     ck_assert_uint_eq(rec.bad.corrupt, 1 << 2);
 }
-END_TEST
 
 /* Fragment 3 belongs on v3, so the repair moves it there. Readers may still use the old file. */
-START_TEST(a_moved_fragment_stays_for_the_grace_period)
+TEST(a_moved_fragment_stays_for_the_grace_period)
 {
     load_record(CODED(FIRST_TWO "," FRAGMENT(3, 4)), "");
 
@@ -459,7 +455,6 @@ START_TEST(a_moved_fragment_stays_for_the_grace_period)
     ck_assert_str_eq(rec.garbage.list->location, "v4:1");
     ck_assert_uint_eq(rec.garbage.list->due, WALL_MS + fake_config.grace_ms);
 }
-END_TEST
 
 /* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
@@ -479,11 +474,10 @@ static void play_without_memory(unsigned k)
     teardown();
 }
 
-START_TEST(a_failed_allocation_neither_weakens_the_object_nor_forgets_a_file)
+TEST(a_failed_allocation_neither_weakens_the_object_nor_forgets_a_file)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 /* --- Removal --- */
 
@@ -666,7 +660,7 @@ static void start_background_purge(void)
                      ST_OK);
 }
 
-START_TEST(a_garbage_file_is_removed_only_if_the_record_can_do_without_it)
+LOOP_TEST(a_garbage_file_is_removed_only_if_the_record_can_do_without_it, ROW_COUNT(removals))
 {
     const struct removal *row = &removals[_i];
     /* The index dates the object at the end of the second in which its files were written. */
@@ -708,10 +702,9 @@ START_TEST(a_garbage_file_is_removed_only_if_the_record_can_do_without_it)
         expect_record(row->record);
     }
 }
-END_TEST
 
 /* A deposed leader may have deleted the fragment between the HEAD and the claim. */
-START_TEST(a_disk_counts_only_if_it_was_claimed_before_the_head)
+TEST(a_disk_counts_only_if_it_was_claimed_before_the_head)
 {
     load_record(CODED(ALL_THREE), GARBAGE_REPLICA);
     fake_volumes[V3].state = VOLUME_READ_ONLY;
@@ -726,19 +719,8 @@ START_TEST(a_disk_counts_only_if_it_was_claimed_before_the_head)
     volumes_all_answer("204");
     expect_record(CODED(ALL_THREE ",replica@v4:1"));
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_repair_completes_the_best_form, ROW_COUNT(repairs)},
-        {the_only_free_volume_gets_the_missing_fragment, 1},
-        {a_missing_fragment_makes_the_repair_urgent, 1},
-        {a_corrupt_fragment_does_not_replace_its_duplicate, 1},
-        {a_moved_fragment_stays_for_the_grace_period, 1},
-        {a_failed_allocation_neither_weakens_the_object_nor_forgets_a_file, 1},
-        {a_garbage_file_is_removed_only_if_the_record_can_do_without_it, ROW_COUNT(removals)},
-        {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
-        {NULL, 0}};
-    return play_all("master_place_fragments", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

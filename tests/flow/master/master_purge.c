@@ -83,7 +83,7 @@ static void complete_empty_batch(void)
     volumes_answer("");
 }
 
-START_TEST(garbage_that_is_gone_leaves_the_list)
+TEST(garbage_that_is_gone_leaves_the_list)
 {
     record_is("W1;garbage 1 larder v1:1;garbage 2 mkv v1:1;garbage 1 larder v2:1;"
               "garbage 1 larder v3:1;garbage 1 larder v4:1;");
@@ -97,12 +97,11 @@ START_TEST(garbage_that_is_gone_leaves_the_list)
     ck_assert_str_eq(rec.garbage.list[0].location, "v2:1");
     ck_assert_str_eq(rec.garbage.list[1].location, "v3:1");
 }
-END_TEST
 
 static const enum purge_kind both_kinds[] = {FOR_CLIENT, CAREFUL};
 
 /* Garbage that is not due yet stays, because readers were redirected to it a moment ago. */
-START_TEST(only_garbage_that_is_due_is_removed)
+LOOP_TEST(only_garbage_that_is_due_is_removed, ROW_COUNT(both_kinds))
 {
     record_is("W1;garbage 1 larder v1:1;due 1699999999;garbage 2 larder v1:1;due 1700000000;"
               "garbage 3 larder v1:1;due 1700000001;garbage 4 larder v1:1;");
@@ -114,7 +113,6 @@ START_TEST(only_garbage_that_is_due_is_removed)
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 4);
 }
-END_TEST
 
 enum { MANY_FILES = 70, CAREFUL_FILES_MAX = 64 };
 
@@ -128,7 +126,7 @@ static void record_has_many_garbage_files(void)
 
 /* A key that is overwritten all the time must not occupy the volumes, or block its writers, for
  * long. */
-START_TEST(a_careful_purge_removes_at_most_64_files)
+TEST(a_careful_purge_removes_at_most_64_files)
 {
     record_has_many_garbage_files();
 
@@ -138,9 +136,8 @@ START_TEST(a_careful_purge_removes_at_most_64_files)
 
     ck_assert_uint_eq(rec.garbage.count, MANY_FILES - CAREFUL_FILES_MAX);
 }
-END_TEST
 
-START_TEST(a_purge_for_a_client_removes_all_files)
+TEST(a_purge_for_a_client_removes_all_files)
 {
     record_has_many_garbage_files();
 
@@ -150,9 +147,8 @@ START_TEST(a_purge_for_a_client_removes_all_files)
 
     ck_assert_uint_eq(rec.garbage.count, 0);
 }
-END_TEST
 
-START_TEST(volumes_that_cannot_delete_are_not_asked)
+TEST(volumes_that_cannot_delete_are_not_asked)
 {
     record_is("W1;garbage 1 larder v1:1;garbage 1 larder v2:1;garbage 1 larder v3:1;"
               "garbage 1 larder v4:1;");
@@ -174,11 +170,10 @@ START_TEST(volumes_that_cannot_delete_are_not_asked)
 
     ck_assert_uint_eq(rec.garbage.count, 2);
 }
-END_TEST
 
 /* An abandoned upload may still complete on a volume that has just resumed, so the 404 from v1 does
  * not count. */
-START_TEST(a_404_from_an_unsettled_volume_keeps_the_garbage)
+TEST(a_404_from_an_unsettled_volume_keeps_the_garbage)
 {
     record_is("W1;tombstone 1;garbage 1 larder v1:1;garbage 1 larder v2:1;garbage 1 larder v3:1;");
     fake_volumes[V1].settled = false;
@@ -196,9 +191,8 @@ START_TEST(a_404_from_an_unsettled_volume_keeps_the_garbage)
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert(rec.has_tombstone);
 }
-END_TEST
 
-START_TEST(a_tombstone_ends_with_the_last_garbage_file)
+TEST(a_tombstone_ends_with_the_last_garbage_file)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
 
@@ -209,9 +203,8 @@ START_TEST(a_tombstone_ends_with_the_last_garbage_file)
     ck_assert(!rec.has_tombstone);
     ck_assert_uint_eq(purges_ended, 1);
 }
-END_TEST
 
-START_TEST(a_tombstone_is_sent_to_volumes_while_garbage_remains)
+TEST(a_tombstone_is_sent_to_volumes_while_garbage_remains)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
     fake_volumes[V2].state = VOLUME_DOWN;
@@ -243,9 +236,8 @@ START_TEST(a_tombstone_is_sent_to_volumes_while_garbage_remains)
 
     ck_assert_uint_eq(purges_ended, 1);
 }
-END_TEST
 
-START_TEST(holders_drop_the_tombstone_after_the_last_garbage_file)
+TEST(holders_drop_the_tombstone_after_the_last_garbage_file)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;holder v1:1;holder v3:1;");
     fake_volumes[V3].state = VOLUME_DOWN;
@@ -269,10 +261,9 @@ START_TEST(holders_drop_the_tombstone_after_the_last_garbage_file)
 
     ck_assert(!rec.has_tombstone);
 }
-END_TEST
 
 /* After a crash, it is unknown which volumes have the tombstone, so all are told to drop it. */
-START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
+TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v3:1;");
     fake_volumes[V3].state = VOLUME_DOWN;
@@ -297,11 +288,10 @@ START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
     ck_assert_uint_eq(rec.maybe_count, 0);
     ck_assert(!rec.has_tombstone);
 }
-END_TEST
 
 /* The index already lists the volumes that may have the older tombstone, so sending them the newer
  * tombstone needs no commit. */
-START_TEST(a_newer_tombstone_is_sent_again)
+TEST(a_newer_tombstone_is_sent_again)
 {
     record_is("W1;tombstone 9;garbage 9 larder v2:1;maybe v1:1;maybe v3:1;maybe v4:1;maybe v6:1;");
     fake_volumes[V2].state = VOLUME_DOWN;
@@ -316,9 +306,8 @@ START_TEST(a_newer_tombstone_is_sent_again)
     ck_assert_uint_eq(rec.maybe_count, 1); /* v6 must also be told to drop it in the end. */
     ck_assert_uint_eq(fake_index.commits, 0);
 }
-END_TEST
 
-START_TEST(no_tombstone_is_sent_if_the_commit_fails)
+TEST(no_tombstone_is_sent_if_the_commit_fails)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;");
     fake_volumes[V2].state = VOLUME_DOWN;
@@ -333,10 +322,9 @@ START_TEST(no_tombstone_is_sent_if_the_commit_fails)
     ck_assert_uint_eq(rec.holder_count, 0);
     ck_assert(rec.has_tombstone);
 }
-END_TEST
 
 /* The old versions of a live key are garbage, but need no tombstone. */
-START_TEST(garbage_of_a_live_key_causes_no_tombstone)
+TEST(garbage_of_a_live_key_causes_no_tombstone)
 {
     record_is("W1;garbage 7 larder v2:1;");
     fake_volumes[V2].state = VOLUME_DOWN;
@@ -348,9 +336,8 @@ START_TEST(garbage_of_a_live_key_causes_no_tombstone)
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
-END_TEST
 
-START_TEST(a_purge_fails_without_a_callback_if_its_deletions_cannot_start)
+TEST(a_purge_fails_without_a_callback_if_its_deletions_cannot_start)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
     questions.fail_at = 1; /* The first batch of requests cannot start. */
@@ -361,9 +348,8 @@ START_TEST(a_purge_fails_without_a_callback_if_its_deletions_cannot_start)
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
-END_TEST
 
-START_TEST(the_record_loses_nothing_if_the_tombstone_cannot_be_sent)
+TEST(the_record_loses_nothing_if_the_tombstone_cannot_be_sent)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
     questions.fail_at = 2; /* The second batch, which would store the tombstone, cannot start. */
@@ -377,7 +363,6 @@ START_TEST(the_record_loses_nothing_if_the_tombstone_cannot_be_sent)
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
-END_TEST
 
 /* Runs a purge of two files in which the k-th allocation fails. `responses` has the responses to
  * the two deletions. */
@@ -418,19 +403,17 @@ static void purge_completely(unsigned k)
 }
 
 /* memory_sweep() calls its argument with k = 1, 2 and so on, until no allocation fails. */
-START_TEST(a_purge_that_sends_a_tombstone_survives_any_failed_allocation)
+TEST(a_purge_that_sends_a_tombstone_survives_any_failed_allocation)
 {
     memory_sweep(purge_with_one_timeout);
 }
-END_TEST
 
-START_TEST(a_purge_that_drops_a_tombstone_survives_any_failed_allocation)
+TEST(a_purge_that_drops_a_tombstone_survives_any_failed_allocation)
 {
     memory_sweep(purge_completely);
 }
-END_TEST
 
-START_TEST(only_removed_volumes_are_forgotten)
+TEST(only_removed_volumes_are_forgotten)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;"
               "holder v3:1;holder v4:1;maybe v5:1;maybe v6:1;");
@@ -449,9 +432,8 @@ START_TEST(only_removed_volumes_are_forgotten)
     ck_assert_str_eq(work.data,
                      "W1\ntombstone 7\ngarbage 7 larder v2:1\nholder v4:1\nmaybe v6:1\n");
 }
-END_TEST
 
-START_TEST(a_tombstone_is_remembered_until_its_removal_is_confirmed)
+TEST(a_tombstone_is_remembered_until_its_removal_is_confirmed)
 {
     record_is("W1;tombstone 7;holder v1:1;holder v2:1;holder v3:1;maybe v4:1;maybe v5:1;");
     fake_volumes[V3].state = VOLUME_READ_ONLY;
@@ -468,9 +450,8 @@ START_TEST(a_tombstone_is_remembered_until_its_removal_is_confirmed)
     ck_assert(rec.maybe_count == 1);
     ck_assert_str_eq(rec.maybes[0], "v5:1");
 }
-END_TEST
 
-START_TEST(a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not)
+TEST(a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
     fake_volumes[V1].state = VOLUME_READ_ONLY; /* An unclaimed disk has this state. */
@@ -488,31 +469,8 @@ START_TEST(a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not)
     volumes_answer("204 500 409"); /* Only v2, the full disk, stores the tombstone. */
     ck_assert_uint_eq(rec.holder_count, 1);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {garbage_that_is_gone_leaves_the_list, 1},
-        {only_garbage_that_is_due_is_removed, ROW_COUNT(both_kinds)},
-        {a_careful_purge_removes_at_most_64_files, 1},
-        {a_purge_for_a_client_removes_all_files, 1},
-        {volumes_that_cannot_delete_are_not_asked, 1},
-        {a_404_from_an_unsettled_volume_keeps_the_garbage, 1},
-        {a_tombstone_ends_with_the_last_garbage_file, 1},
-        {a_tombstone_is_sent_to_volumes_while_garbage_remains, 1},
-        {holders_drop_the_tombstone_after_the_last_garbage_file, 1},
-        {a_tombstone_is_taken_off_volumes_that_may_have_it, 1},
-        {a_newer_tombstone_is_sent_again, 1},
-        {no_tombstone_is_sent_if_the_commit_fails, 1},
-        {garbage_of_a_live_key_causes_no_tombstone, 1},
-        {a_purge_fails_without_a_callback_if_its_deletions_cannot_start, 1},
-        {the_record_loses_nothing_if_the_tombstone_cannot_be_sent, 1},
-        {a_purge_that_sends_a_tombstone_survives_any_failed_allocation, 1},
-        {a_purge_that_drops_a_tombstone_survives_any_failed_allocation, 1},
-        {only_removed_volumes_are_forgotten, 1},
-        {a_tombstone_is_remembered_until_its_removal_is_confirmed, 1},
-        {a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not, 1},
-        {NULL, 0}};
-    return play_all("master_purge", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

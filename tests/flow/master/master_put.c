@@ -1,7 +1,9 @@
 /* Tests PUT. Every step fails once, and the index must then have what recovery needs. */
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
+#include "master/api/permit.h"
 #include "master/objects/edit.h"
+#include "master/objects/import_grant.h"
 #include "master/objects/put/put_state.h"
 #include "master/objects/put/volume_copy.h"
 #include "master/objects/reader.h"
@@ -30,6 +32,24 @@
     "W1;garbage 1700000000 larder v1:1;garbage 1700000000 larder v2:1;"                            \
     "garbage 1700000000 larder v3:1;garbage 1700000000 larder v4:1;"                               \
     "garbage 1700000000 larder v5:1;"
+
+/* No upload in these tests has a claim. */
+bool permit_find_sender(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                        struct account **sender UNUSED)
+{
+    ck_abort();
+}
+
+enum import_right import_decide(const struct importer *importer UNUSED)
+{
+    ck_abort();
+}
+
+void import_grant(const struct master *master UNUSED, const struct import_claim *claim UNUSED,
+                  struct buf *lines UNUSED)
+{
+    ck_abort();
+}
 
 static struct {
     const struct http_body_sink *sink;
@@ -125,7 +145,7 @@ static void send_value(void)
 
 /* --- The usual case, and what the index has after each step --- */
 
-START_TEST(stores_a_new_key)
+TEST(stores_a_new_key)
 {
     start();
     ck_trace("lock commit "); /* No volume gets a request before the intent is durable. */
@@ -156,9 +176,8 @@ START_TEST(stores_a_new_key)
     ck_assert(answer_has("Content-Md5: " FAKE_MD5));
     ck_assert_uint_eq(client.answers, 1);
 }
-END_TEST
 
-START_TEST(tells_the_replicas_what_is_wanted)
+TEST(tells_the_replicas_what_is_wanted)
 {
     client.md5 = "AAECAwQFBgcICQoLDA0ODw==";
     client.type = "image/png";
@@ -172,9 +191,8 @@ START_TEST(tells_the_replicas_what_is_wanted)
     ck_assert(spec->digest);
     client_ends(ST_CLOSED);
 }
-END_TEST
 
-START_TEST(keeps_no_md5_where_none_is_wanted)
+TEST(keeps_no_md5_where_none_is_wanted)
 {
     fake_config.md5sum = false;
     start_body();
@@ -185,9 +203,8 @@ START_TEST(keeps_no_md5_where_none_is_wanted)
     ck_index("v1:1,v2:1,v3:1", "");
     ck_assert_int_eq(client.status, 201);
 }
-END_TEST
 
-START_TEST(a_full_window_pauses_the_client)
+TEST(a_full_window_pauses_the_client)
 {
     start_body();
 
@@ -207,7 +224,6 @@ START_TEST(a_full_window_pauses_the_client)
     index_commits();
     ck_assert_int_eq(client.status, 201);
 }
-END_TEST
 
 /* --- Refusals come before the body, and change nothing --- */
 
@@ -221,7 +237,7 @@ static void is_refused(int status)
     trace[0] = 0;
 }
 
-START_TEST(refuses_by_the_head_and_the_lock)
+TEST(refuses_by_the_head_and_the_lock)
 {
     client.length = 0;
     is_refused(411);
@@ -235,9 +251,8 @@ START_TEST(refuses_by_the_head_and_the_lock)
     fake_lock.taken = true;
     is_refused(409);
 }
-END_TEST
 
-START_TEST(refuses_by_the_record)
+TEST(refuses_by_the_record)
 {
     index_holds(OLD_VALUE, "");
     is_refused(403);
@@ -247,9 +262,8 @@ START_TEST(refuses_by_the_record)
     index_holds("L1 garbled", "L1 garbled");
     is_refused(500);
 }
-END_TEST
 
-START_TEST(refuses_with_too_few_volumes)
+TEST(refuses_with_too_few_volumes)
 {
     volumes_are(1);
     is_refused(503);
@@ -263,10 +277,9 @@ START_TEST(refuses_with_too_few_volumes)
     is_refused(507);
     ck_index("", "");
 }
-END_TEST
 
 /* Otherwise, a client that keeps overwriting one key could make its record grow without limit. */
-START_TEST(refuses_a_key_with_too_much_garbage)
+TEST(refuses_a_key_with_too_much_garbage)
 {
     struct buf work = BUF_INIT;
     buf_adds(&work, "W1;due 1700003000;");
@@ -287,9 +300,8 @@ START_TEST(refuses_a_key_with_too_much_garbage)
     client_ends(ST_CLOSED);
     ck_assert_int_eq(client.status, 400); /* The PUT was admitted, and failed only in its body. */
 }
-END_TEST
 
-START_TEST(passes_over_volumes_that_cannot_take_it)
+TEST(passes_over_volumes_that_cannot_take_it)
 {
     fake_volumes[0].state = VOLUME_DOWN;
     fake_volumes[1].state = VOLUME_FULL;
@@ -301,7 +313,6 @@ START_TEST(passes_over_volumes_that_cannot_take_it)
                  "garbage 0 larder v6:1;");
     client_ends(ST_CLOSED);
 }
-END_TEST
 
 /* --- A large machine with v1 to v3, and two small machines with v4 and v5 --- */
 
@@ -330,7 +341,7 @@ static const char *first_choice(void)
     return st ? status_text(st) : text;
 }
 
-START_TEST(a_slow_volume_is_better_than_one_machine)
+TEST(a_slow_volume_is_better_than_one_machine)
 {
     machines_are_unequal(VOLUME_SLOW);
     ck_assert_str_eq(first_choice(), "v1:1 v2:1 v4:1");
@@ -340,19 +351,17 @@ START_TEST(a_slow_volume_is_better_than_one_machine)
     fake_master.cluster = NULL; /* A single master holds back no upload. */
     ck_assert_str_eq(first_choice(), "v1:1 v2:1 v3:1");
 }
-END_TEST
 
 /* A delete marker on one machine would make the others fail the probe until they have space. */
-START_TEST(a_file_that_may_use_the_reserve_reaches_a_full_machine)
+TEST(a_file_that_may_use_the_reserve_reaches_a_full_machine)
 {
     machines_are_unequal(VOLUME_FULL);
     ck_assert_str_eq(first_choice(), "v1:1 v2:1 v3:1");
     plan.edit.adds_data = false;
     ck_assert_str_eq(first_choice(), "v1:1 v2:1 v4:1");
 }
-END_TEST
 
-START_TEST(a_large_object_avoids_disks_that_lack_the_space)
+TEST(a_large_object_avoids_disks_that_lack_the_space)
 {
     enum { SPACE = 1 << 20 };
     static const struct {
@@ -375,9 +384,8 @@ START_TEST(a_large_object_avoids_disks_that_lack_the_space)
         ck_assert_str_eq(first_choice(), cases[n].chosen);
     }
 }
-END_TEST
 
-START_TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
+TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
 {
     const char *const holders[] = {"v1:1", "v2:1", "v3:1", "v5:1"};
     struct record parts_at = {0};
@@ -401,11 +409,10 @@ START_TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
     ck_assert_str_eq(first_choice(), "v1:1 v2:1 v4:1");
     record_free(&parts_at);
 }
-END_TEST
 
 /* --- Steps that fail --- */
 
-START_TEST(the_intent_cannot_be_saved)
+LOOP_TEST(the_intent_cannot_be_saved, 2)
 {
     fake_index.fail_at = 1;
     fake_index.fail_with = _i ? ST_IO : ST_NO_SPACE;
@@ -414,9 +421,8 @@ START_TEST(the_intent_cannot_be_saved)
     ck_trace(_i ? "lock commit unlock reply:500 " : "lock commit unlock reply:507 ");
     ck_index("", "");
 }
-END_TEST
 
-START_TEST(the_result_cannot_be_saved)
+LOOP_TEST(the_result_cannot_be_saved, 2)
 {
     fake_index.fail_at = 2;
     fake_index.fail_with = _i ? ST_IO : ST_NO_SPACE;
@@ -427,9 +433,8 @@ START_TEST(the_result_cannot_be_saved)
     ck_trace(_i ? "commit unlock reply:500 " : "commit unlock reply:507 ");
     ck_index("", INTENT); /* The janitor removes the files from the volumes. */
 }
-END_TEST
 
-START_TEST(the_upload_cannot_be_started)
+TEST(the_upload_cannot_be_started)
 {
     uploads.cannot_start = true;
     start();
@@ -437,7 +442,6 @@ START_TEST(the_upload_cannot_be_started)
     ck_trace("lock commit unlock reply:500 ");
     ck_index("", INTENT);
 }
-END_TEST
 
 static const struct {
     enum status st;
@@ -448,7 +452,7 @@ static const struct {
     {ST_DIGEST, "unlock reply:422 "},
 };
 
-START_TEST(the_upload_fails)
+LOOP_TEST(the_upload_fails, 3)
 {
     start_body();
     send_value();
@@ -456,9 +460,8 @@ START_TEST(the_upload_fails)
     ck_trace(upload_failures[_i].trace);
     ck_index("", INTENT);
 }
-END_TEST
 
-START_TEST(the_upload_fails_before_the_body_is_over)
+LOOP_TEST(the_upload_fails_before_the_body_is_over, 2)
 {
     start_body();
     if (_i)
@@ -468,7 +471,6 @@ START_TEST(the_upload_fails_before_the_body_is_over)
     ck_assert_ptr_null(client.sink);
     ck_index("", INTENT);
 }
-END_TEST
 
 static const struct broken_body {
     const char *name, *trace;
@@ -492,7 +494,7 @@ static const struct broken_body {
 
 enum { BROKEN_BODIES = sizeof broken_bodies / sizeof *broken_bodies };
 
-START_TEST(the_body_breaks_off)
+LOOP_TEST(the_body_breaks_off, BROKEN_BODIES)
 {
     const struct broken_body *row = &broken_bodies[_i];
     start_body();
@@ -507,9 +509,8 @@ START_TEST(the_body_breaks_off)
     ck_row(client.answers == 1);
     ck_index("", INTENT);
 }
-END_TEST
 
-START_TEST(a_chunked_body_is_empty_or_too_long)
+TEST(a_chunked_body_is_empty_or_too_long)
 {
     /* An empty body gets 411. */
     client.length = -1;
@@ -528,11 +529,10 @@ START_TEST(a_chunked_body_is_empty_or_too_long)
     ck_trace("unlock reply:413 ");
     ck_index("", INTENT);
 }
-END_TEST
 
 /* --- Replicas that fail --- */
 
-START_TEST(failed_replicas_stay_garbage)
+TEST(failed_replicas_stay_garbage)
 {
     start_body();
     send_value();
@@ -541,9 +541,8 @@ START_TEST(failed_replicas_stay_garbage)
     ck_index("HASH" FAKE_MD5 "v1:1,v3:1,v4:1", "W1;garbage 0 larder v2:1;");
     ck_assert_int_eq(client.status, 201);
 }
-END_TEST
 
-START_TEST(too_few_copies_are_noted)
+TEST(too_few_copies_are_noted)
 {
     start_body();
     send_value();
@@ -553,7 +552,6 @@ START_TEST(too_few_copies_are_noted)
                                           "0 larder v3:1;garbage 0 larder v5:1;");
     ck_assert_int_eq(client.status, 201);
 }
-END_TEST
 
 /* --- Keys that have a record already --- */
 
@@ -565,7 +563,7 @@ static void overwrite_with(const char *results)
     index_commits();
 }
 
-START_TEST(overwriting_leaves_the_old_value_to_its_readers)
+TEST(overwriting_leaves_the_old_value_to_its_readers)
 {
     fake_config.overwrite = true;
     index_holds(OLD_VALUE, "");
@@ -579,9 +577,8 @@ START_TEST(overwriting_leaves_the_old_value_to_its_readers)
     ck_index("L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1",
              "W1;due 1700003000;garbage 0 mkv v1:1;garbage 0 mkv v2:1;garbage 0 mkv v3:1;");
 }
-END_TEST
 
-START_TEST(overwriting_that_fails_keeps_the_old_value)
+LOOP_TEST(overwriting_that_fails_keeps_the_old_value, 3)
 {
     fake_config.overwrite = true;
     index_holds(OLD_VALUE, "");
@@ -604,12 +601,11 @@ START_TEST(overwriting_that_fails_keeps_the_old_value)
     ck_assert_int_eq(client.status, _i == 2 ? 400 : 500);
     ck_index(OLD_VALUE, _i == 0 ? "" : NEW_INTENT);
 }
-END_TEST
 
 /* The new object is published under a staged generation, and then copied to generation 0, which
  * minikeyvalue can read. It keeps its staged generation if a hidden replica is left (1), if it
  * cannot be read back (2), or if the copy fails (3). */
-START_TEST(an_unlinked_key_is_written_anew)
+LOOP_TEST(an_unlinked_key_is_written_anew, 4)
 {
     static const char staged[] = "L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1";
     static const struct meta meta = {.stored_size = 5, .headers = ""};
@@ -651,9 +647,8 @@ START_TEST(an_unlinked_key_is_written_anew)
     }
     ck_assert_uint_eq(client.answers, 1);
 }
-END_TEST
 
-START_TEST(a_deleted_key_keeps_its_tombstone)
+TEST(a_deleted_key_keeps_its_tombstone)
 {
     /* A volume with an old replica is offline. The new generation is above the tombstone's,
      * although that lies in the future. */
@@ -662,16 +657,14 @@ START_TEST(a_deleted_key_keeps_its_tombstone)
     ck_index("L1 live 9000000001 larder " FAKE_MD5 " v1:1,v2:1,v3:1",
              "W1;tombstone 9000000000;garbage 9000000000 larder v6:1;holder v1:1;");
 }
-END_TEST
 
-START_TEST(what_an_earlier_put_left_stays_known)
+TEST(what_an_earlier_put_left_stays_known)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v6:1;");
     overwrite_with("SSSUU");
     ck_index("L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1",
              "W1;garbage 0 larder v1:1;garbage 0 larder v6:1;");
 }
-END_TEST
 
 /* --- Each allocation fails in turn --- */
 
@@ -699,42 +692,12 @@ static void play_without_memory(unsigned k)
     ck_assert(client.status == 500 || client.status == 201);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{stores_a_new_key, 1},
-                                   {tells_the_replicas_what_is_wanted, 1},
-                                   {keeps_no_md5_where_none_is_wanted, 1},
-                                   {a_full_window_pauses_the_client, 1},
-                                   {refuses_by_the_head_and_the_lock, 1},
-                                   {refuses_by_the_record, 1},
-                                   {refuses_with_too_few_volumes, 1},
-                                   {refuses_a_key_with_too_much_garbage, 1},
-                                   {passes_over_volumes_that_cannot_take_it, 1},
-                                   {a_slow_volume_is_better_than_one_machine, 1},
-                                   {a_file_that_may_use_the_reserve_reaches_a_full_machine, 1},
-                                   {a_large_object_avoids_disks_that_lack_the_space, 1},
-                                   {parts_are_joined_on_one_machine_only_if_the_others_are_full, 1},
-                                   {failed_replicas_stay_garbage, 1},
-                                   {too_few_copies_are_noted, 1},
-                                   {overwriting_leaves_the_old_value_to_its_readers, 1},
-                                   {overwriting_that_fails_keeps_the_old_value, 3},
-                                   {an_unlinked_key_is_written_anew, 4},
-                                   {a_deleted_key_keeps_its_tombstone, 1},
-                                   {what_an_earlier_put_left_stays_known, 1},
-                                   {the_intent_cannot_be_saved, 2},
-                                   {the_result_cannot_be_saved, 2},
-                                   {the_upload_cannot_be_started, 1},
-                                   {the_upload_fails, 3},
-                                   {the_upload_fails_before_the_body_is_over, 2},
-                                   {the_body_breaks_off, BROKEN_BODIES},
-                                   {a_chunked_body_is_empty_or_too_long, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_put", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

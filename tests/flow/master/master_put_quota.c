@@ -109,7 +109,7 @@ static void teardown(void)
     ledger_free(the_master.ledger);
 }
 
-START_TEST(a_new_quota_waits_for_a_quick_count)
+TEST(a_new_quota_waits_for_a_quick_count)
 {
     begin_write(10);
     ck_assert_int_eq(admit(), ST_BUSY);
@@ -117,9 +117,8 @@ START_TEST(a_new_quota_waits_for_a_quick_count)
     fake_now += 300;
     ck_assert_int_eq(admit(), ST_QUOTA);
 }
-END_TEST
 
-START_TEST(writes_pass_during_a_long_count)
+TEST(writes_pass_during_a_long_count)
 {
     begin_write(10);
     ck_assert_int_eq(admit(), ST_BUSY);
@@ -134,9 +133,8 @@ START_TEST(writes_pass_during_a_long_count)
     complete_count((struct usage_bytes){.all = 100});
     ck_assert_int_eq(admit(), ST_OK);
 }
-END_TEST
 
-START_TEST(a_count_that_may_have_missed_a_change_is_discarded)
+TEST(a_count_that_may_have_missed_a_change_is_discarded)
 {
     begin_write(10);
     ledger_begin_count(the_master.ledger, "b");
@@ -148,9 +146,8 @@ START_TEST(a_count_that_may_have_missed_a_change_is_discarded)
     ck_assert_int_eq(admit(), ST_OK);
     ck_assert(ledger_take_uncounted(the_master.ledger));
 }
-END_TEST
 
-START_TEST(a_write_waits_while_parts_are_being_removed)
+TEST(a_write_waits_while_parts_are_being_removed)
 {
     begin_write(10);
     complete_count((struct usage_bytes){.all = 140, .parts = 70});
@@ -167,7 +164,6 @@ START_TEST(a_write_waits_while_parts_are_being_removed)
     fake_now += FALL_WAIT_MS - 1000;
     ck_assert_int_eq(admit(), ST_OK);
 }
-END_TEST
 
 static void assert_refused_after_the_full_wait(void)
 {
@@ -178,7 +174,7 @@ static void assert_refused_after_the_full_wait(void)
     ck_assert_int_eq(admit(), ST_QUOTA);
 }
 
-START_TEST(a_write_is_refused_if_neither_parts_nor_other_shards_shrink)
+TEST(a_write_is_refused_if_neither_parts_nor_other_shards_shrink)
 {
     complete_count((struct usage_bytes){.all = 50, .parts = 50});
     ledger_set_elsewhere(the_master.ledger, "b", 45); /* Other shards hold these bytes. */
@@ -190,9 +186,8 @@ START_TEST(a_write_is_refused_if_neither_parts_nor_other_shards_shrink)
     begin_write(101);
     ck_assert_int_eq(admit(), ST_QUOTA);
 }
-END_TEST
 
-START_TEST(a_write_is_refused_if_other_shards_do_not_shrink)
+TEST(a_write_is_refused_if_other_shards_do_not_shrink)
 {
     complete_count((struct usage_bytes){.all = 50});
     ledger_set_elsewhere(the_master.ledger, "b", 45); /* Other shards hold these bytes. */
@@ -204,7 +199,6 @@ START_TEST(a_write_is_refused_if_other_shards_do_not_shrink)
     begin_write(101);
     ck_assert_int_eq(admit(), ST_QUOTA);
 }
-END_TEST
 
 /* Begins two writes, of which only one fits. Returns the first, which is admitted. The second is
  * the current write, and waits for as long as the first is in progress. */
@@ -222,7 +216,7 @@ static struct edit begin_two_competing_writes(void)
     return first;
 }
 
-START_TEST(a_waiting_write_is_admitted_if_the_other_stores_nothing)
+TEST(a_waiting_write_is_admitted_if_the_other_stores_nothing)
 {
     struct edit first = begin_two_competing_writes();
 
@@ -233,9 +227,8 @@ START_TEST(a_waiting_write_is_admitted_if_the_other_stores_nothing)
     quota_release(&edit);
     ck_assert_uint_eq(reserved_bytes(), 0);
 }
-END_TEST
 
-START_TEST(a_waiting_write_is_refused_if_the_other_stores_its_bytes)
+TEST(a_waiting_write_is_refused_if_the_other_stores_its_bytes)
 {
     struct edit first = begin_two_competing_writes();
 
@@ -246,9 +239,8 @@ START_TEST(a_waiting_write_is_refused_if_the_other_stores_its_bytes)
     quota_release(&edit);
     ck_assert_uint_eq(reserved_bytes(), 0);
 }
-END_TEST
 
-START_TEST(an_overwrite_reserves_only_what_it_adds)
+TEST(an_overwrite_reserves_only_what_it_adds)
 {
     limit = 10 * MIB;
     complete_count((struct usage_bytes){.all = 4 * MIB});
@@ -265,9 +257,8 @@ START_TEST(an_overwrite_reserves_only_what_it_adds)
     begin_overwrite(11, 10);
     assert_waits_for_other_writes();
 }
-END_TEST
 
-START_TEST(a_write_that_resumes_reserves_again)
+TEST(a_write_that_resumes_reserves_again)
 {
     begin_write(10);
     complete_count((struct usage_bytes){.all = 0});
@@ -282,9 +273,8 @@ START_TEST(a_write_that_resumes_reserves_again)
     ck_assert_int_eq(admit(), ST_OK);
     ck_assert_uint_eq(reserved_bytes(), 10);
 }
-END_TEST
 
-START_TEST(a_reservation_ends_with_its_quota)
+TEST(a_reservation_ends_with_its_quota)
 {
     begin_write(10);
     complete_count((struct usage_bytes){.all = 0});
@@ -303,21 +293,8 @@ START_TEST(a_reservation_ends_with_its_quota)
     quota_release(&first);
     ck_assert_uint_eq(reserved_bytes(), 30);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_new_quota_waits_for_a_quick_count, 1},
-                                   {writes_pass_during_a_long_count, 1},
-                                   {a_count_that_may_have_missed_a_change_is_discarded, 1},
-                                   {a_write_waits_while_parts_are_being_removed, 1},
-                                   {a_write_is_refused_if_neither_parts_nor_other_shards_shrink, 1},
-                                   {a_write_is_refused_if_other_shards_do_not_shrink, 1},
-                                   {a_waiting_write_is_admitted_if_the_other_stores_nothing, 1},
-                                   {a_waiting_write_is_refused_if_the_other_stores_its_bytes, 1},
-                                   {an_overwrite_reserves_only_what_it_adds, 1},
-                                   {a_write_that_resumes_reserves_again, 1},
-                                   {a_reservation_ends_with_its_quota, 1},
-                                   {NULL, 0}};
-    return play_all("master_put_quota", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -139,7 +139,7 @@ static void copies_are_made(const char *as, const char *results)
 
 /* --- What happens to the replicas --- */
 
-START_TEST(copies_go_where_placement_wants_them)
+TEST(copies_go_where_placement_wants_them)
 {
     const char *old = "HASH" MD5 "v4:1,v2:1,v5:1";
 
@@ -147,6 +147,9 @@ START_TEST(copies_go_where_placement_wants_them)
     start(old, "");
     ck_trace("lock ask:HEAD(v2:1@0mkv,v4:1@0mkv,v5:1@0mkv) ");
     volumes_answer("200 200=" MD5 " 200=" MD5);
+
+    /* That kind of lock makes a client wait, instead of giving it 409. */
+    ck_assert(fake_lock.is_for_maintenance);
 
     /* The two missing replicas are then copied from them. */
     ck_trace("commit ");
@@ -167,9 +170,8 @@ START_TEST(copies_go_where_placement_wants_them)
     ck_assert(answer_has("Larder-Moved: 200"));
     ck_assert(answer_has("Larder-Moved-Replicas: 2"));
 }
-END_TEST
 
-START_TEST(what_stands_right_stays)
+TEST(what_stands_right_stays)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_all_answer("200");
@@ -179,18 +181,16 @@ START_TEST(what_stands_right_stays)
     ck_assert(answer_has("Larder-Moved: 0"));
     ck_assert(answer_has("Larder-Moved-Replicas: 0"));
 }
-END_TEST
 
-START_TEST(only_the_order_is_mended)
+TEST(only_the_order_is_mended)
 {
     start("L1 live 5 larder " MD5 " v3:1,v1:1,v2:1", "W1;garbage 4 larder v1:1;");
     volumes_all_answer("200");
     index_commits();
     ck_index("L1 live 5 larder " MD5 " v1:1,v2:1,v3:1", "W1;garbage 4 larder v1:1;");
 }
-END_TEST
 
-START_TEST(some_targets_fail)
+TEST(some_targets_fail)
 {
     start("HASH" MD5 "v4:1,v2:1,v5:1", "");
     volumes_all_answer("200");
@@ -199,9 +199,8 @@ START_TEST(some_targets_fail)
     ck_index("HASH" MD5 "v2:1,v3:1,v4:1,v5:1", "W1;garbage 0 mkv v1:1;");
     ck_assert_int_eq(client.status, 204);
 }
-END_TEST
 
-START_TEST(lost_and_damaged_copies_are_made_anew)
+TEST(lost_and_damaged_copies_are_made_anew)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_answer("404 200=" OTHER " 200");
@@ -214,9 +213,8 @@ START_TEST(lost_and_damaged_copies_are_made_anew)
     index_commits();
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
 }
-END_TEST
 
-START_TEST(a_volume_that_is_away_is_believed)
+TEST(a_volume_that_is_away_is_believed)
 {
     fake_volumes[1].state = VOLUME_DOWN;
     start("HASH" MD5 "v1:1,v2:1", "W1;few 2;since 1700000000;");
@@ -225,10 +223,9 @@ START_TEST(a_volume_that_is_away_is_believed)
     copies_are_made("commit copy:v1->v3 ", "S");
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
 }
-END_TEST
 
 /* Neither a timeout nor an error proves that a replica is gone. */
-START_TEST(a_volume_that_fails_is_believed)
+TEST(a_volume_that_fails_is_believed)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_answer("200 - 500");
@@ -236,9 +233,8 @@ START_TEST(a_volume_that_fails_is_believed)
     ck_trace("lock ask:HEAD(v1:1@0mkv,v2:1@0mkv,v3:1@0mkv) commit unlock reply:204 ");
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
 }
-END_TEST
 
-START_TEST(too_few_volumes_for_all_copies)
+TEST(too_few_volumes_for_all_copies)
 {
     volumes_are(2);
     start("HASH" MD5 "v1:1", "W1;few 2;since 1700000000;");
@@ -246,11 +242,10 @@ START_TEST(too_few_volumes_for_all_copies)
     copies_are_made(NULL, "S");
     ck_index("HASH" MD5 "v1:1,v2:1", "W1;few 2;since 1700000000;");
 }
-END_TEST
 
 /* Two replicas are gone, and only one can be restored. The other volume fetches its copy itself, so
  * that file may still appear, and the record must remember it. */
-START_TEST(a_location_without_its_copy_is_not_forgotten)
+TEST(a_location_without_its_copy_is_not_forgotten)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_answer("404 404 200");
@@ -258,20 +253,18 @@ START_TEST(a_location_without_its_copy_is_not_forgotten)
     ck_index("HASH" MD5 "v2:1,v3:1",
              "W1;few 2;since 1700000000;due 1700003000;garbage 0 mkv v1:1;");
 }
-END_TEST
 
 /* The record has all wanted locations, but only a replica elsewhere has responded. That replica is
  * surplus once the others respond, so the key is checked again. */
-START_TEST(the_only_copy_that_was_seen_stays)
+TEST(the_only_copy_that_was_seen_stays)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1,v4:1", "");
     volumes_answer("500 500 500 200");
     index_commits();
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1,v4:1", "W1;suspect;since 1700000000;");
 }
-END_TEST
 
-START_TEST(unlinked_stays_unlinked)
+TEST(unlinked_stays_unlinked)
 {
     start("DELETEDHASH" MD5 "v1:1,v2:1,v4:1", "");
     volumes_all_answer("200");
@@ -282,7 +275,6 @@ START_TEST(unlinked_stays_unlinked)
     index_commits();
     ck_index("DELETEDHASH" MD5 "v1:1,v2:1,v3:1", "W1;due 1700003000;garbage 0 mkv v4:1;");
 }
-END_TEST
 
 /* --- Replicas that do not count, such as those on a draining volume --- */
 
@@ -292,7 +284,7 @@ static void drain(size_t i)
     fake_volumes[i].state = VOLUME_READ_ONLY;
 }
 
-START_TEST(a_drained_volume_is_not_asked)
+TEST(a_drained_volume_is_not_asked)
 {
     drain(0);
     start("HASH" MD5 "v1:1,v2:1,v3:1", "W1;few 3;since 1700000000;");
@@ -302,10 +294,9 @@ START_TEST(a_drained_volume_is_not_asked)
     copies_are_made("commit copy:v2v3v1->v4 ", "S");
     ck_index("HASH" MD5 "v2:1,v3:1,v4:1", "W1;due 1700003000;garbage 0 mkv v1:1;");
 }
-END_TEST
 
 /* The job has put the volume last, and only another round can restore the order. */
-START_TEST(a_volume_that_counts_again_meanwhile_leaves_work)
+TEST(a_volume_that_counts_again_meanwhile_leaves_work)
 {
     volumes_are(3);
     volume_at("v1:1")->state = VOLUME_FOREIGN;
@@ -317,9 +308,8 @@ START_TEST(a_volume_that_counts_again_meanwhile_leaves_work)
     index_commits();
     ck_index("HASH" MD5 "v2:1,v3:1,v1:1", "W1;few 3;since 1700000000;");
 }
-END_TEST
 
-START_TEST(a_drained_volume_has_the_only_copy)
+LOOP_TEST(a_drained_volume_has_the_only_copy, 3)
 {
     static const char *const answers[] = {"404", "-", ("200=" OTHER)};
     static const char *const again[] = {"404 200=" MD5, "- 200=" MD5, "200=" OTHER " 200=" MD5};
@@ -342,9 +332,8 @@ START_TEST(a_drained_volume_has_the_only_copy)
              _i == 1 ? "W1;few 3;since 1700000000;garbage 0 mkv v4:1;"
                      : "W1;few 3;since 1700000000;due 1700003000;garbage 0 mkv v2:1;");
 }
-END_TEST
 
-START_TEST(a_key_with_only_drained_copies)
+TEST(a_key_with_only_drained_copies)
 {
     drain(0);
     drain(1);
@@ -353,10 +342,9 @@ START_TEST(a_key_with_only_drained_copies)
     volumes_answer("404 404");
     ck_assert(strstr(trace, "unlock reply:503 ") != NULL); /* No volume is asked twice. */
 }
-END_TEST
 
 /* Every replica of a suspect key is checked, and one that contradicts the index is not copied. */
-START_TEST(a_suspect_on_a_drained_volume)
+TEST(a_suspect_on_a_drained_volume)
 {
     drain(0);
     start("HASH" MD5 "v1:1,v2:1", "W1;few 2;suspect;since 1700000000;");
@@ -365,11 +353,10 @@ START_TEST(a_suspect_on_a_drained_volume)
     copies_are_made("commit copy:v2->v3v4 ", "SS");
     ck_index("HASH" MD5 "v2:1,v3:1,v4:1", "W1;due 1700003000;garbage 0 mkv v1:1;");
 }
-END_TEST
 
 /* --- Refusals and failures --- */
 
-START_TEST(refuses_what_is_not_there)
+LOOP_TEST(refuses_what_is_not_there, 4)
 {
     static const char *const values[] = {"", "", "", "L1 garbled"};
     static const char *const works[] = {"", "W1;garbage 0 larder v1:1;", "W1;tombstone 1;", ""};
@@ -377,18 +364,16 @@ START_TEST(refuses_what_is_not_there)
     ck_trace(_i < 3 ? "lock unlock reply:404 " : "lock unlock reply:500 ");
     ck_index(values[_i], works[_i]);
 }
-END_TEST
 
-START_TEST(no_copy_can_be_found)
+LOOP_TEST(no_copy_can_be_found, 2)
 {
     start("HASH" MD5 "v1:1,v2:1,v3:1", "");
     volumes_answer(_i ? "404 404 404" : "- - -");
     ck_assert(strstr(trace, " unlock reply:503 ") != NULL); /* The key exists, so this is no 404. */
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
 }
-END_TEST
 
-START_TEST(a_step_fails)
+LOOP_TEST(a_step_fails, 6)
 {
     /* Marking the new replica of an unlinked key takes a separate request. */
     const char *old = _i == 4 ? "DELETEDHASH" MD5 "v1:1,v2:1,v4:1" : "HASH" MD5 "v1:1,v2:1,v4:1";
@@ -418,10 +403,9 @@ START_TEST(a_step_fails)
     ck_assert_uint_eq(count_words(trace, "unlock"), 1);
     ck_index(old, _i < 2 ? "" : intent); /* The object's locations are unchanged. */
 }
-END_TEST
 
 /* The destination notices the corruption, because the source volume has not checked the file. */
-START_TEST(a_corrupt_source_is_unavailable)
+TEST(a_corrupt_source_is_unavailable)
 {
     start("HASH" MD5 "v1:1,v2:1,v4:1", "");
     volumes_all_answer("200");
@@ -429,7 +413,6 @@ START_TEST(a_corrupt_source_is_unavailable)
     copying_ends(ST_CORRUPT, "F");
     ck_assert_int_eq(client.status, 503);
 }
-END_TEST
 
 /* --- place_replicas_would_help --- */
 
@@ -443,7 +426,7 @@ static bool would_help(const char *value)
     return helps;
 }
 
-START_TEST(knows_when_it_would_help)
+TEST(knows_when_it_would_help)
 {
     volumes_are(3);
     ck_assert(would_help("v1:1,v2:1"));
@@ -453,7 +436,6 @@ START_TEST(knows_when_it_would_help)
     fake_volumes[2].discounted = true;
     ck_assert(!would_help("v1:1,v2:1,v3:1"));
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -476,11 +458,10 @@ static void play_without_memory(unsigned k)
     ck_assert_int_eq(client.status, moved ? 204 : 500);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 /* The caller may save the record after a failure. That record must list no replica as garbage too,
  * and must not forget any file that may exist. */
@@ -522,11 +503,10 @@ static void play_spread_without_memory(unsigned k)
     record_free(&rec);
 }
 
-START_TEST(a_failed_spread_leaves_a_good_record)
+TEST(a_failed_spread_leaves_a_good_record)
 {
     memory_sweep(play_spread_without_memory);
 }
-END_TEST
 
 #define LIVE(files) "L1 live 7 larder " MD5 " " files
 #define THREE       "v1:1,v2:1,v3:1"
@@ -605,41 +585,15 @@ static void play_move(const struct move *row)
                   row->name);
 }
 
-START_TEST(a_file_is_dropped_only_for_confirmed_replicas)
+TEST(a_file_is_dropped_only_for_confirmed_replicas)
 {
     for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
         setup();
         play_move(&moves[i]);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{copies_go_where_placement_wants_them, 1},
-                                   {what_stands_right_stays, 1},
-                                   {only_the_order_is_mended, 1},
-                                   {some_targets_fail, 1},
-                                   {a_location_without_its_copy_is_not_forgotten, 1},
-                                   {the_only_copy_that_was_seen_stays, 1},
-                                   {lost_and_damaged_copies_are_made_anew, 1},
-                                   {a_volume_that_is_away_is_believed, 1},
-                                   {a_volume_that_fails_is_believed, 1},
-                                   {too_few_volumes_for_all_copies, 1},
-                                   {unlinked_stays_unlinked, 1},
-                                   {refuses_what_is_not_there, 4},
-                                   {a_drained_volume_is_not_asked, 1},
-                                   {a_volume_that_counts_again_meanwhile_leaves_work, 1},
-                                   {a_drained_volume_has_the_only_copy, 3},
-                                   {a_key_with_only_drained_copies, 1},
-                                   {a_suspect_on_a_drained_volume, 1},
-                                   {no_copy_can_be_found, 2},
-                                   {a_step_fails, 6},
-                                   {a_corrupt_source_is_unavailable, 1},
-                                   {knows_when_it_would_help, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {a_failed_spread_leaves_a_good_record, 1},
-                                   {a_file_is_dropped_only_for_confirmed_replicas, 1},
-                                   {NULL, 0}};
-    return play_all("master_rebalance", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -129,7 +129,7 @@ static void setup(void)
     ck_assert_int_eq(says(NULL, "renew"), 204);
 }
 
-START_TEST(one_at_a_time)
+TEST(one_at_a_time)
 {
     /* Nobody else can begin or renew while "a" holds the reconciliation. */
     ck_assert_int_eq(says("a", "begin"), 204);
@@ -151,9 +151,8 @@ START_TEST(one_at_a_time)
     /* A new reconciliation can then begin. */
     ck_assert_int_eq(says("a", "begin"), 204);
 }
-END_TEST
 
-START_TEST(one_that_says_nothing_is_forgotten)
+TEST(one_that_says_nothing_is_forgotten)
 {
     ck_assert_int_eq(says("a", "renew"), 204);
     time_passes(MINUTE - 1);
@@ -164,10 +163,9 @@ START_TEST(one_that_says_nothing_is_forgotten)
     ck_assert_int_eq(says("b", "renew"), 204);
     ck_assert_int_eq(says("a", "renew"), 409);
 }
-END_TEST
 
 /* A named client keeps an unnamed client out, but an unnamed client keeps nobody out. */
-START_TEST(without_a_name)
+TEST(without_a_name)
 {
     char name[66];
     memset(name, 'x', sizeof name - 1);
@@ -177,10 +175,9 @@ START_TEST(without_a_name)
     ck_assert_int_eq(says(name + 1, "renew"), 204);
     ck_assert_int_eq(says("", "renew"), 409);
 }
-END_TEST
 
 /* The index must record who owns each disk, or the master could not claim it afterwards. */
-START_TEST(begin_waits_for_unchecked_volumes)
+TEST(begin_waits_for_unchecked_volumes)
 {
     unchecked_volumes = 1;
     client.repair = "a";
@@ -193,9 +190,8 @@ START_TEST(begin_waits_for_unchecked_volumes)
     index_commits();
     ck_assert_int_eq(client.status, 204);
 }
-END_TEST
 
-START_TEST(long_labels_fit_into_a_log_entry)
+TEST(long_labels_fit_into_a_log_entry)
 {
     SCOPED_BUF headers = BUF_INIT, body = BUF_INIT;
     buf_addf(&headers, STORED_ENCRYPTED ": 1\n" INDEXED_LABEL ": %0130000d\nExpires: 0\n", 1);
@@ -224,15 +220,8 @@ START_TEST(long_labels_fit_into_a_log_entry)
     index_commits();
     ck_assert_int_eq(client.status, 204);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{one_at_a_time, 1},
-                                   {one_that_says_nothing_is_forgotten, 1},
-                                   {without_a_name, 1},
-                                   {begin_waits_for_unchecked_volumes, 1},
-                                   {long_labels_fit_into_a_log_entry, 1},
-                                   {NULL, 0}};
-    return play_all("master_reconcile", tests, setup, client_free);
+    return run_tests_with_fixture(setup, client_free);
 }

@@ -116,7 +116,7 @@ static void teardown(void)
     members_end();
 }
 
-START_TEST(each_change_sees_the_result_of_the_previous_change)
+TEST(each_change_sees_the_result_of_the_previous_change)
 {
     /* Only the first of three changes begins. */
     submit(&first, "v1:1", DRAIN);
@@ -139,10 +139,9 @@ START_TEST(each_change_sees_the_result_of_the_previous_change)
     ck_assert(facts_of("v1:1").removed);
     ck_assert(!facts_of("v1:1").draining);
 }
-END_TEST
 
 /* A failed change does not affect the next change, and the table always agrees with the index. */
-START_TEST(a_failed_change_is_skipped)
+TEST(a_failed_change_is_skipped)
 {
     fake_index.fail_at = 1;
     fake_index.fail_with = ST_NO_SPACE;
@@ -159,9 +158,8 @@ START_TEST(a_failed_change_is_skipped)
     ck_assert_int_eq(second.st, ST_OK);
     ck_index("v1:1={\"id\":\"" ID_A "\",\"added\":7,\"removed\":true}", "");
 }
-END_TEST
 
-START_TEST(a_refused_change_is_skipped)
+TEST(a_refused_change_is_skipped)
 {
     /* A refused change commits nothing, and does not hold up the next change. */
     submit(&first, "v1:1", REFUSE);
@@ -184,9 +182,8 @@ START_TEST(a_refused_change_is_skipped)
     ck_trace("decide commit ");
     index_commits();
 }
-END_TEST
 
-START_TEST(a_change_keeps_an_id_that_a_health_check_has_seen_meanwhile)
+TEST(a_change_keeps_an_id_that_a_health_check_has_seen_meanwhile)
 {
     const size_t position_of_v2 = 1;
     member_is("v2:1", "", ""); /* Its ID is not known yet. */
@@ -198,9 +195,8 @@ START_TEST(a_change_keeps_an_id_that_a_health_check_has_seen_meanwhile)
     ck_assert_str_eq(facts_of("v2:1").id, ID_B);
     ck_assert(facts_of("v2:1").draining);
 }
-END_TEST
 
-START_TEST(an_unknown_volume_is_added_after_the_commit)
+TEST(an_unknown_volume_is_added_after_the_commit)
 {
     submit(&first, "v5:1", DRAIN);
     assert_saw(&first, (struct seen_facts){.known = false, .draining = false, .removed = false});
@@ -210,7 +206,6 @@ START_TEST(an_unknown_volume_is_added_after_the_commit)
     ck_assert_uint_eq(volumes_count(members), 2);
     ck_index("v5:1={\"id\":\"\",\"added\":7,\"draining\":true,\"fresh\":true}", "");
 }
-END_TEST
 
 /* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
@@ -233,22 +228,14 @@ static void play_without_memory(unsigned k)
     teardown();
 }
 
-START_TEST(a_change_is_applied_only_if_none_of_its_allocations_fails)
+TEST(a_change_is_applied_only_if_none_of_its_allocations_fails)
 {
     teardown(); /* Each round of the sweep has its own setup and teardown. */
     memory_sweep(play_without_memory);
     setup();
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{each_change_sees_the_result_of_the_previous_change, 1},
-                                   {a_failed_change_is_skipped, 1},
-                                   {a_refused_change_is_skipped, 1},
-                                   {a_change_keeps_an_id_that_a_health_check_has_seen_meanwhile, 1},
-                                   {an_unknown_volume_is_added_after_the_commit, 1},
-                                   {a_change_is_applied_only_if_none_of_its_allocations_fails, 1},
-                                   {NULL, 0}};
-    return play_all("master_registry", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

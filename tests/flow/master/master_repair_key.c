@@ -164,7 +164,7 @@ static void start_repair(void)
         ck_assert_int_eq(result, end);                                                             \
     } while (0)
 
-START_TEST(the_garbage_of_a_failed_put_is_removed)
+TEST(the_garbage_of_a_failed_put_is_removed)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
 
@@ -180,10 +180,9 @@ START_TEST(the_garbage_of_a_failed_put_is_removed)
     ck_result(REPAIR_KEY_DONE);
     ck_trace("unlock ");
 }
-END_TEST
 
 /* The key's record may turn out to be different once the index has been reopened. */
-START_TEST(nothing_is_erased_while_the_index_is_broken)
+TEST(nothing_is_erased_while_the_index_is_broken)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
     fake_index.health = ST_NO_SPACE;
@@ -193,11 +192,10 @@ START_TEST(nothing_is_erased_while_the_index_is_broken)
     ck_result(REPAIR_KEY_LATER);
     ck_trace("lock unlock ");
 }
-END_TEST
 
 /* Another commit has reopened the index just after the read, so it seems healthy. The hidden write
  * may have been the PUT that turned this garbage into replicas. */
-START_TEST(nothing_is_erased_by_a_record_that_may_be_outdated)
+TEST(nothing_is_erased_by_a_record_that_may_be_outdated)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
     fake_index.has_hidden_write = true;
@@ -207,9 +205,8 @@ START_TEST(nothing_is_erased_by_a_record_that_may_be_outdated)
     ck_result(REPAIR_KEY_LATER);
     ck_trace("lock unlock ");
 }
-END_TEST
 
-START_TEST(garbage_that_cannot_be_removed_stays_listed)
+TEST(garbage_that_cannot_be_removed_stays_listed)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
 
@@ -227,9 +224,8 @@ START_TEST(garbage_that_cannot_be_removed_stays_listed)
     ck_result(REPAIR_KEY_MORE);
     ck_index("", "W1;garbage 0 larder v2:1;");
 }
-END_TEST
 
-START_TEST(a_deleted_key_leaves_the_index_with_its_tombstone)
+TEST(a_deleted_key_leaves_the_index_with_its_tombstone)
 {
     index_holds("", "W1;tombstone 3;garbage 3 larder v1:1;holder v2:1;");
 
@@ -243,9 +239,8 @@ START_TEST(a_deleted_key_leaves_the_index_with_its_tombstone)
     ck_index("", "");
     ck_result(REPAIR_KEY_DONE);
 }
-END_TEST
 
-START_TEST(garbage_is_removed_only_when_it_is_due)
+TEST(garbage_is_removed_only_when_it_is_due)
 {
     index_holds(RECORD, "W1;due 1700005000;garbage 0 larder v3:1;");
 
@@ -267,9 +262,8 @@ START_TEST(garbage_is_removed_only_when_it_is_due)
     ck_index(RECORD, ""); /* The object itself stays. */
     ck_result(REPAIR_KEY_DONE);
 }
-END_TEST
 
-START_TEST(a_key_without_work_is_done)
+TEST(a_key_without_work_is_done)
 {
     index_holds(RECORD, "");
 
@@ -278,9 +272,8 @@ START_TEST(a_key_without_work_is_done)
     ck_trace("lock unlock ");
     ck_result(REPAIR_KEY_DONE);
 }
-END_TEST
 
-START_TEST(a_locked_key_is_reported_busy)
+TEST(a_locked_key_is_reported_busy)
 {
     fake_lock.taken = true;
     index_holds("", "W1;garbage 0 larder v1:1;");
@@ -290,9 +283,8 @@ START_TEST(a_locked_key_is_reported_busy)
     ck_trace("");
     ck_result(REPAIR_KEY_BUSY);
 }
-END_TEST
 
-START_TEST(an_unreadable_record_is_left_for_later)
+TEST(an_unreadable_record_is_left_for_later)
 {
     fake_index.read_fails = ST_CORRUPT;
 
@@ -301,9 +293,8 @@ START_TEST(an_unreadable_record_is_left_for_later)
     ck_trace("lock unlock ");
     ck_result(REPAIR_KEY_LATER);
 }
-END_TEST
 
-START_TEST(an_under_replicated_key_is_repaired)
+TEST(an_under_replicated_key_is_repaired)
 {
     index_holds(RECORD, "W1;few;");
 
@@ -318,9 +309,8 @@ START_TEST(an_under_replicated_key_is_repaired)
     ck_index(RECORD ",v3:1", "");
     ck_result(REPAIR_KEY_DONE);
 }
-END_TEST
 
-START_TEST(copying_an_empty_object_is_progress)
+TEST(copying_an_empty_object_is_progress)
 {
     index_holds(RECORD, "W1;few;");
 
@@ -331,9 +321,8 @@ START_TEST(copying_an_empty_object_is_progress)
 
     ck_result(REPAIR_KEY_MORE);
 }
-END_TEST
 
-START_TEST(a_placing_that_fails_commits_nothing)
+TEST(a_placing_that_fails_commits_nothing)
 {
     index_holds(RECORD, "W1;few;");
 
@@ -344,9 +333,8 @@ START_TEST(a_placing_that_fails_commits_nothing)
     ck_index(RECORD, "W1;few;");
     ck_assert_uint_eq(fake_index.commits, 0);
 }
-END_TEST
 
-START_TEST(a_placing_that_cannot_start_commits_nothing)
+TEST(a_placing_that_cannot_start_commits_nothing)
 {
     index_holds(RECORD, "W1;few;");
     placing.cannot_start = true;
@@ -357,9 +345,8 @@ START_TEST(a_placing_that_cannot_start_commits_nothing)
     ck_index(RECORD, "W1;few;");
     ck_assert_uint_eq(fake_index.commits, 0);
 }
-END_TEST
 
-START_TEST(a_placing_that_would_not_help_commits_nothing)
+TEST(a_placing_that_would_not_help_commits_nothing)
 {
     index_holds(RECORD, "W1;few;");
     placing.would_not_help = true;
@@ -370,11 +357,10 @@ START_TEST(a_placing_that_would_not_help_commits_nothing)
     ck_index(RECORD, "W1;few;");
     ck_assert_uint_eq(fake_index.commits, 0);
 }
-END_TEST
 
 /* --replicas was lowered, so the key has enough replicas, and one of them becomes garbage. The
  * amount of work is the same as before, but the work is different. */
-START_TEST(changed_work_of_the_same_amount_is_committed)
+TEST(changed_work_of_the_same_amount_is_committed)
 {
     index_holds(RECORD, "W1;few;");
 
@@ -389,9 +375,8 @@ START_TEST(changed_work_of_the_same_amount_is_committed)
     ck_index("HASH00000000000000000000000000000001v1:1", "W1;garbage 0 mkv v2:1;");
     ck_result(REPAIR_KEY_MORE);
 }
-END_TEST
 
-START_TEST(a_failed_commit_leaves_the_work_for_later)
+TEST(a_failed_commit_leaves_the_work_for_later)
 {
     index_holds("", "W1;garbage 0 larder v1:1;");
     fake_index.fail_at = 1; /* The first commit fails. */
@@ -405,9 +390,8 @@ START_TEST(a_failed_commit_leaves_the_work_for_later)
     ck_result(REPAIR_KEY_LATER);
     ck_index("", "W1;garbage 0 larder v1:1;");
 }
-END_TEST
 
-START_TEST(a_purge_that_cannot_start_is_left_for_later)
+TEST(a_purge_that_cannot_start_is_left_for_later)
 {
     index_holds("", "W1;garbage 0 larder v1:1;");
     burial.cannot_start = true;
@@ -417,10 +401,9 @@ START_TEST(a_purge_that_cannot_start_is_left_for_later)
     ck_trace("lock unlock ");
     ck_result(REPAIR_KEY_LATER);
 }
-END_TEST
 
 /* The repair does not wait for the garbage to fall due. */
-START_TEST(replicas_are_repaired_before_garbage_is_due)
+TEST(replicas_are_repaired_before_garbage_is_due)
 {
     index_holds(RECORD, "W1;few;due 1700005000;garbage 0 larder v4:1;");
 
@@ -434,9 +417,8 @@ START_TEST(replicas_are_repaired_before_garbage_is_due)
     ck_index(RECORD ",v3:1", "W1;due 1700005000;garbage 0 larder v4:1;");
     ck_result(REPAIR_KEY_MORE);
 }
-END_TEST
 
-START_TEST(garbage_is_removed_while_replicas_are_not_being_repaired)
+TEST(garbage_is_removed_while_replicas_are_not_being_repaired)
 {
     index_holds(RECORD, "W1;suspect;garbage 0 larder v4:1;");
     fix_replicas = false;
@@ -450,9 +432,8 @@ START_TEST(garbage_is_removed_while_replicas_are_not_being_repaired)
     ck_index(RECORD, "W1;suspect;");
     ck_result(REPAIR_KEY_MORE);
 }
-END_TEST
 
-START_TEST(garbage_is_removed_even_if_the_repair_of_replicas_fails)
+TEST(garbage_is_removed_even_if_the_repair_of_replicas_fails)
 {
     index_holds(RECORD, "W1;suspect;garbage 0 larder v4:1;");
 
@@ -466,7 +447,6 @@ START_TEST(garbage_is_removed_even_if_the_repair_of_replicas_fails)
     ck_index(RECORD, "W1;suspect;");
     ck_result(REPAIR_KEY_LATER); /* MORE would retry the failed repair at once. */
 }
-END_TEST
 
 /* The janitor waits for about a second for the lock of a busy key, but only if the key has more
  * than 200 garbage files. */
@@ -479,7 +459,7 @@ static void index_holds_201_garbage_files(void)
     index_holds(RECORD, buf_text(&work));
 }
 
-START_TEST(a_key_with_much_garbage_is_reported_busy_if_it_stays_locked)
+TEST(a_key_with_much_garbage_is_reported_busy_if_it_stays_locked)
 {
     index_holds_201_garbage_files();
     fake_lock.taken = true;
@@ -491,9 +471,8 @@ START_TEST(a_key_with_much_garbage_is_reported_busy_if_it_stays_locked)
     ck_assert_uint_eq(ends, 1);
     ck_result(REPAIR_KEY_BUSY);
 }
-END_TEST
 
-START_TEST(a_key_with_much_garbage_is_purged_if_its_lock_is_released_soon)
+TEST(a_key_with_much_garbage_is_purged_if_its_lock_is_released_soon)
 {
     index_holds_201_garbage_files();
     fake_lock.taken = true;
@@ -509,7 +488,6 @@ START_TEST(a_key_with_much_garbage_is_purged_if_its_lock_is_released_soon)
     end_purge();
     ck_result(REPAIR_KEY_LATER); /* The purge has removed nothing. */
 }
-END_TEST
 
 static const struct futile_work {
     const char *name;
@@ -540,7 +518,7 @@ static unsigned count_attempts(bool is_purge)
 
 /* After ATTEMPTS_MAX failures, the work waits until a volume's state changes. A volume that only
  * becomes slow does not count as changed. */
-START_TEST(work_that_keeps_failing_waits_for_a_volume_to_change)
+LOOP_TEST(work_that_keeps_failing_waits_for_a_volume_to_change, ROW_COUNT(futile))
 {
     const struct futile_work *row = &futile[_i];
     index_holds(RECORD, row->work);
@@ -552,7 +530,6 @@ START_TEST(work_that_keeps_failing_waits_for_a_volume_to_change)
     fake_volumes[0].state = VOLUME_FULL;
     ck_row(count_attempts(row->is_purge) == ATTEMPTS_MAX);
 }
-END_TEST
 
 /* These respond to the HEADs of the replicas. The second replica is always intact. */
 static void heads_find_first_replica_present(void)
@@ -565,7 +542,7 @@ static void heads_find_first_replica_quarantined(void)
     copies_are((struct fanout_response){.http = 404, .is_quarantined = true});
 }
 
-START_TEST(corrupt_files_are_read_again_only_if_they_have_changed)
+TEST(corrupt_files_are_read_again_only_if_they_have_changed)
 {
     index_holds(RECORD, "W1;suspect;");
 
@@ -593,7 +570,6 @@ START_TEST(corrupt_files_are_read_again_only_if_they_have_changed)
     placing_ends_without_a_copy(ST_UNAVAILABLE);
     ck_result(REPAIR_KEY_LATER);
 }
-END_TEST
 
 /* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
@@ -620,40 +596,12 @@ static void play_without_memory(unsigned k)
     ck_assert_str_eq(fake_index.value, RECORD);
 }
 
-START_TEST(a_failed_allocation_neither_keeps_the_lock_nor_changes_the_record)
+TEST(a_failed_allocation_neither_keeps_the_lock_nor_changes_the_record)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {the_garbage_of_a_failed_put_is_removed, 1},
-        {nothing_is_erased_while_the_index_is_broken, 1},
-        {nothing_is_erased_by_a_record_that_may_be_outdated, 1},
-        {garbage_that_cannot_be_removed_stays_listed, 1},
-        {a_deleted_key_leaves_the_index_with_its_tombstone, 1},
-        {garbage_is_removed_only_when_it_is_due, 1},
-        {a_key_without_work_is_done, 1},
-        {a_locked_key_is_reported_busy, 1},
-        {an_unreadable_record_is_left_for_later, 1},
-        {an_under_replicated_key_is_repaired, 1},
-        {copying_an_empty_object_is_progress, 1},
-        {a_placing_that_fails_commits_nothing, 1},
-        {a_placing_that_cannot_start_commits_nothing, 1},
-        {a_placing_that_would_not_help_commits_nothing, 1},
-        {changed_work_of_the_same_amount_is_committed, 1},
-        {a_failed_commit_leaves_the_work_for_later, 1},
-        {a_purge_that_cannot_start_is_left_for_later, 1},
-        {replicas_are_repaired_before_garbage_is_due, 1},
-        {garbage_is_removed_while_replicas_are_not_being_repaired, 1},
-        {garbage_is_removed_even_if_the_repair_of_replicas_fails, 1},
-        {a_key_with_much_garbage_is_reported_busy_if_it_stays_locked, 1},
-        {a_key_with_much_garbage_is_purged_if_its_lock_is_released_soon, 1},
-        {work_that_keeps_failing_waits_for_a_volume_to_change, ROW_COUNT(futile)},
-        {corrupt_files_are_read_again_only_if_they_have_changed, 1},
-        {a_failed_allocation_neither_keeps_the_lock_nor_changes_the_record, 1},
-        {NULL, 0}};
-    return play_all("master_repair_key", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -22,7 +22,7 @@
 #include "master/objects/text_source.h"
 #include "master/objects/versions/sidecar.h"
 #include "master/shards/map/shards.h"
-#include "master/shards/old_servers.h"
+#include "master/volumes/webdav_limits.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/unit/rows.h"
@@ -198,7 +198,7 @@ bool index_has_versions(const struct index *index UNUSED)
     return true;
 }
 
-enum status old_servers_check(struct master *master UNUSED, char why[OLD_SERVERS_WHY] UNUSED)
+enum status webdav_check_versions(struct volumes *volumes UNUSED, char why[VOLUMES_WHY] UNUSED)
 {
     return ST_CONFLICT;
 }
@@ -308,7 +308,7 @@ static void lock_checked(void *edit, enum status st, const char *why)
     record_end(edit, st);
 }
 
-START_TEST(a_version_is_destroyed_only_if_its_lock_allows)
+TEST(a_version_is_destroyed_only_if_its_lock_allows)
 {
     static const struct row rows[] = {
         {.name = "no lock", .headers = TAGGED, .st = ST_OK},
@@ -373,14 +373,13 @@ START_TEST(a_version_is_destroyed_only_if_its_lock_allows)
         check_and_reset_outcome();
     }
 }
-END_TEST
 
 /* An empty value removes the property. */
 #define SET_RETENTION(text) .name = PROPERTY_RETENTION, .value = (text)
 #define SET_HOLD(text)      .name = PROPERTY_LEGAL_HOLD, .value = (text)
 #define SET_TAGS(text)      .name = PROPERTY_TAGS, .value = (text)
 
-START_TEST(a_property_changes_only_as_the_lock_allows)
+TEST(a_property_changes_only_as_the_lock_allows)
 {
     static const struct row rows[] = {
         {.name = "add a retention",
@@ -602,11 +601,10 @@ START_TEST(a_property_changes_only_as_the_lock_allows)
         free(edit);
     }
 }
-END_TEST
 
 /* An upload with large tags puts them in a sidecar, because a rebuild of the index would otherwise
  * lose them. */
-START_TEST(the_sidecar_for_large_tags_keeps_the_lock)
+TEST(the_sidecar_for_large_tags_keeps_the_lock)
 {
     static const struct row tagged = {.name = "large tags", .result = COMPLIANT HELD TAGGED};
     row = &tagged;
@@ -617,9 +615,8 @@ START_TEST(the_sidecar_for_large_tags_keeps_the_lock)
 
     check_and_reset_outcome();
 }
-END_TEST
 
-START_TEST(a_sidecar_overrides_the_version)
+TEST(a_sidecar_overrides_the_version)
 {
     static const struct row rows[] = {
         {.name = "no sidecar", .headers = NOT_A_PROPERTY HELD, .result = NOT_A_PROPERTY HELD},
@@ -717,14 +714,8 @@ START_TEST(a_sidecar_overrides_the_version)
         stored_free(&object);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_version_is_destroyed_only_if_its_lock_allows, 1},
-                                   {a_property_changes_only_as_the_lock_allows, 1},
-                                   {the_sidecar_for_large_tags_keeps_the_lock, 1},
-                                   {a_sidecar_overrides_the_version, 1},
-                                   {NULL, 0}};
-    return play_all("master_sidecar", tests, master_is_new, NULL);
+    return run_tests_with_fixture(master_is_new, NULL);
 }

@@ -234,7 +234,7 @@ static void respond_to_all_heads(void)
     }
 }
 
-START_TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
+TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
 {
     struct master master = {0};
     struct worker worker = {.master = &master};
@@ -255,12 +255,8 @@ START_TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
         stored_free(&object);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_version_whose_lock_is_uncertain_gets_a_legal_hold, NULL};
-    Suite *suite = suite_create("master_stored");
-    suite_case(suite, "stored", tests);
-    return suite_run(suite);
+    return run_tests();
 }

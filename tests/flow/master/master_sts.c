@@ -16,7 +16,6 @@
 #include "master/oidc/exchange.h"
 #include "master/s3/s3.h"
 #include "master/s3/sts.h"
-#include "master/shards/old_servers.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/policy_fixture.h"
 #include "tests/unit/rows.h"
@@ -41,7 +40,6 @@ static const struct row {
     bool is_presigned, is_version2; /* The request is presigned, or uses Signature Version 2. */
     bool is_open;                   /* The store has no credentials. */
     bool has_issuer;                /* The master has an OpenID Connect issuer. */
-    bool has_old_server; /* A server of the store is too old to enforce a session's policy. */
     /* The expected result is either an error or a session of this duration. */
     enum s3_error error;
     uint64_t seconds;
@@ -148,11 +146,6 @@ static const struct row {
      .body = ASSUME_ROLE "&Policy=%00",
      .policy = ALLOW_READING,
      .error = S3_InvalidArgument},
-    {.name = "a server is too old for the policy",
-     .body = ASSUME_ROLE "&Policy=",
-     .policy = ALLOW_READING,
-     .has_old_server = true,
-     .error = S3_MalformedPolicyDocument},
     {.name = "a managed policy",
      .body = ASSUME_ROLE "&PolicyArns.member.1.arn=a",
      .error = S3_InvalidArgument},
@@ -174,13 +167,6 @@ static struct buf body;
 FAKE(uint64_t, clock_latest_ms, const struct master *master UNUSED)
 {
     return NOW_S * 1000;
-}
-
-FAKE(bool, old_servers_allow_policy, const struct master *master UNUSED, unsigned needed UNUSED,
-     char why[OLD_SERVERS_WHY])
-{
-    why[0] = 0;
-    return !current->has_old_server;
 }
 
 FAKE(void, http_request_read_body, struct http_request *req UNUSED,
@@ -264,7 +250,7 @@ static void send_request(struct credentials *credentials, const struct row *row)
     buf_free(&req.bytes);
 }
 
-START_TEST(a_session_gets_no_more_than_was_requested_and_is_allowed)
+TEST(a_session_gets_no_more_than_was_requested_and_is_allowed)
 {
     SCOPED_BUF lines = BUF_INIT;
     struct credentials *credentials = credentials_new(NULL);
@@ -294,12 +280,8 @@ START_TEST(a_session_gets_no_more_than_was_requested_and_is_allowed)
 
     credentials_free(credentials);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_session_gets_no_more_than_was_requested_and_is_allowed, NULL};
-    Suite *suite = suite_create("master_sts");
-    suite_case(suite, "sts", tests);
-    return suite_run(suite);
+    return run_tests();
 }

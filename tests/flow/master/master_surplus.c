@@ -334,7 +334,7 @@ static void respond(const char *name, const char *request, const char *responses
     volumes_answer(responses);
 }
 
-START_TEST(the_responses_decide_what_becomes_of_a_surplus_file)
+LOOP_TEST(the_responses_decide_what_becomes_of_a_surplus_file, ROW_COUNT(cases))
 {
     const struct surplus_case *row = &cases[_i];
     static const struct meta meta = {.stored_size = 100}; /* The rows' lengths refer to this. */
@@ -365,9 +365,8 @@ START_TEST(the_responses_decide_what_becomes_of_a_surplus_file)
     ck_row(rec.suspect == row->ends_suspect);
     ck_row(rec.since == (row->ends_suspect ? WALL_MS : 0)); /* The time at which it was flagged. */
 }
-END_TEST
 
-START_TEST(each_file_is_judged_separately)
+TEST(each_file_is_judged_separately)
 {
     start_purge(LIVE, SURPLUS "garbage 6 larder v1:1;garbage 7 larder v4:1;garbage 7 larder v5:1;",
                 IN_BACKGROUND);
@@ -383,9 +382,8 @@ START_TEST(each_file_is_judged_separately)
     ck_assert(record_has_file(&rec, replica_at("v5:1")));
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
-END_TEST
 
-START_TEST(a_replica_does_not_protect_another_name_on_its_disk)
+TEST(a_replica_does_not_protect_another_name_on_its_disk)
 {
     ck_assert(!key_from_bytes(&fake_key, "/????", strlen("/????")));
 
@@ -395,18 +393,16 @@ START_TEST(a_replica_does_not_protect_another_name_on_its_disk)
     ck_trace("ask:HEAD(v1:1@0,v2:1@0) ask:DELETE(v1:1@0mkv) ");
     volumes_answer("204");
 }
-END_TEST
 
-START_TEST(a_request_of_a_client_leaves_the_file_to_the_janitor)
+TEST(a_request_of_a_client_leaves_the_file_to_the_janitor)
 {
     start_purge(LIVE, SURPLUS, FOR_CLIENT);
 
     finish_and_expect("a client's request", KEPT);
 }
-END_TEST
 
 /* In this test and the next, the record lists v3:1 both as a replica and as garbage. */
-START_TEST(a_replica_on_the_garbage_list_stays_a_replica)
+TEST(a_replica_on_the_garbage_list_stays_a_replica)
 {
     start_purge(LIVE ",v3:1", SURPLUS, IN_BACKGROUND);
 
@@ -415,9 +411,8 @@ START_TEST(a_replica_on_the_garbage_list_stays_a_replica)
 
     finish_and_expect("a listed replica", TAKEN_BACK);
 }
-END_TEST
 
-START_TEST(a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it)
+TEST(a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it)
 {
     start_purge(LIVE ",v3:1", SURPLUS, IN_BACKGROUND);
 
@@ -426,7 +421,6 @@ START_TEST(a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it
 
     finish_and_expect("a listed replica", TAKEN_BACK);
 }
-END_TEST
 
 /* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
@@ -449,22 +443,12 @@ static void play_without_memory(unsigned k)
     record_free(&rec);
 }
 
-START_TEST(a_failed_allocation_never_deletes_the_last_file)
+TEST(a_failed_allocation_never_deletes_the_last_file)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {the_responses_decide_what_becomes_of_a_surplus_file, ROW_COUNT(cases)},
-        {each_file_is_judged_separately, 1},
-        {a_replica_does_not_protect_another_name_on_its_disk, 1},
-        {a_request_of_a_client_leaves_the_file_to_the_janitor, 1},
-        {a_replica_on_the_garbage_list_stays_a_replica, 1},
-        {a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it, 1},
-        {a_failed_allocation_never_deletes_the_last_file, 1},
-        {NULL, 0}};
-    return play_all("master_surplus", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

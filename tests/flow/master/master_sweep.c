@@ -181,15 +181,14 @@ static bool begins_again(void)
     return fake_pool.job != NULL;
 }
 
-START_TEST(no_reason)
+TEST(no_reason)
 {
     keys_are(3, FEW);
     sweep_tick(sweep);
     ck_assert(!fake_pool.job && !runs());
 }
-END_TEST
 
-START_TEST(a_volume_is_lost)
+TEST(a_volume_is_lost)
 {
     keys_are(3 * PAGE + 1, VALUE);
     volume_is_lost();
@@ -203,9 +202,8 @@ START_TEST(a_volume_is_lost)
               report().finished == 1700000000);
     ck_assert(!begins_again());
 }
-END_TEST
 
-START_TEST(demanded)
+TEST(demanded)
 {
     keys_are(40007, VALUE);
     fake_cursor.every = 1000;
@@ -224,10 +222,9 @@ START_TEST(demanded)
     ck_assert(report().keys == 40007 && report().flagged == 41);
     ck_assert(!begins_again());
 }
-END_TEST
 
 /* With only two volumes left, no key can have three replicas. */
-START_TEST(fewer_volumes_than_copies)
+TEST(fewer_volumes_than_copies)
 {
     keys_are(9, FEW);
     keeping = 2;
@@ -236,9 +233,8 @@ START_TEST(fewer_volumes_than_copies)
     runs_to_the_end();
     ck_assert_uint_eq(flags.started, 0);
 }
-END_TEST
 
-START_TEST(another_volume_is_lost_meanwhile)
+TEST(another_volume_is_lost_meanwhile)
 {
     keys_are(5, VALUE);
     volume_is_lost();
@@ -251,10 +247,9 @@ START_TEST(another_volume_is_lost_meanwhile)
     ck_assert_uint_eq(flags.started, 10);
     ck_assert(!begins_again());
 }
-END_TEST
 
 /* A corrupt record does not hide the records after it. */
-START_TEST(a_record_is_damaged)
+TEST(a_record_is_damaged)
 {
     keys_are(3, VALUE);
     fake_cursor.every = 2;
@@ -266,11 +261,10 @@ START_TEST(a_record_is_damaged)
     ck_trace("get/k000000 get/k000002 ");
     ck_assert(!begins_again());
 }
-END_TEST
 
 /* A key that was not checked or not flagged would otherwise wait for the next loss of a volume. The
  * sweep is therefore repeated after a growing pause, and counts as running meanwhile. */
-START_TEST(what_fails_is_repeated)
+LOOP_TEST(what_fails_is_repeated, 5)
 {
     static const uint64_t pauses[] = {1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
     keys_are(PAGE + 1, VALUE);
@@ -310,10 +304,9 @@ START_TEST(what_fails_is_repeated)
     ck_assert_uint_eq(flags.started, PAGE + 1);
     ck_assert(!runs() && !begins_again());
 }
-END_TEST
 
 /* The sweep skips locked keys, and retries them until they are flagged. */
-START_TEST(keys_that_are_locked_for_long)
+TEST(keys_that_are_locked_for_long)
 {
     keys_are(3, VALUE);
     volume_is_lost();
@@ -338,10 +331,9 @@ START_TEST(keys_that_are_locked_for_long)
     ck_assert(!begins_again());
     ck_assert_uint_eq(flags.started, 6);
 }
-END_TEST
 
 /* The sweep is repeated if the locked keys do not fit in its list, or if a retry fails. */
-START_TEST(too_many_keys_are_locked)
+LOOP_TEST(too_many_keys_are_locked, 2)
 {
     keys_are(_i ? 1 : PAGE + 1, VALUE);
     volume_is_lost();
@@ -361,11 +353,10 @@ START_TEST(too_many_keys_are_locked)
     runs_to_the_end();
     ck_assert(!begins_again());
 }
-END_TEST
 
 /* A write that chose its volumes before the loss may still be on its way from an event loop to the
  * index. The sweep must wait for it, or it would miss that key. */
-START_TEST(writes_are_not_overtaken)
+LOOP_TEST(writes_are_not_overtaken, 2)
 {
     commits.wait = fake_posts.wait = true;
     volume_is_lost();
@@ -395,9 +386,8 @@ START_TEST(writes_are_not_overtaken)
     commits.wait = fake_posts.wait = false;
     ck_assert(!begins_again());
 }
-END_TEST
 
-START_TEST(stopped)
+LOOP_TEST(stopped, 2)
 {
     keys_are((size_t)2 * PAGE, VALUE);
     volume_is_lost();
@@ -410,7 +400,6 @@ START_TEST(stopped)
     ck_assert_uint_eq(flags.started, _i ? AT_ONCE : 0);
     ck_assert(!begins_again());
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -432,28 +421,14 @@ static void play_without_memory(unsigned k)
     teardown();
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     sweep_free(sweep);
     memory_sweep(play_without_memory);
     setup();
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{no_reason, 1},
-                                   {a_volume_is_lost, 1},
-                                   {demanded, 1},
-                                   {fewer_volumes_than_copies, 1},
-                                   {another_volume_is_lost_meanwhile, 1},
-                                   {a_record_is_damaged, 1},
-                                   {what_fails_is_repeated, 5},
-                                   {keys_that_are_locked_for_long, 1},
-                                   {too_many_keys_are_locked, 2},
-                                   {writes_are_not_overtaken, 2},
-                                   {stopped, 2},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_sweep", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

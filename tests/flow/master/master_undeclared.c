@@ -121,7 +121,7 @@ FAKE(bool, trust_may_judge_volumes, const struct master *master UNUSED)
     return !current->is_restored;
 }
 
-START_TEST(only_new_undeclared_volumes_are_kept_out)
+TEST(only_new_undeclared_volumes_are_kept_out)
 {
     static struct master master;
     FOR_EACH (row, rows) {
@@ -152,7 +152,6 @@ START_TEST(only_new_undeclared_volumes_are_kept_out)
         ck_row(report.waits == row->is_held);
     }
 }
-END_TEST
 
 static bool some_volume_is_undeclared;
 
@@ -161,7 +160,7 @@ FAKE(bool, disks_any_undeclared, struct volumes *volumes UNUSED)
     return some_volume_is_undeclared;
 }
 
-START_TEST(an_upload_that_asks_for_encryption_needs_declared_disks)
+TEST(an_upload_that_asks_for_encryption_needs_declared_disks)
 {
     static const struct upload {
         const char *name;
@@ -195,13 +194,8 @@ START_TEST(an_upload_that_asks_for_encryption_needs_declared_disks)
         ck_row((why != NULL) == (row->expected != ST_OK));
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_new_undeclared_volumes_are_kept_out,
-                                  an_upload_that_asks_for_encryption_needs_declared_disks, NULL};
-    Suite *suite = suite_create("master_undeclared");
-    (void)suite_case(suite, "undeclared", tests);
-    return suite_run(suite);
+    return run_tests();
 }

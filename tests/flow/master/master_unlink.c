@@ -37,7 +37,7 @@ static void start(void)
     edit_request_start(&fake_worker, client_asks(), &fake_key, &unlink_flow);
 }
 
-START_TEST(hides_a_key)
+TEST(hides_a_key)
 {
     start();
     ck_trace("lock commit ");
@@ -51,9 +51,8 @@ START_TEST(hides_a_key)
     ck_trace("unlock reply:204 ");
     ck_index(HIDDEN, "");
 }
-END_TEST
 
-START_TEST(keeps_what_is_to_do)
+TEST(keeps_what_is_to_do)
 {
     index_holds("L1 live 7 larder - v1:1,v2:1", "W1;due 9;few 2;garbage 6 larder v3:1;");
     start();
@@ -62,9 +61,8 @@ START_TEST(keeps_what_is_to_do)
     volumes_all_answer("204");
     ck_index("L1 unlinked 7 larder - v1:1,v2:1", "W1;few 2;due 9;garbage 6 larder v3:1;");
 }
-END_TEST
 
-START_TEST(only_volumes_that_can_note_it_are_asked)
+TEST(only_volumes_that_can_note_it_are_asked)
 {
     fake_volumes[0].state = VOLUME_DOWN;
     fake_volumes[1].kind = VOLUME_WEBDAV;
@@ -76,9 +74,8 @@ START_TEST(only_volumes_that_can_note_it_are_asked)
     ck_trace("unlock reply:503 ");
     ck_index(HIDDEN, "");
 }
-END_TEST
 
-START_TEST(a_retry_fails_until_a_replica_is_marked_or_none_can_be)
+LOOP_TEST(a_retry_fails_until_a_replica_is_marked_or_none_can_be, 3)
 {
     static const char *const answers[] = {"- 404 -", "- 204 -", "501 404 501"};
     index_holds(HIDDEN, "");
@@ -88,9 +85,8 @@ START_TEST(a_retry_fails_until_a_replica_is_marked_or_none_can_be)
     ck_trace(_i ? "unlock reply:404 " : "unlock reply:503 ");
     ck_index(HIDDEN, "");
 }
-END_TEST
 
-START_TEST(refuses_what_is_not_there)
+LOOP_TEST(refuses_what_is_not_there, 3)
 {
     static const char *const values[] = {"", "", "L1 garbled"};
     static const char *const works[] = {"", "W1;tombstone 0;garbage 0 larder v1:1;holder v2:1;",
@@ -100,9 +96,8 @@ START_TEST(refuses_what_is_not_there)
     ck_trace(_i < 2 ? "lock unlock reply:404 " : "lock unlock reply:500 ");
     ck_index(values[_i], works[_i]);
 }
-END_TEST
 
-START_TEST(it_cannot_be_saved)
+LOOP_TEST(it_cannot_be_saved, 2)
 {
     fake_index.fail_at = 1;
     fake_index.fail_with = _i ? ST_IO : ST_NO_SPACE;
@@ -111,9 +106,8 @@ START_TEST(it_cannot_be_saved)
     ck_trace(_i ? "lock commit unlock reply:500 " : "lock commit unlock reply:507 ");
     ck_index(VALUE, "");
 }
-END_TEST
 
-START_TEST(volumes_cannot_be_asked)
+TEST(volumes_cannot_be_asked)
 {
     questions.fail_at = 1;
     start();
@@ -121,7 +115,6 @@ START_TEST(volumes_cannot_be_asked)
     ck_trace("lock commit unlock reply:500 ");
     ck_index(HIDDEN, "");
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -138,22 +131,12 @@ static void play_without_memory(unsigned k)
     ck_assert(client.status == 500 || strcmp(fake_index.value, HIDDEN) == 0);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{hides_a_key, 1},
-                                   {keeps_what_is_to_do, 1},
-                                   {only_volumes_that_can_note_it_are_asked, 1},
-                                   {a_retry_fails_until_a_replica_is_marked_or_none_can_be, 3},
-                                   {refuses_what_is_not_there, 3},
-                                   {it_cannot_be_saved, 2},
-                                   {volumes_cannot_be_asked, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_unlink", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

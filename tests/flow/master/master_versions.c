@@ -82,7 +82,7 @@ static bool is_current(struct version_id id)
 }
 
 /* larder's own API sets `must_exist`, whereas S3 adds a delete marker even for a missing key. */
-START_TEST(only_s3_adds_a_delete_marker_for_a_missing_key)
+TEST(only_s3_adds_a_delete_marker_for_a_missing_key)
 {
     world.settings.versioning = VERSIONING_ENABLED;
     const struct edit_operation must_exist = {.must_exist = true};
@@ -93,10 +93,9 @@ START_TEST(only_s3_adds_a_delete_marker_for_a_missing_key)
     struct version_id marker = add_delete_marker();
     ck_assert(in_history(marker));
 }
-END_TEST
 
 /* `protect` is the option --protect. */
-START_TEST(protect_refuses_to_destroy_the_current_object)
+TEST(protect_refuses_to_destroy_the_current_object)
 {
     fake_config.protect = true;
     (void)set_versioning_and_run(&put_flow, VERSIONING_SUSPENDED);
@@ -113,9 +112,8 @@ START_TEST(protect_refuses_to_destroy_the_current_object)
     (void)add_delete_marker();
     ck_assert_int_eq(destroy(null_id), ST_OK);
 }
-END_TEST
 
-START_TEST(a_locked_version_can_be_hidden_but_not_destroyed)
+TEST(a_locked_version_can_be_hidden_but_not_destroyed)
 {
     struct version_id id = put_version();
     world.lock = ST_OBJECT_LOCKED;
@@ -126,13 +124,12 @@ START_TEST(a_locked_version_can_be_hidden_but_not_destroyed)
     ck_assert_int_eq(destroy(id), ST_OBJECT_LOCKED);
     ck_assert(in_history(id));
 }
-END_TEST
 
 static const struct {
     const struct edit_flow *flow;
 } delete_and_put[] = {{&delete_flow}, {&put_flow}};
 
-START_TEST(an_edit_keeps_a_version_even_if_the_settings_are_lost)
+LOOP_TEST(an_edit_keeps_a_version_even_if_the_settings_are_lost, ROW_COUNT(delete_and_put))
 {
     const struct edit_flow *flow = delete_and_put[_i].flow;
     struct version_id id = put_version();
@@ -145,9 +142,8 @@ START_TEST(an_edit_keeps_a_version_even_if_the_settings_are_lost)
     world.settings.unknown = true;
     ck_assert_int_eq(run(flow, no_options), ST_LAGGING);
 }
-END_TEST
 
-START_TEST(a_history_stays_in_order_after_the_settings_are_cleared)
+TEST(a_history_stays_in_order_after_the_settings_are_cleared)
 {
     (void)put_version();
     struct version_id marker = add_delete_marker();
@@ -165,11 +161,10 @@ START_TEST(a_history_stays_in_order_after_the_settings_are_cleared)
     (void)set_versioning_and_run(&delete_flow, VERSIONING_NEVER);
     ck_assert(in_history(null_id));
 }
-END_TEST
 
 static const int destroyed_counts[] = {3, 2, 1};
 
-START_TEST(the_id_of_a_destroyed_version_is_not_repeated)
+LOOP_TEST(the_id_of_a_destroyed_version_is_not_repeated, ROW_COUNT(destroyed_counts))
 {
     const int destroyed_count = destroyed_counts[_i];
     /* The writes take no time, so the generations run ahead of the clock, as they do in a burst. */
@@ -187,9 +182,8 @@ START_TEST(the_id_of_a_destroyed_version_is_not_repeated)
     struct version_id next = put_version();
     ck_assert_uint_gt(next.generation, newest.generation);
 }
-END_TEST
 
-START_TEST(a_put_reports_its_id_before_it_ends)
+TEST(a_put_reports_its_id_before_it_ends)
 {
     world.settings.versioning = VERSIONING_ENABLED;
 
@@ -202,9 +196,8 @@ START_TEST(a_put_reports_its_id_before_it_ends)
     ck_assert_int_eq(finish(), ST_OK);
     ck_assert(version_id_equal(early, world.result.id));
 }
-END_TEST
 
-START_TEST(a_hidden_object_does_not_become_a_version)
+TEST(a_hidden_object_does_not_become_a_version)
 {
     /* The object has generation 0. The PUT deletes it, and a tombstone records that deletion. */
     struct record rec = {.state = KEY_UNLINKED};
@@ -217,18 +210,16 @@ START_TEST(a_hidden_object_does_not_become_a_version)
     ck_assert(!in_history(null_id));
     ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &fake_key), "tombstone 0\n"));
 }
-END_TEST
 
-START_TEST(a_job_that_saw_a_noncurrent_version_leaves_a_current_version_alone)
+TEST(a_job_that_saw_a_noncurrent_version_leaves_a_current_version_alone)
 {
     struct version_id id = put_version();
     const struct version_seen seen = {.generation = id.generation, .noncurrent = true};
 
     ck_assert_int_eq(destroy_as_job(id, &seen), ST_CONDITION);
 }
-END_TEST
 
-START_TEST(a_job_cannot_delete_a_key_whose_version_has_been_hidden)
+TEST(a_job_cannot_delete_a_key_whose_version_has_been_hidden)
 {
     struct version_id id = put_version();
     const struct version_seen seen = {.generation = id.generation, .noncurrent = true};
@@ -236,9 +227,8 @@ START_TEST(a_job_cannot_delete_a_key_whose_version_has_been_hidden)
 
     ck_assert_int_eq(destroy_as_job(no_version, &seen), ST_CONDITION);
 }
-END_TEST
 
-START_TEST(a_job_destroys_a_version_only_if_it_has_the_time_that_the_job_saw)
+TEST(a_job_destroys_a_version_only_if_it_has_the_time_that_the_job_saw)
 {
     struct version_id id = put_version();
     const uint64_t written_ms = loop_wall_ms();
@@ -251,9 +241,8 @@ START_TEST(a_job_destroys_a_version_only_if_it_has_the_time_that_the_job_saw)
     seen.time_ms = written_ms;
     ck_assert_int_eq(destroy_as_job(id, &seen), ST_OK);
 }
-END_TEST
 
-START_TEST(a_job_that_saw_a_lone_marker_removes_it_only_while_it_is_alone)
+TEST(a_job_that_saw_a_lone_marker_removes_it_only_while_it_is_alone)
 {
     struct version_id older = put_version();
     struct version_id marker = add_delete_marker();
@@ -270,14 +259,13 @@ START_TEST(a_job_that_saw_a_lone_marker_removes_it_only_while_it_is_alone)
 
     ck_assert_int_eq(destroy_as_job(marker, &seen_alone), ST_OK);
 }
-END_TEST
 
 static enum status destroy_if_match(struct version_id id, const char *etag)
 {
     return run(&delete_flow, (struct edit_operation){.version = id, .match = etag});
 }
 
-START_TEST(if_match_applies_to_the_named_version)
+TEST(if_match_applies_to_the_named_version)
 {
     struct version_id id = put_version(); /* Its ETag is FAKE_MD5. */
     struct version_id marker = add_delete_marker();
@@ -286,9 +274,8 @@ START_TEST(if_match_applies_to_the_named_version)
     ck_assert_int_eq(destroy_if_match(marker, "*"), ST_CONDITION); /* A marker has no ETag. */
     ck_assert_int_eq(destroy_if_match(id, "\"" FAKE_MD5 "\""), ST_OK);
 }
-END_TEST
 
-START_TEST(a_put_fails_if_versioning_is_suspended_meanwhile)
+TEST(a_put_fails_if_versioning_is_suspended_meanwhile)
 {
     struct version_id id = put_version();
     time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
@@ -299,9 +286,8 @@ START_TEST(a_put_fails_if_versioning_is_suspended_meanwhile)
     ck_assert_int_eq(finish(), ST_BUSY);
     ck_assert(is_current(id));
 }
-END_TEST
 
-START_TEST(a_put_fails_if_a_default_retention_is_added_meanwhile)
+TEST(a_put_fails_if_a_default_retention_is_added_meanwhile)
 {
     struct version_id id = put_version();
     time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
@@ -313,9 +299,8 @@ START_TEST(a_put_fails_if_a_default_retention_is_added_meanwhile)
     ck_assert_int_eq(finish(), ST_BUSY);
     ck_assert(is_current(id));
 }
-END_TEST
 
-START_TEST(a_put_fails_if_the_default_retention_changes_meanwhile)
+TEST(a_put_fails_if_the_default_retention_changes_meanwhile)
 {
     struct version_id id = put_version();
     time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
@@ -329,10 +314,9 @@ START_TEST(a_put_fails_if_the_default_retention_changes_meanwhile)
     ck_assert_int_eq(finish(), ST_BUSY);
     ck_assert(is_current(id));
 }
-END_TEST
 
 /* The clock shows 1970, so no default retention can be computed. */
-START_TEST(only_an_import_skips_the_default_retention)
+TEST(only_an_import_skips_the_default_retention)
 {
     char lock[] = "on";
     world.settings.versioning = VERSIONING_ENABLED;
@@ -341,10 +325,9 @@ START_TEST(only_an_import_skips_the_default_retention)
     ck_assert_int_eq(run(&put_flow, no_options), ST_CLOCK_UNSET);
     ck_assert_int_eq(run(&put_flow, (struct edit_operation){.is_import = true}), ST_OK);
 }
-END_TEST
 
 /* The system clock shows 1970, but the master's trusted clock starts in 2000. */
-START_TEST(a_version_is_dated_by_the_later_clock)
+TEST(a_version_is_dated_by_the_later_clock)
 {
     uint64_t time_ms = 0;
     clock_start(&fake_master,
@@ -355,9 +338,8 @@ START_TEST(a_version_is_dated_by_the_later_clock)
     ck_assert_uint_ge(time_ms, CLOCK_UNSET_MS);
     memset(&fake_master.clock, 0, sizeof fake_master.clock);
 }
-END_TEST
 
-START_TEST(ids_rise_after_the_clock_is_set_back)
+TEST(ids_rise_after_the_clock_is_set_back)
 {
     const uint64_t ten_minutes_ms = 600000;
     fake_now += ten_minutes_ms;
@@ -373,9 +355,8 @@ START_TEST(ids_rise_after_the_clock_is_set_back)
     struct version_id next = put_version();
     ck_assert_uint_gt(next.generation, deleted.generation);
 }
-END_TEST
 
-START_TEST(protect_allows_edits_that_keep_the_current_version)
+TEST(protect_allows_edits_that_keep_the_current_version)
 {
     fake_config.protect = true;
     struct version_id old = put_version();
@@ -391,7 +372,6 @@ START_TEST(protect_allows_edits_that_keep_the_current_version)
     (void)set_versioning_and_run(&delete_flow, VERSIONING_SUSPENDED);
     ck_assert(in_history(current));
 }
-END_TEST
 
 /* Deletes a version as a batch does, which holds the key's lock for several deletes at once. Such
  * an edit fails with ST_CONFLICT if it might change the key's own record. */
@@ -400,7 +380,7 @@ static enum status destroy_with_shared_lock(struct version_id id)
     return run(&delete_flow, (struct edit_operation){.version = id, .shares_lock = true});
 }
 
-START_TEST(only_deletes_of_noncurrent_versions_share_the_keys_lock)
+TEST(only_deletes_of_noncurrent_versions_share_the_keys_lock)
 {
     (void)set_versioning_and_run(&put_flow, VERSIONING_SUSPENDED);
     struct version_id old = put_version();
@@ -428,7 +408,6 @@ START_TEST(only_deletes_of_noncurrent_versions_share_the_keys_lock)
     ck_assert(is_current(current));
     ck_assert(!in_history(old));
 }
-END_TEST
 
 enum { NEWEST = 9 }; /* The generation of the newest version in the batches below. */
 
@@ -454,7 +433,7 @@ static void batch_ended(void *arg UNUSED)
     world.ended = true;
 }
 
-START_TEST(deletes_that_depend_on_each_other_run_in_order)
+TEST(deletes_that_depend_on_each_other_run_in_order)
 {
     static const struct row {
         const char *name;
@@ -512,9 +491,8 @@ START_TEST(deletes_that_depend_on_each_other_run_in_order)
         ck_assert_msg(strcmp(trace, row->trace) == 0, "%s: %s", row->name, trace);
     }
 }
-END_TEST
 
-START_TEST(a_moved_version_keeps_its_repair_state)
+TEST(a_moved_version_keeps_its_repair_state)
 {
     struct record rec;
     struct version_id old = put_version();
@@ -536,11 +514,10 @@ START_TEST(a_moved_version_keeps_its_repair_state)
     ck_assert_str_eq(rec.md5, FAKE_MD5);
     record_free(&rec);
 }
-END_TEST
 
 /* Destroying the newer version must move the old version back to the key, but a background job has
  * locked the old version. */
-START_TEST(an_edit_waits_a_limited_time_for_a_version_that_it_must_move)
+TEST(an_edit_waits_a_limited_time_for_a_version_that_it_must_move)
 {
     struct version_id old = put_version();
     struct version_id newer = put_version();
@@ -557,9 +534,8 @@ START_TEST(an_edit_waits_a_limited_time_for_a_version_that_it_must_move)
     ck_assert_int_eq(finish(), ST_OK);
     ck_assert(is_current(old));
 }
-END_TEST
 
-START_TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
+TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
 {
     struct version_id old = put_version();
     struct key key = history_key(old);
@@ -571,7 +547,6 @@ START_TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
     /* "few 3" flags the version as under-replicated, with three replicas left. */
     ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &key), "few 3\n"));
 }
-END_TEST
 
 static const struct http_body_sink *body_sink;
 static void *body_sink_arg;
@@ -583,7 +558,7 @@ static void read_source(struct http_source *source UNUSED, const struct http_bod
     body_sink_arg = arg;
 }
 
-START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
+TEST(a_stalled_put_notices_a_marker_that_overtook_it)
 {
     struct http_source source = {.read = read_source};
     const struct put_operation put = {.source = &source, .overwrite = true};
@@ -614,7 +589,6 @@ START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
     ck_assert(is_current(world.result.id));
     ck_assert(in_history(marker));
 }
-END_TEST
 
 /* The edit that is to fail. Each acts on the newer of two versions, and moves a version into or out
  * of the history. */
@@ -681,56 +655,22 @@ static void check_with_every_fault(enum scenario chosen)
     memory_sweep(check_with_failing_allocation);
 }
 
-START_TEST(an_overwrite_happens_entirely_or_not_at_all)
+TEST(an_overwrite_happens_entirely_or_not_at_all)
 {
     check_with_every_fault(OVERWRITE);
 }
-END_TEST
 
-START_TEST(adding_a_marker_happens_entirely_or_not_at_all)
+TEST(adding_a_marker_happens_entirely_or_not_at_all)
 {
     check_with_every_fault(ADD_MARKER);
 }
-END_TEST
 
-START_TEST(destroying_the_current_version_happens_entirely_or_not_at_all)
+TEST(destroying_the_current_version_happens_entirely_or_not_at_all)
 {
     check_with_every_fault(DESTROY);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {only_s3_adds_a_delete_marker_for_a_missing_key, 1},
-        {protect_refuses_to_destroy_the_current_object, 1},
-        {a_locked_version_can_be_hidden_but_not_destroyed, 1},
-        {an_edit_keeps_a_version_even_if_the_settings_are_lost, ROW_COUNT(delete_and_put)},
-        {a_history_stays_in_order_after_the_settings_are_cleared, 1},
-        {the_id_of_a_destroyed_version_is_not_repeated, ROW_COUNT(destroyed_counts)},
-        {a_put_reports_its_id_before_it_ends, 1},
-        {a_hidden_object_does_not_become_a_version, 1},
-        {a_job_that_saw_a_noncurrent_version_leaves_a_current_version_alone, 1},
-        {a_job_cannot_delete_a_key_whose_version_has_been_hidden, 1},
-        {a_job_destroys_a_version_only_if_it_has_the_time_that_the_job_saw, 1},
-        {a_job_that_saw_a_lone_marker_removes_it_only_while_it_is_alone, 1},
-        {if_match_applies_to_the_named_version, 1},
-        {a_put_fails_if_versioning_is_suspended_meanwhile, 1},
-        {a_put_fails_if_a_default_retention_is_added_meanwhile, 1},
-        {a_put_fails_if_the_default_retention_changes_meanwhile, 1},
-        {only_an_import_skips_the_default_retention, 1},
-        {a_version_is_dated_by_the_later_clock, 1},
-        {ids_rise_after_the_clock_is_set_back, 1},
-        {protect_allows_edits_that_keep_the_current_version, 1},
-        {only_deletes_of_noncurrent_versions_share_the_keys_lock, 1},
-        {deletes_that_depend_on_each_other_run_in_order, 1},
-        {a_moved_version_keeps_its_repair_state, 1},
-        {an_edit_waits_a_limited_time_for_a_version_that_it_must_move, 1},
-        {a_moved_version_is_flagged_if_it_lacks_replicas, 1},
-        {a_stalled_put_notices_a_marker_that_overtook_it, 1},
-        {an_overwrite_happens_entirely_or_not_at_all, 1},
-        {adding_a_marker_happens_entirely_or_not_at_all, 1},
-        {destroying_the_current_version_happens_entirely_or_not_at_all, 1},
-        {NULL, 0}};
-    return play_all("master_versions", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

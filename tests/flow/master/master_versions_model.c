@@ -423,7 +423,7 @@ static void take_random_step(void)
 }
 
 /* The test runs once for each seed, and `_i` counts these runs. */
-START_TEST(the_index_matches_the_model)
+LOOP_TEST(the_index_matches_the_model, SEEDS)
 {
     seed = (unsigned)_i + 1;
     model.count = 0;
@@ -441,10 +441,8 @@ START_TEST(the_index_matches_the_model)
     ck_assert_uint_eq(world.entry_count, 0);
     ck_assert_uint_eq(world.file_count, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_index_matches_the_model, SEEDS}, {NULL, 0}};
-    return play_all("master_versions_model", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

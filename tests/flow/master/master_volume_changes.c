@@ -246,7 +246,7 @@ static void assert_table_is_unchanged(const struct change *row)
     ck_row(!facts_of(row->volume).removed);
 }
 
-START_TEST(a_change_reaches_the_table_only_after_its_commit)
+LOOP_TEST(a_change_reaches_the_table_only_after_its_commit, ROW_COUNT(changes))
 {
     const struct change *row = &changes[_i];
     if (row->needs_drain) {
@@ -264,9 +264,8 @@ START_TEST(a_change_reaches_the_table_only_after_its_commit)
     ck_row(facts_of(row->volume).draining == row->draining);
     ck_row(facts_of(row->volume).removed == row->removed);
 }
-END_TEST
 
-START_TEST(a_failed_commit_changes_nothing)
+LOOP_TEST(a_failed_commit_changes_nothing, ROW_COUNT(changes))
 {
     const struct change *row = &changes[_i];
     /* The number of the failing commit. A removal's first commit only waits for other writes. */
@@ -281,7 +280,6 @@ START_TEST(a_failed_commit_changes_nothing)
     ck_assert_str_ne(fake_index.value, row->entry);
     assert_table_is_unchanged(row);
 }
-END_TEST
 
 /* Requests the removal of v1, and lets it wait for the writes in progress. Its scan comes next. */
 static void begin_removal_of_v1(void)
@@ -299,7 +297,7 @@ static void assert_removal_was_refused(void)
 static const char *const locations_with_v1[] = {"v1:1", "v3:1,v1:1", "v3:1,v1:1/sv07",
                                                 "v1:1/sv00,v2:1"};
 
-START_TEST(a_volume_that_keys_need_is_not_removed)
+LOOP_TEST(a_volume_that_keys_need_is_not_removed, ROW_COUNT(locations_with_v1))
 {
     index_content.locations = locations_with_v1[_i];
     set_draining("v1:1", true);
@@ -309,14 +307,13 @@ START_TEST(a_volume_that_keys_need_is_not_removed)
 
     assert_removal_was_refused();
 }
-END_TEST
 
 static const char *const work_with_v1[] = {
     "W1\ngarbage 5 larder v1:1/sv00\n", "W1\ngarbage 5 larder v2:1\ngarbage 5 larder v1:1\n",
     "W1\ntombstone 3\nholder v1:1\n", "W1\ntombstone 3\nmaybe v1:1/sv01\n"};
 
 /* An object that is being written may still arrive on a drained volume. */
-START_TEST(a_volume_with_work_is_not_removed)
+LOOP_TEST(a_volume_with_work_is_not_removed, ROW_COUNT(work_with_v1))
 {
     index_content.work = work_with_v1[_i];
     set_draining("v1:1", true);
@@ -326,18 +323,16 @@ START_TEST(a_volume_with_work_is_not_removed)
 
     assert_removal_was_refused();
 }
-END_TEST
 
-START_TEST(a_volume_that_is_not_draining_is_not_removed)
+TEST(a_volume_that_is_not_draining_is_not_removed)
 {
     begin_removal_of_v1();
     pool_runs();
 
     assert_removal_was_refused();
 }
-END_TEST
 
-START_TEST(a_removal_is_refused_if_the_drain_stops_during_the_scan)
+TEST(a_removal_is_refused_if_the_drain_stops_during_the_scan)
 {
     set_draining("v1:1", true);
 
@@ -347,10 +342,9 @@ START_TEST(a_removal_is_refused_if_the_drain_stops_during_the_scan)
 
     assert_removal_was_refused();
 }
-END_TEST
 
 /* The volume may have received objects while it was not draining. */
-START_TEST(a_removal_is_refused_if_the_drain_restarts_during_the_scan)
+TEST(a_removal_is_refused_if_the_drain_restarts_during_the_scan)
 {
     set_draining("v1:1", true);
 
@@ -361,9 +355,8 @@ START_TEST(a_removal_is_refused_if_the_drain_restarts_during_the_scan)
 
     assert_removal_was_refused();
 }
-END_TEST
 
-START_TEST(a_removal_gets_500_if_the_scan_fails)
+TEST(a_removal_gets_500_if_the_scan_fails)
 {
     index_content.fails = ST_IO;
     set_draining("v1:1", true);
@@ -373,9 +366,8 @@ START_TEST(a_removal_gets_500_if_the_scan_fails)
 
     ck_trace("read commit-lazy scan-work reply:500 ");
 }
-END_TEST
 
-START_TEST(a_removal_gets_503_if_the_thread_pool_has_no_capacity_for_the_scan)
+TEST(a_removal_gets_503_if_the_thread_pool_has_no_capacity_for_the_scan)
 {
     fake_pool.full = true;
     set_draining("v1:1", true);
@@ -384,9 +376,8 @@ START_TEST(a_removal_gets_503_if_the_thread_pool_has_no_capacity_for_the_scan)
 
     ck_trace("read commit-lazy reply:503 ");
 }
-END_TEST
 
-START_TEST(an_unknown_volume_gets_404)
+TEST(an_unknown_volume_gets_404)
 {
     send_request(volume_changes_drain, "", "http://v8:1");
     ck_trace("read reply:404 ");
@@ -394,7 +385,6 @@ START_TEST(an_unknown_volume_gets_404)
     send_request(volume_changes_remove, "", "http://v8:1");
     ck_trace("read reply:404 ");
 }
-END_TEST
 
 static const struct change_request {
     handler *handler;
@@ -406,7 +396,7 @@ static const struct change_request {
     {volume_changes_remove, "lost"},
 };
 
-START_TEST(a_removed_volume_gets_404)
+LOOP_TEST(a_removed_volume_gets_404, ROW_COUNT(change_requests))
 {
     const struct change_request *row = &change_requests[_i];
     struct volume_facts facts = facts_of("v2:1");
@@ -417,27 +407,24 @@ START_TEST(a_removed_volume_gets_404)
 
     ck_trace("read reply:404 ");
 }
-END_TEST
 
-START_TEST(an_addition_passes_on_the_bare_address)
+TEST(an_addition_passes_on_the_bare_address)
 {
     send_request(volume_changes_add, "", " http://v7:1/ \n");
     ck_trace("read join:v7:1 reply:200 ");
 }
-END_TEST
 
 static const char *const malformed_bodies[] = {" ",         "\r\n",   "https://v1:1",    "v1",
                                                "v1:1,v2:1", "v1:1?x", "http://v1:1/../x"};
 
-START_TEST(a_body_that_names_no_single_volume_gets_400)
+LOOP_TEST(a_body_that_names_no_single_volume_gets_400, ROW_COUNT(malformed_bodies))
 {
     send_request(volume_changes_remove, "lost", malformed_bodies[_i]);
 
     ck_trace("read reply:400 ");
 }
-END_TEST
 
-START_TEST(a_name_with_too_much_padding_is_refused_and_not_truncated)
+TEST(a_name_with_too_much_padding_is_refused_and_not_truncated)
 {
     char body[VOLUME_NAME_MAX + 128];
     memset(body, ' ', sizeof body);
@@ -448,18 +435,16 @@ START_TEST(a_name_with_too_much_padding_is_refused_and_not_truncated)
 
     ck_trace("read reply:400 ");
 }
-END_TEST
 
-START_TEST(an_empty_body_gets_411)
+TEST(an_empty_body_gets_411)
 {
     send_request(volume_changes_remove, "lost", "");
 
     ck_trace("reply:411 ");
 }
-END_TEST
 
 /* A name that has arrived only in part is not used. */
-START_TEST(an_interrupted_request_commits_nothing)
+TEST(an_interrupted_request_commits_nothing)
 {
     const char *received = "http://v1:1";
     client.query = "lost";
@@ -472,7 +457,6 @@ START_TEST(an_interrupted_request_commits_nothing)
     ck_assert_uint_eq(client.answers, 1);
     ck_assert_uint_eq(count_words(trace, "commit"), 0);
 }
-END_TEST
 
 #define ONE_KEY "{\"keys\":1}\n"
 #define NO_KEY  "{\"keys\":0}\n"
@@ -487,7 +471,7 @@ static const struct key_count {
     {.name = "a name that only resembles v11:1", .query = "volume=v1:1", .response = NO_KEY},
 };
 
-START_TEST(the_keys_of_a_volume_are_counted)
+LOOP_TEST(the_keys_of_a_volume_are_counted, ROW_COUNT(key_counts))
 {
     const struct key_count *row = &key_counts[_i];
     index_content.locations = "v3:1,v2:1/sv01,v11:1";
@@ -500,11 +484,10 @@ START_TEST(the_keys_of_a_volume_are_counted)
     ck_row(strcmp(client.body, row->response) == 0);
     ck_assert(answer_has("Content-Type: application/json"));
 }
-END_TEST
 
 static const char *const invalid_queries[] = {"", "volume", "volume=", "volume=v1", "volume=%zz"};
 
-START_TEST(a_count_without_a_valid_volume_gets_400)
+LOOP_TEST(a_count_without_a_valid_volume_gets_400, ROW_COUNT(invalid_queries))
 {
     client.query = invalid_queries[_i];
 
@@ -512,7 +495,6 @@ START_TEST(a_count_without_a_valid_volume_gets_400)
 
     ck_trace("reply:400 ");
 }
-END_TEST
 
 static const struct change *change_under_test;
 
@@ -556,7 +538,7 @@ static void play_without_memory(unsigned k)
     members_end();
 }
 
-START_TEST(a_failed_allocation_never_leaves_half_a_change)
+LOOP_TEST(a_failed_allocation_never_leaves_half_a_change, ROW_COUNT(changes))
 {
     change_under_test = &changes[_i];
 
@@ -565,7 +547,6 @@ START_TEST(a_failed_allocation_never_leaves_half_a_change)
     memory_sweep(play_without_memory);
     members_begin();
 }
-END_TEST
 
 /* A shard's response counts the keys and the work entries that name the volume. For a lost volume,
  * it also counts the keys whose last replica is there. */
@@ -627,7 +608,7 @@ static const struct sharded_removal {
 };
 
 /* The store's keys are divided between two shards, each of which has its own index. */
-START_TEST(a_volume_is_removed_only_if_every_shard_can_spare_it)
+LOOP_TEST(a_volume_is_removed_only_if_every_shard_can_spare_it, ROW_COUNT(sharded_removals))
 {
     const struct sharded_removal *row = &sharded_removals[_i];
     static struct shards shards = {
@@ -660,31 +641,8 @@ START_TEST(a_volume_is_removed_only_if_every_shard_can_spare_it)
     if (!row->is_unaware)
         ck_row(strstr(trace, is_lost ? "&leaving=v1" : "&work"));
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {a_change_reaches_the_table_only_after_its_commit, ROW_COUNT(changes)},
-        {a_failed_commit_changes_nothing, ROW_COUNT(changes)},
-        {a_volume_that_keys_need_is_not_removed, ROW_COUNT(locations_with_v1)},
-        {a_volume_with_work_is_not_removed, ROW_COUNT(work_with_v1)},
-        {a_volume_that_is_not_draining_is_not_removed, 1},
-        {a_removal_is_refused_if_the_drain_stops_during_the_scan, 1},
-        {a_removal_is_refused_if_the_drain_restarts_during_the_scan, 1},
-        {a_removal_gets_500_if_the_scan_fails, 1},
-        {a_removal_gets_503_if_the_thread_pool_has_no_capacity_for_the_scan, 1},
-        {an_unknown_volume_gets_404, 1},
-        {a_removed_volume_gets_404, ROW_COUNT(change_requests)},
-        {an_addition_passes_on_the_bare_address, 1},
-        {a_body_that_names_no_single_volume_gets_400, ROW_COUNT(malformed_bodies)},
-        {a_name_with_too_much_padding_is_refused_and_not_truncated, 1},
-        {an_empty_body_gets_411, 1},
-        {an_interrupted_request_commits_nothing, 1},
-        {the_keys_of_a_volume_are_counted, ROW_COUNT(key_counts)},
-        {a_count_without_a_valid_volume_gets_400, ROW_COUNT(invalid_queries)},
-        {a_failed_allocation_never_leaves_half_a_change, ROW_COUNT(changes)},
-        {a_volume_is_removed_only_if_every_shard_can_spare_it, ROW_COUNT(sharded_removals)},
-        {NULL, 0}};
-    return play_all("master_volume_changes", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -79,7 +79,7 @@ static void go_away(void)
     "id: " number "\nevent: put\ndata: {\"key\":\"" key "\",\"sequence\":" number ",\"size\":5}"   \
     "\n\n"
 
-START_TEST(events_are_sent_as_they_come)
+TEST(events_are_sent_as_they_come)
 {
     ask("watch");
     take_all();
@@ -92,9 +92,8 @@ START_TEST(events_are_sent_as_they_come)
     ck_body(": watching\nid: 100\n\n" EVENT("101", "/a%20b") EVENT("103", "/a"));
     go_away();
 }
-END_TEST
 
-START_TEST(it_goes_on_where_it_was)
+LOOP_TEST(it_goes_on_where_it_was, 2)
 {
     put("/a1", 101);
     put("/a2", 102);
@@ -106,9 +105,8 @@ START_TEST(it_goes_on_where_it_was)
     client.last_event_id = NULL;
     go_away();
 }
-END_TEST
 
-START_TEST(heartbeats_tell_how_far_it_is)
+TEST(heartbeats_tell_how_far_it_is)
 {
     ask("watch");
     take_all();
@@ -121,27 +119,24 @@ START_TEST(heartbeats_tell_how_far_it_is)
     ck_assert_ptr_nonnull(strstr(client.body, EVENT("108", "/a")));
     go_away();
 }
-END_TEST
 
-START_TEST(bad_questions)
+LOOP_TEST(bad_questions, 4)
 {
     static const char *const queries[] = {"watch&since=x", "watch&since=", "watch&since=-1",
                                           "watch&since=1x"};
     ask(queries[_i]);
     ck_trace("reply:400 ");
 }
-END_TEST
 
-START_TEST(what_is_not_kept)
+LOOP_TEST(what_is_not_kept, 2)
 {
     ask(_i ? "watch&since=99" : "watch&since=101"); /* Too old, or in the future. */
     ck_trace("reply:410 ");
     ck_body("{\"oldest\":100,\"sequence\":100}\n");
 }
-END_TEST
 
 /* The client reads nothing while the ring wraps around. */
-START_TEST(a_slow_reader_is_cut_off)
+TEST(a_slow_reader_is_cut_off)
 {
     char key[1000];
     memset(key, 'x', sizeof key);
@@ -160,9 +155,8 @@ START_TEST(a_slow_reader_is_cut_off)
     ck_assert(client.whole);
     ck_assert_ptr_nonnull(strstr(client.body, "event: behind\ndata: {\"oldest\":"));
 }
-END_TEST
 
-START_TEST(long_runs_go_in_pieces)
+TEST(long_runs_go_in_pieces)
 {
     char key[1000];
     memset(key, 'x', sizeof key);
@@ -182,10 +176,9 @@ START_TEST(long_runs_go_in_pieces)
     ck_assert_ptr_nonnull(strstr(client.body, "id: 300\n"));
     go_away();
 }
-END_TEST
 
 /* Skipping many events of other prefixes does not block the event loop. */
-START_TEST(others_events_are_passed_over)
+TEST(others_events_are_passed_over)
 {
     changes_free(fake_master.changes);
     fake_master.changes = changes_new((size_t)1 << 20);
@@ -206,9 +199,8 @@ START_TEST(others_events_are_passed_over)
     ck_assert_ptr_nonnull(strstr(client.body, EVENT("3101", "/a")));
     go_away();
 }
-END_TEST
 
-START_TEST(there_may_be_so_many)
+TEST(there_may_be_so_many)
 {
     /* A third watch gets 503 while two are open. */
     ck_assert(changes_admit(fake_master.changes, 2));
@@ -227,9 +219,8 @@ START_TEST(there_may_be_so_many)
     ck_assert_ptr_nonnull(client.req);
     go_away();
 }
-END_TEST
 
-START_TEST(it_ends_with_the_master)
+LOOP_TEST(it_ends_with_the_master, 2)
 {
     ask("watch");
     if (_i)
@@ -240,9 +231,8 @@ START_TEST(it_ends_with_the_master)
     ck_assert_ptr_null(client.req);
     ck_assert(client.whole);
 }
-END_TEST
 
-START_TEST(a_head_is_all_that_was_asked_for)
+TEST(a_head_is_all_that_was_asked_for)
 {
     method = HTTP_HEAD;
     ask("watch");
@@ -250,7 +240,6 @@ START_TEST(a_head_is_all_that_was_asked_for)
     ck_assert_ptr_null(client.req);
     ck_assert(client.whole);
 }
-END_TEST
 
 static void play_without_memory(unsigned k)
 {
@@ -264,27 +253,13 @@ static void play_without_memory(unsigned k)
     ck_assert(client.status == 500 || client.status == 200);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     put("/a", 101);
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{events_are_sent_as_they_come, 1},
-                                   {it_goes_on_where_it_was, 2},
-                                   {heartbeats_tell_how_far_it_is, 1},
-                                   {bad_questions, 4},
-                                   {what_is_not_kept, 2},
-                                   {a_slow_reader_is_cut_off, 1},
-                                   {long_runs_go_in_pieces, 1},
-                                   {others_events_are_passed_over, 1},
-                                   {there_may_be_so_many, 1},
-                                   {it_ends_with_the_master, 2},
-                                   {a_head_is_all_that_was_asked_for, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_watch", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

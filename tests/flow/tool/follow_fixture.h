@@ -138,7 +138,7 @@ FAKE(struct json *, client_json, const struct client *client UNUSED)
 {
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, "{\"lineage\":[");
-    for (const char *at = world.store.members; *at && !has("old-master"); at++) {
+    for (const char *at = world.store.members; *at && !has("no-lineage"); at++) {
         const struct fake_shard *shard = &world.store.shards[*at - '1'];
         buf_addf(&text,
                  "{\"shard\":%c,\"store\":\"%u\",\"index\":\"%u\",\"reconciled\":%u,"
@@ -347,6 +347,9 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
     }
     if (run->changes && !run->changes->may_change(run->changes->arg, false))
         return false;
+    if (!strcmp(*words, "cat"))
+        return true; /* Neither side has the marker of a backup. */
+
     struct object *objects = objects_of(dashes[1]);
     if (!strcmp(*words, "backend"))
         buf_addf(run->output, "{\"Name\":\"%s\",\"Root\":\"b\",\"Features\":{\"%s\":true}}",

@@ -65,11 +65,14 @@ struct row {
     /* What the store has already. */
     const char *old_keys;
     const char *old_policies;
-    const char *old_groups; /* If this is NULL, the master's release has no groups. */
+    const char *old_groups; /* The groups that the store has, or NULL for none. */
+    const char *removed;    /* The entry names that the store remembers as removed. */
+    bool has_forgotten;     /* The store may have forgotten other removals. */
 
     /* The options. */
     bool is_dry_run;
     bool trusts_source_ip;
+    bool adds_missing;
 
     /* The expected results. */
     const char *requests;
@@ -166,7 +169,6 @@ static inline void record_request(const struct json *request)
     record_names("in ", json_member(request, "groups"));
     record_names("with ", json_member(request, "add_members"));
     record_names("without ", json_member(request, "remove_members"));
-    ck_assert(current->old_groups || !json_member(request, "groups"));
     if (json_member(request, "parent"))
         buf_addf(&changes, " of %s", string_member(request, "parent"));
     if (json_member(request, "expires"))
@@ -192,9 +194,9 @@ static inline struct json *list_stored_entries(void)
     SCOPED_BUF text = BUF_INIT;
     buf_addf(&text, "{'accounts':[%s],'policies':[%s]", or_else(current->old_keys, ""),
              or_else(current->old_policies, ""));
-    if (current->old_groups)
-        buf_addf(&text, ",'groups':[%s]", current->old_groups);
-    buf_addc(&text, '}');
+    buf_addf(&text, ",'groups':[%s]", current->old_groups ? current->old_groups : "");
+    buf_addf(&text, ",'removed':[%s],'knows_all_removals':%s}", or_else(current->removed, ""),
+             current->has_forgotten ? "false" : "true");
 
     SCOPED_BUF json = BUF_INIT;
     add_json(&json, text.data);
@@ -239,11 +241,15 @@ static inline void import_and_check(const struct row *row)
     /* The source's access key, "minio", stands for MinIO's root user. */
     ck_assert(!setenv("AWS_ACCESS_KEY_ID", "minio", 1));
 
-    bool ok = import_users_check(NULL, "file", row->trusts_source_ip);
+    const struct users_options options = {.path = "file",
+                                          .is_dry_run = row->is_dry_run,
+                                          .trusts_source_ip = row->trusts_source_ip,
+                                          .adds_missing = row->adds_missing};
+    bool ok = import_users_check(NULL, &options);
     ck_row(changes.len == 0);
     ck_row(output.len == 0);
     if (ok)
-        ok = import_users(NULL, "file", row->is_dry_run, "vault,");
+        ok = import_users(NULL, &options, "vault,");
 
     ck_assert_msg(ok == (row->error == NULL), "%s: the errors are '%s'", row->name,
                   buf_text(&errors));

@@ -90,6 +90,12 @@ FAKE(int, http_fetch_status, const struct http_fetcher *fetcher UNUSED)
     return last_reply ? last_reply->status : 0;
 }
 
+FAKE(const char *, http_fetch_header, const struct http_fetcher *fetcher UNUSED,
+     const char *name UNUSED)
+{
+    return NULL;
+}
+
 FAKE(enum http_fault, http_fetch_fault, const struct http_fetcher *fetcher UNUSED)
 {
     return HTTP_FAULT_NONE;
@@ -281,13 +287,12 @@ static void prepare(const char *roster)
     (void)snprintf(home->path, sizeof home->path, "%.100s/disk", scratch.path);
 }
 
-static int run_tests(const char *name, const TTest *const *tests)
+static int run_tests_on_a_machine(void)
 {
     if (!mkdtemp(scratch.path) || (scratch.fd = open(scratch.path, O_RDONLY)) < 0)
         return 1;
-    Suite *suite = suite_create(name);
-    tcase_add_checked_fixture(suite_case(suite, name, tests), NULL, clear);
-    int failed = suite_run(suite);
+
+    int failed = run_tests_with_fixture(NULL, clear);
     return !files_remove_directory(&scratch, "disk") || rmdir(scratch.path) || failed;
 }
 

@@ -79,7 +79,7 @@ static inline void add_attributes(struct buf *out, const char *clause, const str
         {"typed", "Content-Type: a/b"}};
     buf_addf(out, ",'md5':'%s','created':%" PRIu64 ",'found':%" PRIu64, file->md5, file->created,
              number_of(clause, "found=", 0));
-    if (!has(clause, "old-server"))
+    if (!has(clause, "no-headers"))
         buf_addf(out, ",'time':%" PRIu64, file->modified);
     if (file->has_expected)
         buf_addf(out, ",'expected':%" PRIu64, file->expected);

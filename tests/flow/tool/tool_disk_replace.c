@@ -101,7 +101,7 @@ FAKE(bool, service_stop, struct service *service UNUSED)
     return false;
 }
 
-START_TEST(a_replacement_that_may_lose_data_needs_consent)
+TEST(a_replacement_that_may_lose_data_needs_consent)
 {
     static struct membership members = {
         .replicas = 1,
@@ -130,12 +130,8 @@ START_TEST(a_replacement_that_may_lose_data_needs_consent)
         buf_free(&job.conf.text);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_replacement_that_may_lose_data_needs_consent, NULL};
-    Suite *suite = suite_create("tool_disk_replace");
-    (void)suite_case(suite, "replace", tests);
-    return suite_run(suite);
+    return run_tests();
 }

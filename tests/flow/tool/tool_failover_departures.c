@@ -29,7 +29,7 @@ static bool run_round(struct observation observation)
     return failover_check(&state, &observation);
 }
 
-START_TEST(the_founder_goes_alone_when_no_other_master_runs)
+TEST(the_founder_goes_alone_when_no_other_master_runs)
 {
     static const struct {
         const char *name;
@@ -86,9 +86,8 @@ START_TEST(the_founder_goes_alone_when_no_other_master_runs)
         ck_row(record.roster->revision == (is_stored ? REVISION + 1 : REVISION));
     }
 }
-END_TEST
 
-START_TEST(a_machine_confirms_a_dissolution_only_if_its_master_neither_runs_nor_will_start)
+TEST(a_machine_confirms_a_dissolution_only_if_its_master_neither_runs_nor_will_start)
 {
     static const char dissolving[] = "dissolving b abc abc";
     static const struct {
@@ -123,11 +122,10 @@ START_TEST(a_machine_confirms_a_dissolution_only_if_its_master_neither_runs_nor_
         ck_row(record.roster->machines[0].stopped == row->confirms);
     }
 }
-END_TEST
 
 /* To succeed a machine is to take its place in the roster. "a" is the new machine, and "d", the
  * roster's first machine, may be its predecessor. */
-START_TEST(a_new_machine_succeeds_only_its_predecessor)
+TEST(a_new_machine_succeeds_only_its_predecessor)
 {
     static const struct {
         const char *name;
@@ -221,10 +219,9 @@ START_TEST(a_new_machine_succeeds_only_its_predecessor)
         ck_row(cannot_run_master == row->clashes);
     }
 }
-END_TEST
 
 /* Each row removes the volume of "c". With `has_its_address`, "d" has taken the address of "c". */
-START_TEST(removing_a_machine_warns_if_failover_ends)
+TEST(removing_a_machine_warns_if_failover_ends)
 {
     static const struct {
         const char *name;
@@ -265,14 +262,8 @@ START_TEST(removing_a_machine_warns_if_failover_ends)
         ck_row(departure_ends_failover(&departure, &choice) == row->ends_failover);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        the_founder_goes_alone_when_no_other_master_runs,
-        a_machine_confirms_a_dissolution_only_if_its_master_neither_runs_nor_will_start,
-        a_new_machine_succeeds_only_its_predecessor, removing_a_machine_warns_if_failover_ends,
-        NULL};
-    return run_tests("tool_failover_departures", tests);
+    return run_tests_on_a_machine();
 }

@@ -58,7 +58,7 @@ static void expect_decision(const struct plan *row)
     ck_row(record.roster->log == (has_begun_cluster ? LOG + 1 : LOG));
 }
 
-START_TEST(a_sole_master_begins_a_cluster_when_three_machines_can_take_a_seat)
+TEST(a_sole_master_begins_a_cluster_when_three_machines_can_take_a_seat)
 {
     static const struct plan rows[] = {
         {.name = "three machines", .before = "single a - abc", .after = "forming a abc abc"},
@@ -92,9 +92,8 @@ START_TEST(a_sole_master_begins_a_cluster_when_three_machines_can_take_a_seat)
     FOR_EACH (row, rows)
         expect_decision(row);
 }
-END_TEST
 
-START_TEST(a_forming_cluster_is_completed_or_given_up)
+TEST(a_forming_cluster_is_completed_or_given_up)
 {
     static const struct plan rows[] = {
         {.name = "etcd has formed", .before = "forming a abc abc", .after = CLUSTER_OF_3},
@@ -121,9 +120,8 @@ START_TEST(a_forming_cluster_is_completed_or_given_up)
     FOR_EACH (row, rows)
         expect_decision(row);
 }
-END_TEST
 
-START_TEST(a_spare_takes_a_seat_that_is_down_or_retired)
+TEST(a_spare_takes_a_seat_that_is_down_or_retired)
 {
     static const struct plan rows[] = {
         {.name = "all is well", .before = CLUSTER_OF_4},
@@ -182,9 +180,8 @@ START_TEST(a_spare_takes_a_seat_that_is_down_or_retired)
     FOR_EACH (row, rows)
         expect_decision(row);
 }
-END_TEST
 
-START_TEST(a_cluster_dissolves_if_too_few_machines_remain_or_failover_is_turned_off)
+TEST(a_cluster_dissolves_if_too_few_machines_remain_or_failover_is_turned_off)
 {
     static const struct plan rows[] = {
         {.name = "two remain",
@@ -225,9 +222,8 @@ START_TEST(a_cluster_dissolves_if_too_few_machines_remain_or_failover_is_turned_
     FOR_EACH (row, rows)
         expect_decision(row);
 }
-END_TEST
 
-START_TEST(the_planner_pauses_between_attempts_to_form_a_cluster)
+TEST(the_planner_pauses_between_attempts_to_form_a_cluster)
 {
     /* The first attempt times out, because the etcd on "c" is down. */
     const struct buf *status =
@@ -259,9 +255,8 @@ START_TEST(the_planner_pauses_between_attempts_to_form_a_cluster)
     ck_assert(record.roster->remembers_options);
     ck_assert_str_eq(record.roster->failure, "");
 }
-END_TEST
 
-START_TEST(a_seat_moves_only_after_an_uninterrupted_outage)
+TEST(a_seat_moves_only_after_an_uninterrupted_outage)
 {
     SCOPED_BUF healthy =
         BUF_INIT; /* This is a copy, because the next arrange() frees the status. */
@@ -284,17 +279,8 @@ START_TEST(a_seat_moves_only_after_an_uninterrupted_outage)
     decide_after(1, outage);
     expect_roster("the new seat gets its own time", record.roster, "cluster a abd abcde");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_sole_master_begins_a_cluster_when_three_machines_can_take_a_seat,
-        a_forming_cluster_is_completed_or_given_up,
-        a_spare_takes_a_seat_that_is_down_or_retired,
-        a_cluster_dissolves_if_too_few_machines_remain_or_failover_is_turned_off,
-        the_planner_pauses_between_attempts_to_form_a_cluster,
-        a_seat_moves_only_after_an_uninterrupted_outage,
-        NULL};
-    return run_tests("tool_failover_planner", tests);
+    return run_tests_on_a_machine();
 }

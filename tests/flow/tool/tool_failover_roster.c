@@ -28,7 +28,7 @@ static void choose_master_for_retry(void)
     role_choose_master(&self, true);
 }
 
-START_TEST(the_roster_gives_the_role)
+TEST(the_roster_gives_the_role)
 {
     static const struct {
         const char *name;
@@ -102,9 +102,8 @@ START_TEST(the_roster_gives_the_role)
         ck_row(role_cluster_log(&record) == (row->role == ROLE_MEMBER ? LOG : 0));
     }
 }
-END_TEST
 
-START_TEST(a_machine_without_a_master_tries_another_master_on_a_retry)
+TEST(a_machine_without_a_master_tries_another_master_on_a_retry)
 {
     prepare(CLUSTER_OF_3);
     add_token_and_missing_disk();
@@ -118,11 +117,10 @@ START_TEST(a_machine_without_a_master_tries_another_master_on_a_retry)
     choose_master_for_retry();
     ck_assert_str_eq(self.master, "c:3000");
 }
-END_TEST
 
 /* ABSENCE_LEFT_OUT means that another master may have used this machine's disks, and
  * ABSENCE_OUTRANKED that the store has also continued without its index. */
-START_TEST(only_a_newer_roster_of_this_store_is_followed)
+TEST(only_a_newer_roster_of_this_store_is_followed)
 {
     static const struct {
         const char *name;
@@ -267,9 +265,8 @@ START_TEST(only_a_newer_roster_of_this_store_is_followed)
         ck_row(self.has_met_older_log == (row->log < LOG));
     }
 }
-END_TEST
 
-START_TEST(a_first_roster_is_created_only_if_the_master_says_that_it_has_none)
+TEST(a_first_roster_is_created_only_if_the_master_says_that_it_has_none)
 {
     prepare(NULL);
     respond("GET", 503, "");
@@ -281,9 +278,8 @@ START_TEST(a_first_roster_is_created_only_if_the_master_says_that_it_has_none)
     ck_assert(roster_client_refresh(&self));
     ck_assert(record.roster->log == 1);
 }
-END_TEST
 
-START_TEST(the_roster_is_announced_to_the_other_and_the_former_machines)
+TEST(the_roster_is_announced_to_the_other_and_the_former_machines)
 {
     prepare(CLUSTER_OF_4);
     /* "d" becomes a former machine, and the volume of "b" moves to z:3001. */
@@ -305,9 +301,8 @@ START_TEST(the_roster_is_announced_to_the_other_and_the_former_machines)
     ck_assert(has_sent("http://z:3001 http://c:3001 http://d:3001 "));
     ck_assert(!has_sent("//a:"));
 }
-END_TEST
 
-START_TEST(a_member_of_etcd_never_starts_without_its_data)
+TEST(a_member_of_etcd_never_starts_without_its_data)
 {
     static const struct {
         const char *name;
@@ -359,7 +354,6 @@ START_TEST(a_member_of_etcd_never_starts_without_its_data)
         ck_row(etcd_seat_is_valid(&self) == row->is_valid);
     }
 }
-END_TEST
 
 /* Responds to the requests that contain `pattern` with etcd's list of members. It has a member for
  * each of the letters, and all have the same `name`. */
@@ -373,7 +367,7 @@ static void serve_members(const char *pattern, const char *letters, const char *
     }
 }
 
-START_TEST(a_seat_is_replaced_only_beside_two_healthy_members)
+TEST(a_seat_is_replaced_only_beside_two_healthy_members)
 {
     static const struct {
         const char *name;
@@ -452,18 +446,8 @@ START_TEST(a_seat_is_replaced_only_beside_two_healthy_members)
         ck_row(record.seat.is_founding == row->founds);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        the_roster_gives_the_role,
-        a_machine_without_a_master_tries_another_master_on_a_retry,
-        only_a_newer_roster_of_this_store_is_followed,
-        a_first_roster_is_created_only_if_the_master_says_that_it_has_none,
-        the_roster_is_announced_to_the_other_and_the_former_machines,
-        a_member_of_etcd_never_starts_without_its_data,
-        a_seat_is_replaced_only_beside_two_healthy_members,
-        NULL};
-    return run_tests("tool_failover_roster", tests);
+    return run_tests_on_a_machine();
 }

@@ -41,7 +41,7 @@
  *
  * These circumstances need an explanation:
  *
- *   old-master        The master reports no lineage.
+ *   no-lineage        The master reports an empty lineage.
  *   equal-times       rclone sees no difference in the times. With no-md5s, it sees none in MD5s.
  *   master-lists-a    The master lists only the key a. With master-lists-all, it lists a to h.
  *   new-bucket        The bucket appears to have been created just now.
@@ -137,9 +137,6 @@ static const struct story broken[] = {
     {"only the time differs", COPIED_ONCE "rebuild-index +no-md5s put:a2 held:a1b1c1"},
     {"a reconciliation", COPIED_ONCE "reconcile-index put:a2 held:a1b1c1"},
     {"another store", COPIED_ONCE "replace-store put:a2b2c2 held:a1b1c1"},
-    {"another store after an old master",
-     COPIED_ONCE "+old-master synced:a1b1c1 "
-                 "-old-master replace-store put:a2b2c2 held:a1b1c1"},
     {"a restored index", COPIED_ONCE "restore-index put:a2d1 held:a1b1c1"},
     {"a restored shard", "shards:12 " COPIED_ONCE "shard:2 restore-index put:d1 held:a1b1c1"},
     {"the first shard is rebuilt", "shards:12 " COPIED_ONCE "rebuild-index put:a2 held:a1b1c1"},
@@ -167,8 +164,6 @@ static const struct story broken[] = {
                                                  "put:b2 delete:c held:a1b1c1"},
     {"a reboot does not help", COPIED_ONCE "rebuild-index put:a2 held:a1b1c1 "
                                            "reboot-follower restart-master put:b2 held:a1b1c1"},
-    {"an old master does not help", COPIED_ONCE "rebuild-index put:a2 held:a1b1c1 "
-                                                "+old-master held:a1b1c1"},
     {"a rebuild during a comparison",
      COPIED_ONCE "delete:a after:target-list:rebuild-index held:a1b1c1"},
     {"a rebuild during a long copy",
@@ -220,15 +215,7 @@ static const struct story unknown[] = {
      SERVICE_RUNNING "pause:60 shards:12 +events-lost delete:a missed-events held:a1b1c1"},
     {"no shard remains",
      SERVICE_RUNNING "shards:2 +events-lost delete:a missed-events held:a1b1c1"},
-    {"an old master", "+old-master " COPIED_ONCE "put:a2 synced:a2b1c1 "
-                      "delete:a held:a2b1c1"},
-    {"an old master's events", "+old-master " SERVICE_RUNNING "delete:a synced:b1c1"},
-    {"an old master's daily comparison",
-     "+old-master " SERVICE_RUNNING "+events-lost delete:a pause:86400 held:a1b1c1"},
-    {"an old master's events after a gap",
-     "+old-master " SERVICE_RUNNING "replace-store missed-events put:a2 held:a1b1c1"},
-    {"an old master of another store",
-     COPIED_ONCE "+old-master replace-store put:a2b2c2 held:a1b1c1"},
+    {"an empty lineage", COPIED_ONCE "+no-lineage replace-store put:a2b2c2 held:a1b1c1"},
     {"the master lists few of the keys",
      COPIED_ONCE "+master-lists-a put:d1 delete:b held:a1b1c1d1"},
     {"the master lists half of the keys", COPIED_ONCE "+master-lists-a delete:b synced:a1c1"},
@@ -695,45 +682,39 @@ static void play_stories(const struct story *stories, int count)
     ck_assert(!rmdir("larder") && !rmdir(directory));
 }
 
-START_TEST(the_copy_follows_every_change_while_the_lineage_is_unbroken)
+TEST(the_copy_follows_every_change_while_the_lineage_is_unbroken)
 {
     play_stories(unbroken, ROW_COUNT(unbroken));
 }
-END_TEST
 
-START_TEST(a_failed_request_or_transfer_holds_the_copy_back)
+TEST(a_failed_request_or_transfer_holds_the_copy_back)
 {
     play_stories(failures, ROW_COUNT(failures));
 }
-END_TEST
 
-START_TEST(a_store_that_may_have_lost_changes_destroys_no_copy)
+TEST(a_store_that_may_have_lost_changes_destroys_no_copy)
 {
     play_stories(broken, ROW_COUNT(broken));
 }
-END_TEST
 
-START_TEST(listings_and_times_decide_if_the_lineage_proves_nothing)
+TEST(listings_and_times_decide_if_the_lineage_proves_nothing)
 {
     play_stories(unknown, ROW_COUNT(unknown));
 }
-END_TEST
 
-START_TEST(a_rollback_of_both_machines_destroys_no_copy)
+TEST(a_rollback_of_both_machines_destroys_no_copy)
 {
     play_stories(reboots, ROW_COUNT(reboots));
 }
-END_TEST
 
-START_TEST(the_operator_can_override_the_protection)
+TEST(the_operator_can_override_the_protection)
 {
     play_stories(options, ROW_COUNT(options));
 }
-END_TEST
 
 /* rclone can copy a VERBATIM key by its name, an ENCODED key only in a comparison, and an
  * IMPOSSIBLE key not at all. A FOLDER or a key OUTSIDE any bucket needs no copy. */
-START_TEST(keys_are_classified_by_what_rclone_can_do)
+TEST(keys_are_classified_by_what_rclone_can_do)
 {
     static const struct {
         const char *name;
@@ -825,19 +806,8 @@ START_TEST(keys_are_classified_by_what_rclone_can_do)
         ck_row(source_classify(&prefix, row->rest, row->size) == row->kind);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_copy_follows_every_change_while_the_lineage_is_unbroken,
-                                  a_failed_request_or_transfer_holds_the_copy_back,
-                                  a_store_that_may_have_lost_changes_destroys_no_copy,
-                                  listings_and_times_decide_if_the_lineage_proves_nothing,
-                                  a_rollback_of_both_machines_destroys_no_copy,
-                                  the_operator_can_override_the_protection,
-                                  keys_are_classified_by_what_rclone_can_do,
-                                  NULL};
-    Suite *suite = suite_create("tool_follow");
-    (void)suite_case(suite, "follow", tests);
-    return suite_run(suite);
+    return run_tests();
 }

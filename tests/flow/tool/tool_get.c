@@ -82,31 +82,28 @@ static void write_old(void)
     (void)close(fd);
 }
 
-START_TEST(the_first_copy_will_do)
+TEST(the_first_copy_will_do)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
     write_old();
     ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
-END_TEST
 
-START_TEST(a_missing_copy_is_passed_over)
+TEST(a_missing_copy_is_passed_over)
 {
     (void)fake_copy("b:1/sv01", "/k", 0, 5, NULL, "");
     ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
-END_TEST
 
-START_TEST(a_volume_that_is_down_is_passed_over)
+TEST(a_volume_that_is_down_is_passed_over)
 {
     fake_servers[1] = "nobody:1";
     (void)fake_copy("b:1/sv01", "/k", 0, 5, NULL, "");
     ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
-END_TEST
 
 static char md5_field[64];
 
@@ -118,7 +115,7 @@ static void with_md5(const char *md5)
     fake_find("GET", "http://m:1/k?avoid=a%3A1/sv00")->fields[1] = md5_field;
 }
 
-START_TEST(a_damaged_copy_is_passed_over)
+TEST(a_damaged_copy_is_passed_over)
 {
     /* The command hashes the bytes that it reads, and ignores the MD5 that the volume reports. */
     with_md5(MD5_X);
@@ -127,9 +124,8 @@ START_TEST(a_damaged_copy_is_passed_over)
     ck_assert_int_eq(get(), EXIT_OK);
     check_file("xxxxx");
 }
-END_TEST
 
-START_TEST(where_no_copy_will_do_the_file_stays_as_it_was)
+TEST(where_no_copy_will_do_the_file_stays_as_it_was)
 {
     with_md5(MD5_A);
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
@@ -138,26 +134,15 @@ START_TEST(where_no_copy_will_do_the_file_stays_as_it_was)
     ck_assert_int_eq(get(), EXIT_FAILED);
     check_file("old");
 }
-END_TEST
 
-START_TEST(a_key_that_is_not_there)
+TEST(a_key_that_is_not_there)
 {
     (void)fake_method("GET", "http://m:1/k?redirect", 404, NULL);
     ck_assert_int_eq(get(), EXIT_FAILED);
     ck_assert_uint_eq(count_files(), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_first_copy_will_do,
-                                  a_missing_copy_is_passed_over,
-                                  a_volume_that_is_down_is_passed_over,
-                                  a_damaged_copy_is_passed_over,
-                                  where_no_copy_will_do_the_file_stays_as_it_was,
-                                  a_key_that_is_not_there,
-                                  NULL};
-    Suite *suite = suite_create("tool/get");
-    tcase_add_checked_fixture(suite_case(suite, "get", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -98,9 +98,11 @@ static void setup(void)
     answer("POST", "http://m:1/admin/drain", 200, "it begins\n");
     answer("POST", "http://m:1/admin/drain?stop", 200, "it stays\n");
     answer("POST", "http://a:1/admin/scrub", 200, "{\"running\":true}");
-    (void)fake_answer("http://m:1/admin/volumes", 200,
-                      "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"draining\",\"kind\":\"larder\"},"
-                      "{\"name\":\"b:1\",\"state\":\"up\",\"kind\":\"plain\"}]}");
+    (void)fake_answer(
+        "http://m:1/admin/volumes", 200,
+        "{\"volumes\":[{\"name\":\"a:1\",\"check_age_ms\":0,\"state\":\"draining\",\"kind\":"
+        "\"larder\"},"
+        "{\"name\":\"b:1\",\"check_age_ms\":0,\"state\":\"up\",\"kind\":\"plain\"}]}");
 }
 
 static void teardown(void)
@@ -115,7 +117,7 @@ static unsigned posts(const char *url)
 
 /* --- drain --- */
 
-START_TEST(drain_waits_until_it_is_empty)
+TEST(drain_waits_until_it_is_empty)
 {
     master.keys = 5;
     master.keys_shrink = 2;
@@ -123,9 +125,8 @@ START_TEST(drain_waits_until_it_is_empty)
     ck_assert_uint_eq(posts("http://m:1/admin/drain"), 1);
     ck_assert_uint_eq(master.keys, 0);
 }
-END_TEST
 
-START_TEST(drain_does_not_wait)
+TEST(drain_does_not_wait)
 {
     master.keys = 5;
     ck_assert_int_eq(fake_run(drain_run, "-m m:1 --no-wait http://a:1/"), EXIT_OK);
@@ -134,18 +135,16 @@ START_TEST(drain_does_not_wait)
     ck_assert_uint_eq(posts("http://m:1/admin/drain?stop"), 1);
     ck_assert_uint_eq(posts("http://m:1/admin/drain"), 1);
 }
-END_TEST
 
-START_TEST(drain_tells_of_keys_that_cannot_be_moved)
+TEST(drain_tells_of_keys_that_cannot_be_moved)
 {
     master.keys = 5;
     master.queue = 5;
     ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait --patience 500ms a:1"), EXIT_FAILED);
 }
-END_TEST
 
 /* The master's sweep skips a key that is being written, so the command asks for another sweep. */
-START_TEST(drain_has_the_master_look_again)
+TEST(drain_has_the_master_look_again)
 {
     master.keys = 5;
     master.keys_shrink = 5;
@@ -153,9 +152,8 @@ START_TEST(drain_has_the_master_look_again)
     ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_OK);
     ck_assert_uint_ge(posts("http://m:1/admin/repair"), 1);
 }
-END_TEST
 
-START_TEST(drain_of_nothing)
+TEST(drain_of_nothing)
 {
     answer("POST", "http://m:1/admin/drain", 404, "");
     ck_assert_int_eq(fake_run(drain_run, "-m m:1 --wait a:1"), EXIT_FAILED);
@@ -163,19 +161,20 @@ START_TEST(drain_of_nothing)
     ck_assert_int_eq(fake_run(drain_run, "-m m:1"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(drain_run, "-m n:1 a:1"), EXIT_FAILED);
 }
-END_TEST
 
 /* --- Adding and removing volumes --- */
 
-START_TEST(an_ambiguous_name_changes_nothing)
+TEST(an_ambiguous_name_changes_nothing)
 {
     (void)fake_answer("http://m:1/admin/keys?limit=1000&start=/", 200,
                       "{\"next\":\"\",\"records\":[]}");
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
-    (void)fake_answer("http://m:1/admin/volumes", 200,
-                      "{\"volumes\":[{\"name\":\"a:1\",\"host\":\"twin\",\"dir\":\"/d/volume\"},"
-                      "{\"name\":\"a:2\",\"host\":\"twin\",\"dir\":\"/e/volume\"},"
-                      "{\"name\":\"[::1]:1\",\"host\":\"twin\",\"dir\":\"/d/volume\"}]}");
+    (void)fake_answer(
+        "http://m:1/admin/volumes", 200,
+        "{\"volumes\":[{\"name\":\"a:1\",\"check_age_ms\":0,\"host\":\"twin\",\"dir\":\"/d/"
+        "volume\"},"
+        "{\"name\":\"a:2\",\"check_age_ms\":0,\"host\":\"twin\",\"dir\":\"/e/volume\"},"
+        "{\"name\":\"[::1]:1\",\"check_age_ms\":0,\"host\":\"twin\",\"dir\":\"/d/volume\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost /d"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost twin:/d"), EXIT_TROUBLE);
@@ -185,15 +184,15 @@ START_TEST(an_ambiguous_name_changes_nothing)
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 3);
 
-    (void)fake_answer("http://m:1/admin/volumes", 200,
-                      "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"up\",\"dir\":\"/d\"},"
-                      "{\"name\":\"b:1\",\"state\":\"down\",\"dir\":\"\"}]}");
+    (void)fake_answer(
+        "http://m:1/admin/volumes", 200,
+        "{\"volumes\":[{\"name\":\"a:1\",\"check_age_ms\":0,\"state\":\"up\",\"dir\":\"/d\"},"
+        "{\"name\":\"b:1\",\"check_age_ms\":0,\"state\":\"down\",\"dir\":\"\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost /d"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a:/d"), EXIT_OK);
 }
-END_TEST
 
-START_TEST(a_volume_with_keys_is_not_removed)
+TEST(a_volume_with_keys_is_not_removed)
 {
     answer("POST", "http://m:1/admin/remove-volume", 409, "5 keys still have a copy there\n");
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
@@ -206,21 +205,19 @@ START_TEST(a_volume_with_keys_is_not_removed)
                       "{\"next\":\"\",\"records\":[]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --lost a:1"), EXIT_OK);
 }
-END_TEST
 
-START_TEST(an_uncounted_loss_needs_allow_loss)
+TEST(an_uncounted_loss_needs_allow_loss)
 {
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
     (void)fake_answer("http://m:1/admin/volumes", 200,
-                      "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"down\"}]}");
+                      "{\"volumes\":[{\"name\":\"a:1\",\"check_age_ms\":0,\"state\":\"down\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --lost a:1"), EXIT_FAILED);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a:1"), EXIT_FAILED);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --allow-loss --lost a:1"), EXIT_OK);
 }
-END_TEST
 
-START_TEST(a_replaced_volume_is_accepted)
+TEST(a_replaced_volume_is_accepted)
 {
     answer("POST", "http://m:1/admin/add-volume", 200, "it was there\n");
     answer("POST", "http://m:1/admin/add-volume?replace", 200, "accepted\n");
@@ -229,11 +226,10 @@ START_TEST(a_replaced_volume_is_accepted)
     ck_assert_int_eq(fake_run(add_volume_run, "-m m:1 --replace a:1"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/add-volume"), 1);
 }
-END_TEST
 
 /* --- repair --- */
 
-START_TEST(repair_waits_for_sweep_and_queue)
+TEST(repair_waits_for_sweep_and_queue)
 {
     master.sweeps_left = 2;
     master.queue = 3;
@@ -242,10 +238,9 @@ START_TEST(repair_waits_for_sweep_and_queue)
     ck_assert_uint_eq(posts("http://m:1/admin/repair"), 1);
     ck_assert_uint_eq(master.queue, 0); /* The command did not trust the 0 of the first rounds. */
 }
-END_TEST
 
 /* A follower knows nothing of the repair queue, so the command asks the leader. */
-START_TEST(repair_waits_for_the_master_that_writes)
+TEST(repair_waits_for_the_master_that_writes)
 {
     fake_server("n:1");
     (void)fake_answer("http://n:1/admin/status", 200,
@@ -257,10 +252,9 @@ START_TEST(repair_waits_for_the_master_that_writes)
     ck_assert_int_eq(fake_run(repair_run, "-m n:1 --wait"), EXIT_OK);
     ck_assert_uint_eq(master.queue, 0);
 }
-END_TEST
 
 /* The queue stays the same for longer than --patience, but within a single round. */
-START_TEST(repair_waits_for_large_values)
+TEST(repair_waits_for_large_values)
 {
     master.queue = 2;
     master.queue_shrinks = 1;
@@ -268,9 +262,8 @@ START_TEST(repair_waits_for_large_values)
     ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait --patience 700ms"), EXIT_OK);
     ck_assert_uint_eq(master.queue, 0);
 }
-END_TEST
 
-START_TEST(repair_gives_up)
+TEST(repair_gives_up)
 {
     master.queue = 3;
     ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait --patience 500ms"), EXIT_FAILED);
@@ -278,11 +271,10 @@ START_TEST(repair_gives_up)
     answer("POST", "http://m:1/admin/repair", 404, "");
     ck_assert_int_eq(fake_run(repair_run, "-m m:1 --wait"), EXIT_FAILED);
 }
-END_TEST
 
 /* --- scrub --- */
 
-START_TEST(scrub_of_all)
+TEST(scrub_of_all)
 {
     master.volume_left = 2;
     master.audits_left = 2;
@@ -292,10 +284,9 @@ START_TEST(scrub_of_all)
     ck_assert_uint_eq(master.volume_left, 0);
     ck_assert_uint_eq(master.audits_left, 0);
 }
-END_TEST
 
 /* The restarted master shows no audit, although the requested one has not finished. */
-START_TEST(scrub_is_requested_again_after_a_restart)
+TEST(scrub_is_requested_again_after_a_restart)
 {
     master.rounds = 3;
     master.slow = 2;
@@ -303,9 +294,8 @@ START_TEST(scrub_is_requested_again_after_a_restart)
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait --master-only"), EXIT_OK);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 2);
 }
-END_TEST
 
-START_TEST(scrub_of_one_part)
+TEST(scrub_of_one_part)
 {
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait --master-only"), EXIT_OK);
     ck_assert_uint_eq(posts("http://a:1/admin/scrub"), 0);
@@ -316,62 +306,36 @@ START_TEST(scrub_of_one_part)
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --volumes-only --master-only"), EXIT_TROUBLE);
     ck_assert_int_eq(fake_run(scrub_run, "-m n:1 --wait"), EXIT_TROUBLE);
 }
-END_TEST
 
 /* A volume has found a corrupt replica, but no master knows of it. */
-START_TEST(damage_that_nobody_repairs_is_told)
+TEST(damage_that_nobody_repairs_is_told)
 {
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait --volumes-only"), EXIT_FAILED);
     master.suspects = 1;
     master.queue = 1;
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait --patience 500ms"), EXIT_FAILED);
 }
-END_TEST
 
-START_TEST(an_older_volume_is_passed_over)
+TEST(a_volume_that_refuses_makes_the_scrub_incomplete)
 {
     answer("POST", "http://a:1/admin/scrub", 404, "");
-    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_OK);
+    ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --wait"), EXIT_TROUBLE);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
 }
-END_TEST
 
-START_TEST(a_volume_that_is_down_makes_the_scrub_incomplete)
+TEST(a_volume_that_is_down_makes_the_scrub_incomplete)
 {
-    (void)fake_answer("http://m:1/admin/volumes", 200,
-                      "{\"volumes\":[{\"name\":\"c:1\",\"state\":\"down\",\"kind\":\"larder\"},"
-                      "{\"name\":\"a:1\",\"state\":\"up\",\"kind\":\"larder\"}]}");
+    (void)fake_answer(
+        "http://m:1/admin/volumes", 200,
+        "{\"volumes\":[{\"name\":\"c:1\",\"check_age_ms\":0,\"state\":\"down\",\"kind\":\"larder\"}"
+        ","
+        "{\"name\":\"a:1\",\"check_age_ms\":0,\"state\":\"up\",\"kind\":\"larder\"}]}");
     ck_assert_int_eq(fake_run(scrub_run, "-m m:1 --no-wait"), EXIT_TROUBLE);
     ck_assert_uint_eq(posts("http://a:1/admin/scrub"), 1);
     ck_assert_uint_eq(posts("http://m:1/admin/scrub"), 1);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {drain_waits_until_it_is_empty,
-                                  drain_does_not_wait,
-                                  drain_tells_of_keys_that_cannot_be_moved,
-                                  drain_has_the_master_look_again,
-                                  drain_of_nothing,
-                                  an_ambiguous_name_changes_nothing,
-                                  a_volume_with_keys_is_not_removed,
-                                  an_uncounted_loss_needs_allow_loss,
-                                  a_replaced_volume_is_accepted,
-                                  repair_waits_for_sweep_and_queue,
-                                  repair_waits_for_the_master_that_writes,
-                                  repair_waits_for_large_values,
-                                  repair_gives_up,
-                                  scrub_of_all,
-                                  scrub_is_requested_again_after_a_restart,
-                                  scrub_of_one_part,
-                                  damage_that_nobody_repairs_is_told,
-                                  an_older_volume_is_passed_over,
-                                  a_volume_that_is_down_makes_the_scrub_incomplete,
-                                  NULL};
-    Suite *suite = suite_create("tool/healing");
-    TCase *tcase = suite_case(suite, "healing", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_set_timeout(tcase, 60);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

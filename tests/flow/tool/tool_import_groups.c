@@ -16,7 +16,7 @@
 #define FILE_GROUP_G(status, member, policies)                                                     \
     .groups = GROUP("g", status, member), .group_policies = POLICIES_OF("g", policies)
 
-START_TEST(a_user_is_created_together_with_its_memberships)
+TEST(a_user_is_created_together_with_its_memberships)
 {
     static const struct row rows[] = {
         {.name = "two groups",
@@ -63,9 +63,8 @@ START_TEST(a_user_is_created_together_with_its_memberships)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(members_get_the_policies_of_an_enabled_group_that_cannot_be_created)
+TEST(members_get_the_policies_of_an_enabled_group_that_cannot_be_created)
 {
     static const struct row rows[] = {
         {.name = "an invalid name",
@@ -100,9 +99,8 @@ START_TEST(members_get_the_policies_of_an_enabled_group_that_cannot_be_created)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_user_does_not_join_a_group_that_is_different_in_larder)
+TEST(a_user_does_not_join_a_group_that_is_different_in_larder)
 {
     static const struct row rows[] = {
         {.name = "more policies in larder",
@@ -140,13 +138,12 @@ START_TEST(a_user_does_not_join_a_group_that_is_different_in_larder)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
 /* The group g has the policy p and the same status on both sides. On MinIO, it has this member. */
 #define G_ON_BOTH_SIDES(status, member)                                                            \
     ANN_P_AND_Q, FILE_GROUP_G(status, member, "p"), .old_groups = OLD_GROUP(status, "'p'")
 
-START_TEST(a_repeated_import_gives_no_member_more)
+TEST(a_repeated_import_gives_no_member_more)
 {
     static const struct row rows[] = {
         {.name = "no change",
@@ -200,22 +197,31 @@ START_TEST(a_repeated_import_gives_no_member_more)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_user_with_copies_of_a_groups_policies_joins_it_only_if_no_permission_changes)
+TEST(a_user_with_copies_of_a_groups_policies_joins_it_only_if_no_permission_changes)
 {
     static const struct row rows[] = {
         {.name = "copies",
-         .requests = "add ann +p +q; update ann +q in g",
-         G_ON_BOTH_SIDES("enabled", "ann"),
+         .requests = "add g +p; add ann +p +q; update ann +q in g",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p"),
+         .old_groups = "",
          .user_policies = POLICIES_OF("ann", "q"),
          .old_keys = KEY("ann", "'policies':['p','q']")},
         {.name = "copies in a dry run",
          .requests = "",
-         G_ON_BOTH_SIDES("enabled", "ann"),
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p"),
+         .old_groups = "",
          .is_dry_run = true,
          .old_keys = KEY("ann", "'policies':['p']"),
          .says = "joins its groups"},
+        {.name = "a user who was taken out of the group, and also has its policy",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .user_policies = POLICIES_OF("ann", "p"),
+         .old_keys = KEY("ann", "'policies':['p']"),
+         .error = "has different rights"},
         {.name = "a former member's copies",
          .requests = "",
          G_ON_BOTH_SIDES("enabled", "bob"),
@@ -231,10 +237,58 @@ START_TEST(a_user_with_copies_of_a_groups_policies_joins_it_only_if_no_permissio
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
+
+/* On MinIO, ann is in the group g, which has the policy p. The store has none of them. */
+#define ANN_IN_G_WITH_P                                                                            \
+    .policies = "'p':" READING, .users = ANN, FILE_GROUP_G("enabled", "ann", "p"), .old_groups = ""
+
+TEST(a_removed_name_is_not_created_again)
+{
+    static const struct row rows[] = {
+        {.name = "a policy",
+         .requests = "add ann",
+         ANN_IN_G_WITH_P,
+         .removed = "'policy#p'",
+         .error = "policy 'p': it was removed from larder"},
+        {.name = "a policy with a Deny gets no placeholder",
+         .requests = "",
+         .policies = "'p':" DENYING,
+         .removed = "'policy#p'",
+         .error = "policy 'p': it was removed from larder"},
+        {.name = "a group, whose member must not get its policies instead",
+         .requests = "add p (read)",
+         ANN_IN_G_WITH_P,
+         .removed = "'policy#group#g'",
+         .error = "group 'g': it was removed from larder"},
+        {.name = "the same names of other kinds",
+         .requests = "add p (read); add g +p; add ann in g",
+         ANN_IN_G_WITH_P,
+         .removed = "'p','policy#g','policy#group#ann'"},
+        {.name = "the store has forgotten some removals",
+         .requests = "",
+         ANN_IN_G_WITH_P,
+         .has_forgotten = true,
+         .error = "--add-missing-users"},
+        {.name = "the store has forgotten some removals, but lacks nothing",
+         .requests = "add ann in g",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .old_keys = OLD_MEMBER,
+         .has_forgotten = true},
+        {.name = "the option creates only what is not known to be removed",
+         .requests = "add p (read); add g +p",
+         ANN_IN_G_WITH_P,
+         .removed = "'ann'",
+         .has_forgotten = true,
+         .adds_missing = true,
+         .error = "user 'ann': it was removed from larder"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
 
 /* A user can be in at most 32 groups. */
-START_TEST(a_user_in_too_many_groups_gets_their_policies)
+TEST(a_user_in_too_many_groups_gets_their_policies)
 {
     enum { GROUPS = 33 };
     SCOPED_BUF groups = BUF_INIT;
@@ -255,19 +309,8 @@ START_TEST(a_user_in_too_many_groups_gets_their_policies)
                                    .requests = expected.data,
                                    .says = "joins none"});
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_user_is_created_together_with_its_memberships,
-        members_get_the_policies_of_an_enabled_group_that_cannot_be_created,
-        a_user_does_not_join_a_group_that_is_different_in_larder,
-        a_repeated_import_gives_no_member_more,
-        a_user_with_copies_of_a_groups_policies_joins_it_only_if_no_permission_changes,
-        a_user_in_too_many_groups_gets_their_policies,
-        NULL};
-    Suite *suite = suite_create("tool_import_groups");
-    suite_case(suite, "tool_import_groups", tests);
-    return suite_run(suite);
+    return run_tests();
 }

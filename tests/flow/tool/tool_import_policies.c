@@ -7,6 +7,7 @@
  */
 #include "common/format/xml.h"
 #include "tests/unit/policy_fixture.h"
+#include "tools/larder/import/bucket.h"
 #include "tools/larder/import/digest.h"
 #include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
@@ -28,12 +29,14 @@ struct row {
     /* Each policy is a list of statements, or "" for no policy. */
     const char *source;
     const char *before;
-    const char *imported; /* What the bucket's record says that an import has left, or NULL. */
+    const char *imported; /* What the record says that an import has left, if it is not `before`. */
+    enum record_past unrecorded; /* If this is set, the record has this past, and no policy. */
     bool is_from_aws;
     int source_status;     /* If this is set, reading the source's policy fails with it. */
     int put_status;        /* If this is set, the first change of larder's policy fails with it. */
     bool is_in_use;        /* larder's bucket has objects. */
     bool has_only_imports; /* All of those objects were imported. */
+    bool has_own_objects;  /* Some were written in larder since the last import. */
 
     /* The options. */
     bool replaces_settings;
@@ -54,6 +57,12 @@ static struct buf stored; /* larder's policy. */
 
 FAKE(void, history_begin, struct import_job *job UNUSED)
 {
+}
+
+FAKE(bool, import_find_own_objects, struct import_job *job)
+{
+    job->import->record.has_own_objects = current.has_own_objects;
+    return true;
 }
 
 /* import_and_check() has filled in the record already. */
@@ -131,12 +140,17 @@ static void expect_stored(const char *statements)
                   current.name, buf_text(&stored));
 }
 
-static uint64_t digest_of(const char *statements)
+static void fill_record(struct import *import, const struct row *row)
 {
+    import->record.past = row->unrecorded ? row->unrecorded : PAST_RECORDED;
+    if (row->unrecorded)
+        return;
+
     SCOPED_BUF policy = BUF_INIT;
+    const char *statements = or_else(row->imported, row->before);
     if (*statements)
         add_policy(&policy, statements);
-    return import_digest(&policy);
+    import_remember(import, RECORD_POLICY, &policy, &policy);
 }
 
 /* Runs an import for the row, and checks larder's policy, the counts and the omissions. */
@@ -154,8 +168,7 @@ static void import_and_check(void (*run)(struct import_job *job), struct row row
     current = row;
     if (*row.before)
         add_policy(&stored, row.before);
-    if (row.imported)
-        import.record.fields[RECORD_POLICY] = digest_of(row.imported);
+    fill_record(&import, &row);
 
     run(&job);
 
@@ -186,7 +199,7 @@ static void import_everything(struct import_job *job)
     ck_assert_msg(ok || current.errors, "%s", current.name);
 }
 
-START_TEST(an_import_opens_no_bucket_unasked)
+TEST(an_import_opens_no_bucket_unasked)
 {
     static const struct row rows[] = {
         {.name = "an Allow",
@@ -261,9 +274,8 @@ START_TEST(an_import_opens_no_bucket_unasked)
     FOR_EACH (row, rows)
         import_and_check(import_everything, *row);
 }
-END_TEST
 
-START_TEST(larders_policy_stays_if_the_source_cannot_report_a_policy)
+TEST(larders_policy_stays_if_the_source_cannot_report_a_policy)
 {
     static const struct row rows[] = {
         {.name = "a source without policies",
@@ -292,9 +304,8 @@ START_TEST(larders_policy_stays_if_the_source_cannot_report_a_policy)
     FOR_EACH (row, rows)
         import_and_check(import_everything, *row);
 }
-END_TEST
 
-START_TEST(a_policy_about_addresses_is_withheld_unless_they_are_trusted)
+TEST(a_policy_about_addresses_is_withheld_unless_they_are_trusted)
 {
     static const struct row rows[] = {
         {.name = "addresses",
@@ -314,9 +325,8 @@ START_TEST(a_policy_about_addresses_is_withheld_unless_they_are_trusted)
     FOR_EACH (row, rows)
         import_and_check(import_everything, *row);
 }
-END_TEST
 
-START_TEST(the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy)
+TEST(the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy)
 {
     static const struct row rows[] = {
         {.name = "a refused Allow",
@@ -338,9 +348,8 @@ START_TEST(the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy
     FOR_EACH (row, rows)
         import_and_check(import_everything, *row);
 }
-END_TEST
 
-START_TEST(an_outage_or_a_malformed_policy_changes_nothing)
+TEST(an_outage_or_a_malformed_policy_changes_nothing)
 {
     static const struct row rows[] = {
         {.name = "an outage of larder",
@@ -361,7 +370,6 @@ START_TEST(an_outage_or_a_malformed_policy_changes_nothing)
     FOR_EACH (row, rows)
         import_and_check(import_everything, *row);
 }
-END_TEST
 
 static void import_only_policy(struct import_job *job)
 {
@@ -369,8 +377,8 @@ static void import_only_policy(struct import_job *job)
 }
 
 /* --bucket-policies-only replaces a policy that is a verbatim copy of the source's. Any other
- * policy may have been changed on purpose, so it is kept except with `replaces_settings`. */
-START_TEST(only_an_untranslated_copy_is_corrected)
+ * imported policy is kept except with `replaces_settings`. */
+TEST(only_an_untranslated_copy_is_corrected)
 {
     static const struct row rows[] = {
         {.name = "a copy in another order",
@@ -417,6 +425,18 @@ START_TEST(only_an_untranslated_copy_is_corrected)
          .before = DENY_WRITES,
          .after = ALLOW_READS,
          .replaces_settings = true},
+        {.name = "a copy without a record",
+         .source = DENY_WRITES,
+         .unrecorded = PAST_UNRECORDED,
+         .before = DENY_WRITES,
+         .after = DENY_UNSIGNED_WRITES},
+        {.name = "a closed bucket without a record",
+         .source = ALLOW_READS,
+         .unrecorded = PAST_UNRECORDED,
+         .before = "",
+         .after = "",
+         .replaces_settings = true,
+         .kept = 1},
         {.name = "a source without policies",
          .source = "",
          .before = DENY_WRITES,
@@ -435,9 +455,8 @@ START_TEST(only_an_untranslated_copy_is_corrected)
     FOR_EACH (row, rows)
         import_and_check(import_only_policy, *row);
 }
-END_TEST
 
-START_TEST(a_change_in_larder_is_undone_only_with_overwrite_settings)
+TEST(a_change_in_larder_is_undone_only_with_overwrite_settings)
 {
     static const struct row rows[] = {
         {.name = "a closed bucket that has only imported objects",
@@ -474,6 +493,87 @@ START_TEST(a_change_in_larder_is_undone_only_with_overwrite_settings)
          .before = ALLOW_ONE_KEY,
          .after = ALLOW_ONE_KEY,
          .replaces_settings = true},
+        {.name = "a policy that was set before the first import",
+         .source = ALLOW_READS,
+         .unrecorded = PAST_RECORDED,
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "the same, if the source has none",
+         .source = "",
+         .unrecorded = PAST_RECORDED,
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .replaces_settings = true,
+         .omits = "--overwrite-settings"},
+        {.name = "a bucket that may have been closed after an unrecorded import",
+         .source = ALLOW_READS,
+         .unrecorded = PAST_JOURNALED,
+         .before = "",
+         .after = "",
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a bucket that the source may have closed after an unrecorded import",
+         .source = "",
+         .unrecorded = PAST_JOURNALED,
+         .before = ALLOW_READS,
+         .after = ALLOW_READS,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a private bucket with objects of its own",
+         .source = ALLOW_READS,
+         .before = "",
+         .after = "",
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a further Allow for such a bucket",
+         .source = ALLOW_ONE_KEY ALLOW_READS,
+         .before = ALLOW_ONE_KEY,
+         .after = ALLOW_ONE_KEY,
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a changed Allow of such a bucket",
+         .source = ALLOW_ONE_KEY,
+         .before = ALLOW_READS,
+         .after = "",
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a new Deny for such a bucket",
+         .source = ALLOW_READS DENY_WRITES,
+         .before = ALLOW_READS,
+         .after = ALLOW_READS DENY_UNSIGNED_WRITES,
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true},
+        {.name = "a removed Deny of such a bucket",
+         .source = "",
+         .before = DENY_UNSIGNED_WRITES,
+         .after = DENY_UNSIGNED_WRITES,
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a removed Allow of such a bucket",
+         .source = "",
+         .before = ALLOW_READS,
+         .after = "",
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true},
+        {.name = "an untranslated copy in such a bucket",
+         .source = DENY_WRITES,
+         .before = DENY_WRITES,
+         .after = DENY_UNSIGNED_WRITES,
+         .is_in_use = true,
+         .has_own_objects = true,
+         .replaces_settings = true},
         {.name = "a closed bucket that the user wants to reopen",
          .source = ALLOW_READS,
          .imported = ALLOW_READS,
@@ -485,20 +585,8 @@ START_TEST(a_change_in_larder_is_undone_only_with_overwrite_settings)
     FOR_EACH (row, rows)
         import_and_check(import_everything, *row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_import_opens_no_bucket_unasked,
-        larders_policy_stays_if_the_source_cannot_report_a_policy,
-        a_policy_about_addresses_is_withheld_unless_they_are_trusted,
-        the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy,
-        an_outage_or_a_malformed_policy_changes_nothing,
-        only_an_untranslated_copy_is_corrected,
-        a_change_in_larder_is_undone_only_with_overwrite_settings,
-        NULL};
-    Suite *suite = suite_create("tool_import_policies");
-    suite_case(suite, "import_policies", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -15,7 +15,7 @@
 #define JOB_OF_ANN(policy) .users = ANN, .service_accounts = SERVICE_ACCOUNT("ann", policy)
 #define ADDS_ANN_AND_JOB   "add ann; add job of ann"
 
-START_TEST(a_service_account_keeps_its_parent_and_its_policy)
+TEST(a_service_account_keeps_its_parent_and_its_policy)
 {
     static const struct row rows[] = {
         {.name = "no policy",
@@ -48,9 +48,8 @@ START_TEST(a_service_account_keeps_its_parent_and_its_policy)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(an_expiry_is_converted_to_utc_and_an_unclear_expiry_is_refused)
+TEST(an_expiry_is_converted_to_utc_and_an_unclear_expiry_is_refused)
 {
     static const struct row rows[] = {
         {.name = "an expiry",
@@ -76,9 +75,8 @@ START_TEST(an_expiry_is_converted_to_utc_and_an_unclear_expiry_is_refused)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_service_account_of_an_external_identity_is_not_imported)
+TEST(a_service_account_of_an_external_identity_is_not_imported)
 {
     static const struct row rows[] = {
         {.name = "ldapUser",
@@ -110,9 +108,8 @@ START_TEST(a_service_account_of_an_external_identity_is_not_imported)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(an_existing_service_account_must_have_the_same_permissions)
+TEST(an_existing_service_account_must_have_the_same_permissions)
 {
     static const struct row rows[] = {
         {.name = "the same account",
@@ -144,9 +141,8 @@ START_TEST(an_existing_service_account_must_have_the_same_permissions)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(the_parent_of_a_service_account_must_be_an_imported_user)
+TEST(the_parent_of_a_service_account_must_be_an_imported_user)
 {
     static const struct row rows[] = {
         {.name = "a deleted parent",
@@ -165,9 +161,8 @@ START_TEST(the_parent_of_a_service_account_must_be_an_imported_user)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_service_account_of_root_gets_a_manager_as_its_parent_if_the_choice_is_clear)
+TEST(a_service_account_of_root_gets_a_manager_as_its_parent_if_the_choice_is_clear)
 {
     static const struct row rows[] = {
         {.name = "root's name",
@@ -197,19 +192,8 @@ START_TEST(a_service_account_of_root_gets_a_manager_as_its_parent_if_the_choice_
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_service_account_keeps_its_parent_and_its_policy,
-        an_expiry_is_converted_to_utc_and_an_unclear_expiry_is_refused,
-        a_service_account_of_an_external_identity_is_not_imported,
-        an_existing_service_account_must_have_the_same_permissions,
-        the_parent_of_a_service_account_must_be_an_imported_user,
-        a_service_account_of_root_gets_a_manager_as_its_parent_if_the_choice_is_clear,
-        NULL};
-    Suite *suite = suite_create("tool_import_service_accounts");
-    suite_case(suite, "tool_import_service_accounts", tests);
-    return suite_run(suite);
+    return run_tests();
 }

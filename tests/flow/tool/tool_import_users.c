@@ -10,7 +10,7 @@
  */
 #include "tests/flow/tool/import_users_fixture.h"
 
-START_TEST(a_policy_is_added_unless_its_name_has_another_meaning_in_larder)
+TEST(a_policy_is_added_unless_its_name_has_another_meaning_in_larder)
 {
     static const struct row rows[] = {
         {.name = "a Deny comes first",
@@ -44,9 +44,8 @@ START_TEST(a_policy_is_added_unless_its_name_has_another_meaning_in_larder)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(an_unenforceable_policy_becomes_a_placeholder_that_denies_everything)
+TEST(an_unenforceable_policy_becomes_a_placeholder_that_denies_everything)
 {
     static const struct row rows[] = {
         {.name = "an unenforceable policy",
@@ -78,9 +77,8 @@ START_TEST(an_unenforceable_policy_becomes_a_placeholder_that_denies_everything)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_built_in_policy_is_replaced_only_if_nothing_uses_it)
+TEST(a_built_in_policy_is_replaced_only_if_nothing_uses_it)
 {
     static const struct row rows[] = {
         {.name = "another built-in",
@@ -108,9 +106,8 @@ START_TEST(a_built_in_policy_is_replaced_only_if_nothing_uses_it)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(the_import_stops_if_the_master_does_not_settle_a_policy)
+TEST(the_import_stops_if_the_master_does_not_settle_a_policy)
 {
     static const struct row rows[] = {
         {.name = "a name that was just taken",
@@ -128,9 +125,8 @@ START_TEST(the_import_stops_if_the_master_does_not_settle_a_policy)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(conditions_on_addresses_need_trust_source_ip)
+TEST(conditions_on_addresses_need_trust_source_ip)
 {
     static const struct row rows[] = {
         {.name = "addresses",
@@ -151,31 +147,31 @@ START_TEST(conditions_on_addresses_need_trust_source_ip)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_user_gets_all_of_its_policies_or_none)
+TEST(a_user_gets_all_of_its_policies_or_none)
 {
     static const struct row rows[] = {
         {.name = "its own",
          .requests = "add ann +q +p",
          ANN_P_AND_Q,
          .user_policies = POLICIES_OF("ann", "q,,p,q")},
+        /* larder cannot store a group whose name has a space, so its members get its policies. */
         {.name = "its groups",
          .requests = "add ann +p +q",
          ANN_P_AND_Q,
-         .groups = GROUP("g", "enabled", "ann") "," GROUP("h", "enabled", "ann"),
-         .group_policies = POLICIES_OF("g", "p") "," POLICIES_OF("h", "q")},
+         .groups = GROUP("g 1", "enabled", "ann") "," GROUP("h 1", "enabled", "ann"),
+         .group_policies = POLICIES_OF("g 1", "p") "," POLICIES_OF("h 1", "q")},
         {.name = "another's group",
          .requests = "add ann",
          ANN_P_AND_Q,
-         .groups = GROUP("g", "disabled", "anna"),
-         .group_policies = POLICIES_OF("g", "p")},
+         .groups = GROUP("g 1", "disabled", "anna"),
+         .group_policies = POLICIES_OF("g 1", "p")},
         {.name = "a disabled group",
          .requests = "add ann",
          ANN_P_AND_Q,
          .user_policies = POLICIES_OF("ann", "p"),
-         .groups = GROUP("g", "disabled", "ann") "," GROUP("h", "enabled", "ann"),
-         .error = "'g' is disabled"},
+         .groups = GROUP("g 1", "disabled", "ann") "," GROUP("h 1", "enabled", "ann"),
+         .error = "'g 1' is disabled"},
         {.name = "a missing policy",
          .requests = "add ann",
          ANN_P_AND_Q,
@@ -192,9 +188,8 @@ START_TEST(a_user_gets_all_of_its_policies_or_none)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_disabled_user_stays_disabled_and_an_invalid_user_is_reported)
+TEST(a_disabled_user_stays_disabled_and_an_invalid_user_is_reported)
 {
     static const struct row rows[] = {
         {.name = "a disabled user",
@@ -223,9 +218,8 @@ START_TEST(a_disabled_user_stays_disabled_and_an_invalid_user_is_reported)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(an_existing_access_key_is_compared_and_gains_nothing)
+TEST(an_existing_access_key_is_compared_and_gains_nothing)
 {
     static const struct row rows[] = {
         {.name = "the same user",
@@ -269,9 +263,8 @@ START_TEST(an_existing_access_key_is_compared_and_gains_nothing)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(users_of_an_external_directory_are_not_imported)
+TEST(users_of_an_external_directory_are_not_imported)
 {
     static const struct row rows[] = {
         {.name = "an LDAP user",
@@ -288,9 +281,8 @@ START_TEST(users_of_an_external_directory_are_not_imported)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_policy_that_allows_uploads_gets_a_warning_about_locks)
+TEST(a_policy_that_allows_uploads_gets_a_warning_about_locks)
 {
     static const struct row rows[] = {
         {.name = "a warning",
@@ -304,9 +296,8 @@ START_TEST(a_policy_that_allows_uploads_gets_a_warning_about_locks)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
-START_TEST(a_malformed_file_is_refused)
+TEST(a_malformed_file_is_refused)
 {
     static const struct row rows[] = {
         {.name = "members that are no list",
@@ -327,7 +318,6 @@ START_TEST(a_malformed_file_is_refused)
     FOR_EACH (row, rows)
         import_and_check(row);
 }
-END_TEST
 
 /* Makes a dry run in which ann has this many policies. `error` is NULL if it must succeed. */
 static void import_user_with_policies(int count, const char *error)
@@ -350,16 +340,15 @@ static void import_user_with_policies(int count, const char *error)
                                    .error = error});
 }
 
-START_TEST(a_user_has_at_most_32_policies)
+TEST(a_user_has_at_most_32_policies)
 {
     import_user_with_policies(32, NULL);
     import_user_with_policies(33, "more than 32");
 }
-END_TEST
 
 /* The limit is 380 KiB, and the stored policies take 370 KiB. Each of the 15 new users takes about
  * 0.4 KiB, or 0.9 KiB if its secret key consists of spaces. */
-START_TEST(the_size_limit_counts_new_and_stored_entries)
+TEST(the_size_limit_counts_new_and_stored_entries)
 {
     enum { STORED_POLICIES = 20, STORED_POLICY_BYTES = 18820, NEW_USERS = 15 };
     static const struct {
@@ -400,26 +389,8 @@ START_TEST(the_size_limit_counts_new_and_stored_entries)
                                        .error = row->error});
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_policy_is_added_unless_its_name_has_another_meaning_in_larder,
-        an_unenforceable_policy_becomes_a_placeholder_that_denies_everything,
-        a_built_in_policy_is_replaced_only_if_nothing_uses_it,
-        the_import_stops_if_the_master_does_not_settle_a_policy,
-        conditions_on_addresses_need_trust_source_ip,
-        a_user_gets_all_of_its_policies_or_none,
-        a_disabled_user_stays_disabled_and_an_invalid_user_is_reported,
-        an_existing_access_key_is_compared_and_gains_nothing,
-        users_of_an_external_directory_are_not_imported,
-        a_policy_that_allows_uploads_gets_a_warning_about_locks,
-        a_malformed_file_is_refused,
-        a_user_has_at_most_32_policies,
-        the_size_limit_counts_new_and_stored_entries,
-        NULL};
-    Suite *suite = suite_create("tool_import_users");
-    suite_case(suite, "tool_import_users", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -59,7 +59,7 @@ static bool parses(const char *members)
     return parsed;
 }
 
-START_TEST(two_files_at_one_location_are_told_apart)
+TEST(two_files_at_one_location_are_told_apart)
 {
     ck_assert(parses(valid_members));
 
@@ -70,9 +70,8 @@ START_TEST(two_files_at_one_location_are_told_apart)
     ck_assert_str_eq(record_file_md5(&info.record, info.record.labels[1]), MD5);
     ck_assert_uint_eq(info.record.garbage.list[0].label.number, 12);
 }
-END_TEST
 
-START_TEST(malformed_labels_and_manifests_are_refused)
+TEST(malformed_labels_and_manifests_are_refused)
 {
     static const struct {
         const char *name;
@@ -97,9 +96,8 @@ START_TEST(malformed_labels_and_manifests_are_refused)
     FOR_EACH (row, rows)
         ck_row(!parses(row->members));
 }
-END_TEST
 
-START_TEST(no_changed_character_gives_a_label_out_of_range)
+TEST(no_changed_character_gives_a_label_out_of_range)
 {
     unsigned accepted = 0;
     for (size_t i = 0; valid_members[i]; i++) {
@@ -119,14 +117,8 @@ START_TEST(no_changed_character_gives_a_label_out_of_range)
     }
     ck_assert_uint_gt(accepted, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {two_files_at_one_location_are_told_apart,
-                                  malformed_labels_and_manifests_are_refused,
-                                  no_changed_character_gives_a_label_out_of_range, NULL};
-    Suite *suite = suite_create("tool_info");
-    tcase_add_checked_fixture(suite_case(suite, "info", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

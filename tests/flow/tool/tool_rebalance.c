@@ -56,7 +56,7 @@ static unsigned asked(const char *url)
     return entry->requests;
 }
 
-START_TEST(only_what_stands_wrong_is_moved)
+TEST(only_what_stands_wrong_is_moved)
 {
     add_key("/right", "live", "[\"a:1\",\"b:1\"]", "[\"a:1\",\"b:1\"]");
     add_key("/wrong", "live", "[\"a:1\",\"b:1\"]", "[\"a:1\",\"c:1\"]");
@@ -78,28 +78,25 @@ START_TEST(only_what_stands_wrong_is_moved)
     ck_assert_uint_eq(asked("http://m:1/dead"), 0);
     ck_assert_uint_eq(asked("http://m:1/young"), 0);
 }
-END_TEST
 
-START_TEST(a_dry_run_moves_nothing)
+TEST(a_dry_run_moves_nothing)
 {
     add_key("/wrong", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/wrong", 204, "Larder-Moved: 10");
     ck_assert_int_eq(rebalance("--dry-run"), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/wrong"), 0);
 }
-END_TEST
 
-START_TEST(a_key_that_is_gone_is_fine)
+TEST(a_key_that_is_gone_is_fine)
 {
     add_key("/gone", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/gone", 404, NULL);
     ck_assert_int_eq(rebalance(""), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/gone"), 1);
 }
-END_TEST
 
 /* The index says that the key is in the right place, and --all makes the master check that. */
-START_TEST(all_hands_over_every_visible_key)
+TEST(all_hands_over_every_visible_key)
 {
     add_key("/right", "live", "[\"a:1\"]", "[\"a:1\"]");
     add_key("/hidden", "unlinked", "[\"a:1\"]", "[\"a:1\"]");
@@ -112,7 +109,6 @@ START_TEST(all_hands_over_every_visible_key)
     ck_assert_uint_eq(asked("http://m:1/hidden"), 1);
     ck_assert_uint_eq(asked("http://m:1/dead"), 0);
 }
-END_TEST
 
 /* The master needs a while to remove the old replicas. */
 static void work_shrinks(const char *method UNUSED, const char *url)
@@ -126,7 +122,7 @@ static void work_shrinks(const char *method UNUSED, const char *url)
     status_requests++;
 }
 
-START_TEST(what_was_moved_is_waited_for)
+TEST(what_was_moved_is_waited_for)
 {
     add_key("/right", "live", "[\"a:1\"]", "[\"a:1\"]");
     (void)fake_answer("http://m:1/admin/status", 200, "{}");
@@ -138,9 +134,8 @@ START_TEST(what_was_moved_is_waited_for)
     ck_assert_int_eq(rebalance("--wait"), EXIT_OK);
     ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
 }
-END_TEST
 
-START_TEST(a_moved_empty_object_is_waited_for)
+TEST(a_moved_empty_object_is_waited_for)
 {
     add_key("/empty", "live", "[\"a:1\"]", "[\"c:1\"]");
     fake_method("REBALANCE", "http://m:1/empty", 204, "Larder-Moved: 0")->fields[1] =
@@ -149,9 +144,8 @@ START_TEST(a_moved_empty_object_is_waited_for)
     ck_assert_int_eq(rebalance("--wait --all"), EXIT_OK);
     ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
 }
-END_TEST
 
-START_TEST(a_dropped_surplus_replica_is_waited_for)
+TEST(a_dropped_surplus_replica_is_waited_for)
 {
     add_key("/surplus", "live", "[\"c:1\",\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/surplus", 204, "Larder-Moved: 0");
@@ -163,7 +157,6 @@ START_TEST(a_dropped_surplus_replica_is_waited_for)
     ck_assert_int_eq(rebalance("--wait --all"), EXIT_OK);
     ck_assert_uint_ge(fake_find(NULL, "http://m:1/admin/status")->requests, 5);
 }
-END_TEST
 
 /* A client has locked the key during the first two attempts. */
 static void free_it_later(const char *method, const char *url)
@@ -173,7 +166,7 @@ static void free_it_later(const char *method, const char *url)
         (void)fake_method(method, url, 204, "Larder-Moved: 10");
 }
 
-START_TEST(a_key_in_use_is_tried_again)
+TEST(a_key_in_use_is_tried_again)
 {
     add_key("/busy", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/busy", 409, NULL);
@@ -181,9 +174,8 @@ START_TEST(a_key_in_use_is_tried_again)
     ck_assert_int_eq(rebalance(""), EXIT_OK);
     ck_assert_uint_eq(asked("http://m:1/busy"), 3);
 }
-END_TEST
 
-START_TEST(what_fails_is_told_and_the_others_are_moved)
+TEST(what_fails_is_told_and_the_others_are_moved)
 {
     add_key("/bad", "live", "[\"a:1\"]", "[\"c:1\"]");
     add_key("/good", "live", "[\"a:1\"]", "[\"c:1\"]");
@@ -192,18 +184,16 @@ START_TEST(what_fails_is_told_and_the_others_are_moved)
     ck_assert_int_eq(rebalance(""), EXIT_FAILED);
     ck_assert_uint_eq(asked("http://m:1/good"), 1);
 }
-END_TEST
 
 /* The key's target volume is down, so the master responds with 204 but moves nothing. */
-START_TEST(what_cannot_be_moved_now_is_told)
+TEST(what_cannot_be_moved_now_is_told)
 {
     add_key("/wrong", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/wrong", 204, "Larder-Moved: 0");
     ck_assert_int_eq(rebalance(""), EXIT_FAILED);
 }
-END_TEST
 
-START_TEST(many_keys)
+TEST(many_keys)
 {
     char key[32];
     char url[64];
@@ -221,7 +211,6 @@ START_TEST(many_keys)
         ck_assert_uint_eq(asked(url), 1);
     }
 }
-END_TEST
 
 static void master_dies(const char *method, const char *url UNUSED)
 {
@@ -229,31 +218,15 @@ static void master_dies(const char *method, const char *url UNUSED)
         fake_server_count = 0;
 }
 
-START_TEST(a_master_that_goes_away_ends_it)
+TEST(a_master_that_goes_away_ends_it)
 {
     add_key("/a", "live", "[\"a:1\"]", "[\"c:1\"]");
     (void)fake_method("REBALANCE", "http://m:1/a", 204, "Larder-Moved: 10");
     fake_before = master_dies;
     ck_assert_int_eq(rebalance(""), EXIT_TROUBLE);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_what_stands_wrong_is_moved,
-                                  a_dry_run_moves_nothing,
-                                  all_hands_over_every_visible_key,
-                                  a_moved_empty_object_is_waited_for,
-                                  what_was_moved_is_waited_for,
-                                  a_key_that_is_gone_is_fine,
-                                  a_key_in_use_is_tried_again,
-                                  what_fails_is_told_and_the_others_are_moved,
-                                  what_cannot_be_moved_now_is_told,
-                                  many_keys,
-                                  a_master_that_goes_away_ends_it,
-                                  a_dropped_surplus_replica_is_waited_for,
-                                  NULL};
-    Suite *suite = suite_create("tool/rebalance");
-    tcase_add_checked_fixture(suite_case(suite, "rebalance", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -17,7 +17,7 @@ static void check_has(const char *key, const char *piece)
     buf_free(&value);
 }
 
-START_TEST(files_become_records)
+TEST(files_become_records)
 {
     (void)fake_copy("a:1/sv03", "/one", 0, 5, NULL, "");
     (void)fake_copy("b:1/sv0A", "/one", 0, 5, NULL, "");
@@ -44,7 +44,6 @@ START_TEST(files_become_records)
     check_has("!va:1", "\"added\":");
     ck_assert_uint_eq(count_files("db"), 1); /* No temporary directory is left. */
 }
-END_TEST
 
 #define CALLED "{\"server\":\"larder-volume\",\"id\":\"%s\",\"name\":\"%s\",\"subvolumes\":{}}"
 
@@ -58,7 +57,7 @@ static void moved_volume_says(const char *name)
     (void)fake_answer("http://b:1/admin/tombstones?place=/sv01", 200, "{\"tombstones\":[]}");
 }
 
-START_TEST(a_volume_that_has_moved_keeps_its_name)
+TEST(a_volume_that_has_moved_keeps_its_name)
 {
     static const char *const later[] = {"", "d:1"};
     (void)fake_copy("a:1/sv00", "/one", 0, 5, MD5_A, "");
@@ -76,10 +75,9 @@ START_TEST(a_volume_that_has_moved_keeps_its_name)
             moved_volume_says(later[i]);
     }
 }
-END_TEST
 
 /* The volume at b:1 claims the name a:1, where another volume is running. One of them is wrong. */
-START_TEST(two_with_one_name_are_refused)
+TEST(two_with_one_name_are_refused)
 {
     char text[300];
     (void)snprintf(text, sizeof text, CALLED, MD5_B, "a:1");
@@ -88,9 +86,8 @@ START_TEST(two_with_one_name_are_refused)
     ck_assert_int_eq(rebuild(""), EXIT_TROUBLE);
     ck_assert_uint_eq(count_files("db"), 0);
 }
-END_TEST
 
-START_TEST(every_kind_of_name_is_found)
+TEST(every_kind_of_name_is_found)
 {
     /* The longest possible key has two generations. */
     char key[KEY_MAX + 1];
@@ -109,9 +106,8 @@ START_TEST(every_kind_of_name_is_found)
     check_index(key, "L1 live 12 larder - a:1/sv00");
     check_index("/k?k?k?", "a:1/sv00"); /* minikeyvalue's record format implies its naming. */
 }
-END_TEST
 
-START_TEST(stray_files_are_no_error)
+TEST(stray_files_are_no_error)
 {
     fake_add("http://a:1/readme.txt")->size = 5;
     fake_add("http://a:1/lost%2Bfound/x")->size = 5;
@@ -121,7 +117,6 @@ START_TEST(stray_files_are_no_error)
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "a:1/sv00");
 }
-END_TEST
 
 /* Makes a:1 a larder-volume, which has an ID and lists its tombstones. */
 static void larder_volume(const char *subvolumes, const char *tombstones)
@@ -134,7 +129,7 @@ static void larder_volume(const char *subvolumes, const char *tombstones)
 }
 
 /* nginx sends the raw byte, and larder-volume escapes it. */
-START_TEST(names_that_are_not_utf8_are_stray_files)
+TEST(names_that_are_not_utf8_are_stray_files)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
     (void)fake_answer("http://b:1/?meta&fragments&client-keys", 200,
@@ -143,10 +138,9 @@ START_TEST(names_that_are_not_utf8_are_stray_files)
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "a:1/sv00");
 }
-END_TEST
 
 /* A proxy in front of a volume may send JSON too, which must not pass for an empty directory. */
-START_TEST(an_answer_that_is_no_array_is_no_listing)
+TEST(an_answer_that_is_no_array_is_no_listing)
 {
     (void)fake_copy("a:1/sv00", "/k", 0, 5, NULL, "");
     (void)fake_answer("http://b:1/?meta&fragments&client-keys", 200,
@@ -154,7 +148,6 @@ START_TEST(an_answer_that_is_no_array_is_no_listing)
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_uint_eq(count_files("db"), 0);
 }
-END_TEST
 
 #define FILE_OF(name)      "{\"name\":\"" name "\",\"type\":\"file\",\"size\":5,\"md5\":\"" MD5_A "\"}"
 #define DIRECTORY_OF(name) "{\"name\":\"" name "\",\"type\":\"directory\""
@@ -163,7 +156,7 @@ END_TEST
 /* A larder-volume includes the listings of subdirectories in their parent's listing. The first
  * subdirectory has a key's file, a stray file, and a directory whose listing is one level too deep
  * to count. The second comes without a listing, and the third with null. */
-START_TEST(listings_that_came_along_are_not_asked_for)
+TEST(listings_that_came_along_are_not_asked_for)
 {
     fake_add("http://a:1/sv00/54/57/deep/L2sxNTM%3D")->size = 5;
     fake_add("http://a:1/sv00/54/8f/L2s0MTI%3D")->size = 5;
@@ -191,9 +184,8 @@ START_TEST(listings_that_came_along_are_not_asked_for)
     ck_assert_uint_eq(deep->requests, 1);
     ck_assert_uint_eq(second->requests, 1);
 }
-END_TEST
 
-START_TEST(a_deleted_key_stays_deleted)
+TEST(a_deleted_key_stays_deleted)
 {
     struct key key;
     struct buf path = BUF_INIT;
@@ -218,10 +210,9 @@ START_TEST(a_deleted_key_stays_deleted)
     check_has("!va:1", "\"id\":\"" MD5_B "\"");
     buf_free(&path);
 }
-END_TEST
 
 /* The cases: a web page, two documents, no JSON, an unterminated item, an unterminated list. */
-START_TEST(tombstones_that_are_none_stop_it)
+LOOP_TEST(tombstones_that_are_none_stop_it, 5)
 {
     static const char *const texts[] = {"<html>{}</html>", "{} {}", "{\"tombstones\":[{no json}]}",
                                         "{\"tombstones\":[{\"path\":\"a\"},{\"pa",
@@ -231,9 +222,8 @@ START_TEST(tombstones_that_are_none_stop_it)
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_uint_eq(count_files("db"), 0);
 }
-END_TEST
 
-START_TEST(a_damaged_copy_is_left_out_and_removed)
+TEST(a_damaged_copy_is_left_out_and_removed)
 {
     (void)fake_copy("a:1/sv00", "/k", 3, 5, MD5_A, ",\"expected\":6");
     (void)fake_copy("b:1/sv00", "/k", 3, 6, MD5_A, ",\"expected\":6");
@@ -241,7 +231,6 @@ START_TEST(a_damaged_copy_is_left_out_and_removed)
     check_index("/k", "L1 live 3 larder " MD5_A " b:1/sv00");
     check_index("!w/k", "W1\nfew 1\ngarbage 3 larder a:1/sv00\n");
 }
-END_TEST
 
 /* --- What stops a rebuild --- */
 
@@ -274,7 +263,7 @@ static void old_index_has(const char *volume)
     ldb_close(index);
 }
 
-START_TEST(a_volume_that_was_forgotten_stops_it)
+TEST(a_volume_that_was_forgotten_stops_it)
 {
     old_index_has("c:1");
     ck_assert_int_eq(rebuild(""), EXIT_TROUBLE);
@@ -285,9 +274,8 @@ START_TEST(a_volume_that_was_forgotten_stops_it)
     check_index("!vc:1", "");
     ck_assert_uint_eq(count_files("db"), 2); /* The old index is kept beside the new index. */
 }
-END_TEST
 
-START_TEST(the_old_index_is_kept_beside_the_new_one)
+TEST(the_old_index_is_kept_beside_the_new_one)
 {
     old_index();
     (void)fake_copy("a:1", "/new", 0, 5, NULL, "");
@@ -297,9 +285,8 @@ START_TEST(the_old_index_is_kept_beside_the_new_one)
     ck_assert_uint_eq(count_files("db.old-"), 1);
     ck_assert_uint_eq(count_files("db"), 2);
 }
-END_TEST
 
-START_TEST(a_volume_that_is_down_stops_it)
+TEST(a_volume_that_is_down_stops_it)
 {
     old_index();
     fake_server_count = 1; /* b:1 does not respond. */
@@ -307,9 +294,8 @@ START_TEST(a_volume_that_is_down_stops_it)
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
 }
-END_TEST
 
-START_TEST(unless_it_is_left_out)
+TEST(unless_it_is_left_out)
 {
     fake_server_count = 1;
     (void)fake_copy("a:1", "/k", 0, 5, NULL, "");
@@ -318,17 +304,15 @@ START_TEST(unless_it_is_left_out)
     check_index("!w/k", "W1\nfew 1\n");
     check_has("!vb:1", "\"added\":"); /* The volume still counts for placement. */
 }
-END_TEST
 
-START_TEST(a_missing_disk_stops_it_unless_it_is_left_out)
+TEST(a_missing_disk_stops_it_unless_it_is_left_out)
 {
     larder_volume("\"sv04\":{\"state\":\"missing\"}", "{\"tombstones\":[]}");
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_int_eq(rebuild("--without a:1/sv04"), EXIT_OK);
 }
-END_TEST
 
-START_TEST(a_volume_that_fails_meanwhile_stops_it)
+TEST(a_volume_that_fails_meanwhile_stops_it)
 {
     old_index();
     (void)fake_copy("a:1", "/k", 0, 5, NULL, "");
@@ -338,15 +322,13 @@ START_TEST(a_volume_that_fails_meanwhile_stops_it)
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
 }
-END_TEST
 
-START_TEST(a_listing_that_is_none_stops_it)
+TEST(a_listing_that_is_none_stops_it)
 {
     (void)fake_answer("http://b:1/?meta&fragments&client-keys", 200, "<html>Index of /</html>");
     ck_assert_int_eq(rebuild(""), EXIT_FAILED);
     ck_assert_uint_eq(count_files("db"), 0);
 }
-END_TEST
 
 static void interrupt_at_sv00(const char *method UNUSED, const char *url)
 {
@@ -354,7 +336,7 @@ static void interrupt_at_sv00(const char *method UNUSED, const char *url)
         (void)raise(SIGINT);
 }
 
-START_TEST(an_interrupt_leaves_the_old_index_alone)
+TEST(an_interrupt_leaves_the_old_index_alone)
 {
     old_index();
     fake_before = interrupt_at_sv00;
@@ -364,9 +346,8 @@ START_TEST(an_interrupt_leaves_the_old_index_alone)
     check_index("/old", "a:1");
     ck_assert_uint_eq(count_files("db"), 1);
 }
-END_TEST
 
-START_TEST(a_damaged_index_is_replaced)
+TEST(a_damaged_index_is_replaced)
 {
     char file[120];
     old_index();
@@ -376,9 +357,8 @@ START_TEST(a_damaged_index_is_replaced)
     ck_assert_int_eq(rebuild(""), EXIT_OK);
     check_index("/k", "a:1");
 }
-END_TEST
 
-START_TEST(many_directories_by_many_threads)
+TEST(many_directories_by_many_threads)
 {
     enum { KEYS = 1500 };
     char key[32];
@@ -392,34 +372,8 @@ START_TEST(many_directories_by_many_threads)
         check_index(key, i % 2 ? "a:1/sv00" : "b:1/sv00");
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {files_become_records,
-                                  a_volume_that_has_moved_keeps_its_name,
-                                  two_with_one_name_are_refused,
-                                  every_kind_of_name_is_found,
-                                  stray_files_are_no_error,
-                                  names_that_are_not_utf8_are_stray_files,
-                                  an_answer_that_is_no_array_is_no_listing,
-                                  listings_that_came_along_are_not_asked_for,
-                                  a_deleted_key_stays_deleted,
-                                  a_damaged_copy_is_left_out_and_removed,
-                                  the_old_index_is_kept_beside_the_new_one,
-                                  a_volume_that_was_forgotten_stops_it,
-                                  a_volume_that_is_down_stops_it,
-                                  unless_it_is_left_out,
-                                  a_missing_disk_stops_it_unless_it_is_left_out,
-                                  a_volume_that_fails_meanwhile_stops_it,
-                                  a_listing_that_is_none_stops_it,
-                                  an_interrupt_leaves_the_old_index_alone,
-                                  a_damaged_index_is_replaced,
-                                  many_directories_by_many_threads,
-                                  NULL};
-    Suite *suite = suite_create("tool/rebuild");
-    TCase *tcase = suite_case(suite, "rebuild", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, tombstones_that_are_none_stop_it, 0, 5);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -34,7 +34,7 @@ static pid_t hold_index(int *release)
     return child;
 }
 
-START_TEST(an_index_in_use_is_refused)
+TEST(an_index_in_use_is_refused)
 {
     int release;
     pid_t child = hold_index(&release);
@@ -44,7 +44,6 @@ START_TEST(an_index_in_use_is_refused)
     ck_assert_int_eq(waitpid(child, NULL, 0), child);
     ck_assert_int_eq(rebuild(""), EXIT_OK);
 }
-END_TEST
 
 /* Tries to open the index as a master does, and then to rebuild it. Returns 0 if both are refused.
  */
@@ -80,7 +79,7 @@ static void intrude(const char *method UNUSED, const char *url)
     intrusion = status;
 }
 
-START_TEST(a_directory_that_was_not_there_is_held)
+TEST(a_directory_that_was_not_there_is_held)
 {
     intrusion = -1;
     fake_before = intrude;
@@ -90,10 +89,9 @@ START_TEST(a_directory_that_was_not_there_is_held)
     check_index("/k", "a:1/sv00");
     ck_assert_uint_eq(count_files("db"), 1);
 }
-END_TEST
 
 /* After a failure, an empty directory still exists, and a missing directory is still missing. */
-START_TEST(a_failure_leaves_what_was_there)
+TEST(a_failure_leaves_what_was_there)
 {
     char lock[120];
     (void)fake_answer("http://b:1/?meta&fragments&client-keys", 500, "");
@@ -105,9 +103,8 @@ START_TEST(a_failure_leaves_what_was_there)
     ck_assert_uint_eq(count_files("db"), 1);
     ck_assert_int_ne(access(lock, F_OK), 0);
 }
-END_TEST
 
-START_TEST(a_directory_that_is_no_index_is_refused)
+TEST(a_directory_that_is_no_index_is_refused)
 {
     char file[120];
     ck_assert_int_eq(mkdir(db, 0755), 0);
@@ -121,9 +118,8 @@ START_TEST(a_directory_that_is_no_index_is_refused)
     ck_assert_int_eq(rebuild(""), EXIT_OK); /* An empty directory is accepted. */
     ck_assert_uint_eq(count_files("db"), 1);
 }
-END_TEST
 
-START_TEST(leftovers_of_a_killed_run_are_removed)
+TEST(leftovers_of_a_killed_run_are_removed)
 {
     char path[120];
     const struct ldb_options options = {.create = true};
@@ -144,20 +140,10 @@ START_TEST(leftovers_of_a_killed_run_are_removed)
     check_index("/left", "");
     ck_assert_uint_eq(count_files("db"), 1);
 }
-END_TEST
 
 int main(int argc, char **argv)
 {
     if (argc == 2)
         return run_intruder(argv[1]);
-
-    const TTest *const tests[] = {an_index_in_use_is_refused,
-                                  a_directory_that_was_not_there_is_held,
-                                  a_failure_leaves_what_was_there,
-                                  a_directory_that_is_no_index_is_refused,
-                                  leftovers_of_a_killed_run_are_removed,
-                                  NULL};
-    Suite *suite = suite_create("tool/rebuild held");
-    tcase_add_checked_fixture(suite_case(suite, "held", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

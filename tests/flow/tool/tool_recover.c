@@ -195,7 +195,7 @@ static void recover_and_check(const struct row *next)
     end_store();
 }
 
-START_TEST(an_intact_replica_of_an_unreadable_object_is_copied)
+TEST(an_intact_replica_of_an_unreadable_object_is_copied)
 {
     static const struct row rows[] = {
         {"an intact replica is copied", .record = "live 5 A d", .files = "5 c",
@@ -217,9 +217,8 @@ START_TEST(an_intact_replica_of_an_unreadable_object_is_copied)
         recover_and_check(next);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
-START_TEST(an_existing_file_is_replaced_only_if_it_is_listed_and_corrupt)
+TEST(an_existing_file_is_replaced_only_if_it_is_listed_and_corrupt)
 {
     static const struct row rows[] = {
         {"a listed corrupt file is replaced", .record = "live 5 A a", .files = "5 c, 5 a size=9",
@@ -236,9 +235,8 @@ START_TEST(an_existing_file_is_replaced_only_if_it_is_listed_and_corrupt)
         recover_and_check(next);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
-START_TEST(no_file_is_left_if_the_object_changes_or_the_master_refuses_it)
+TEST(no_file_is_left_if_the_object_changes_or_the_master_refuses_it)
 {
     static const struct row rows[] = {
         {"the object is deleted meanwhile", .record = "live 5 A d", .files = "5 c",
@@ -249,17 +247,16 @@ START_TEST(no_file_is_left_if_the_object_changes_or_the_master_refuses_it)
          .later_record = "live 5 B d"},
         {"the master does not confirm the file", .record = "live 5 A d", .files = "5 c",
          .refusal = 412, .says = "does not confirm"},
-        {"the master is too old", .record = "live 5 A d", .files = "5 c", .refusal = 400,
-         .status = EXIT_TROUBLE, .says = "upgrade it*Keep"},
+        {"the master refuses the request", .record = "live 5 A d", .files = "5 c", .refusal = 400,
+         .status = EXIT_TROUBLE, .says = "could not announce*Keep"},
     };
 
     FOR_EACH (next, rows)
         recover_and_check(next);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
-START_TEST(a_disk_that_the_store_does_not_fill_gets_no_files)
+TEST(a_disk_that_the_store_does_not_fill_gets_no_files)
 {
     static const struct row rows[] = {
         {"a draining volume gets no files", .record = "live 5 A d", .files = "5 c",
@@ -272,9 +269,8 @@ START_TEST(a_disk_that_the_store_does_not_fill_gets_no_files)
         recover_and_check(next);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
-START_TEST(a_fragment_is_copied_only_if_it_matches_its_manifest_and_its_object)
+TEST(a_fragment_is_copied_only_if_it_matches_its_manifest_and_its_object)
 {
     static const struct row rows[] = {
         {"an intact fragment is copied", .record = "live 5 A d", .files = "5 c2",
@@ -295,9 +291,8 @@ START_TEST(a_fragment_is_copied_only_if_it_matches_its_manifest_and_its_object)
         recover_and_check(next);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
-START_TEST(the_old_disk_may_be_erased_only_if_the_store_provably_does_not_need_it)
+TEST(the_old_disk_may_be_erased_only_if_the_store_provably_does_not_need_it)
 {
     static const struct row rows[] = {
         {"the disk is from this store", .old_owner = STORE " " EPOCH " 7 c:1 -",
@@ -338,19 +333,8 @@ START_TEST(the_old_disk_may_be_erased_only_if_the_store_provably_does_not_need_i
         recover_and_check(next);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_intact_replica_of_an_unreadable_object_is_copied,
-        an_existing_file_is_replaced_only_if_it_is_listed_and_corrupt,
-        no_file_is_left_if_the_object_changes_or_the_master_refuses_it,
-        a_disk_that_the_store_does_not_fill_gets_no_files,
-        a_fragment_is_copied_only_if_it_matches_its_manifest_and_its_object,
-        the_old_disk_may_be_erased_only_if_the_store_provably_does_not_need_it,
-        NULL};
-    Suite *suite = suite_create("tool_recover");
-    tcase_add_checked_fixture(suite_case(suite, "recover", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

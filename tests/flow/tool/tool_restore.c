@@ -120,20 +120,18 @@ static void restore_meets(int which)
     ck_assert(has_key("/key/a/0/000") != came);
 }
 
-START_TEST(no_key_is_lost_to_a_restore)
+LOOP_TEST(no_key_is_lost_to_a_restore, 4)
 {
     no_keys();
     restore_meets(_i + 1);
 }
-END_TEST
 
-START_TEST(nor_where_there_was_no_index)
+LOOP_TEST(nor_where_there_was_no_index, 3)
 {
     restore_meets(_i + 1);
 }
-END_TEST
 
-START_TEST(an_index_with_keys_stays_as_it_is)
+TEST(an_index_with_keys_stays_as_it_is)
 {
     make_index(dir, "/precious");
     uint64_t before = fingerprint();
@@ -142,18 +140,16 @@ START_TEST(an_index_with_keys_stays_as_it_is)
     ck_assert(has_key("/precious"));
     ck_assert(!is_there(beside(".rebuild-old")) && !is_there(beside(".checkpoint-new")));
 }
-END_TEST
 
 /* A key that is no longer visible, but has work left, still counts as a key. */
-START_TEST(an_index_with_work_stays_as_it_is)
+TEST(an_index_with_work_stays_as_it_is)
 {
     make_index(dir, "!w/deleted");
     ck_assert_int_eq(restore(), EXIT_FAILED);
     ck_assert(has_key("!w/deleted"));
 }
-END_TEST
 
-START_TEST(a_directory_of_somebody_elses_stays_as_it_is)
+TEST(a_directory_of_somebody_elses_stays_as_it_is)
 {
     char file[120];
     ck_assert_int_eq(mkdir(dir, 0755), 0);
@@ -163,10 +159,9 @@ START_TEST(a_directory_of_somebody_elses_stays_as_it_is)
     (void)snprintf(file, sizeof file, "%s/LOCK", dir);
     ck_assert(!is_there(file));
 }
-END_TEST
 
 /* By the time that the master is refused, LevelDB has created its LOG file in the directory. */
-START_TEST(nor_is_a_master_in_the_way_that_was_refused)
+TEST(nor_is_a_master_in_the_way_that_was_refused)
 {
     lock_to_meet = 2; /* The first lock is the command's, and the second the new index's. */
     ck_assert_int_eq(truncate(backup, 1000), 0);
@@ -174,9 +169,8 @@ START_TEST(nor_is_a_master_in_the_way_that_was_refused)
     ck_assert(lock_to_meet == 0 && !came);
     ck_assert(!is_there(dir));
 }
-END_TEST
 
-START_TEST(a_failure_leaves_what_was_there)
+TEST(a_failure_leaves_what_was_there)
 {
     ck_assert_int_eq(truncate(backup, 1000), 0);
     ck_assert_int_eq(restore(), EXIT_FAILED);
@@ -185,20 +179,8 @@ START_TEST(a_failure_leaves_what_was_there)
     ck_assert_int_eq(restore(), EXIT_FAILED);
     ck_assert_int_eq(rmdir(dir), 0); /* The directory is empty. */
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_index_with_keys_stays_as_it_is,
-                                  an_index_with_work_stays_as_it_is,
-                                  a_directory_of_somebody_elses_stays_as_it_is,
-                                  nor_is_a_master_in_the_way_that_was_refused,
-                                  a_failure_leaves_what_was_there,
-                                  NULL};
-    Suite *suite = suite_create("tool/restore");
-    TCase *tcase = suite_case(suite, "restore", tests);
-    tcase_add_checked_fixture(tcase, restore_setup, teardown);
-    tcase_add_loop_test(tcase, no_key_is_lost_to_a_restore, 0, 4);
-    tcase_add_loop_test(tcase, nor_where_there_was_no_index, 0, 3);
-    return suite_run(suite);
+    return run_tests_with_fixture(restore_setup, teardown);
 }

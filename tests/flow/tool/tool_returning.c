@@ -68,7 +68,7 @@ static bool index_has(const char *key, const char *value)
 /* In the rows, the index entry "!va" is a volume. "!mcluster" shows that the index has followed a
  * cluster's log, "!mclosed" a clean shutdown, and "!mrestored" (INDEX_RESTORED) a restore. "!z" is
  * only filler. */
-START_TEST(a_takeover_trusts_no_index_of_a_cluster)
+TEST(a_takeover_trusts_no_index_of_a_cluster)
 {
     static const struct {
         const char *name;
@@ -147,9 +147,8 @@ START_TEST(a_takeover_trusts_no_index_of_a_cluster)
         ck_row(record.roster->revision == REVISION + 1);
     }
 }
-END_TEST
 
-START_TEST(a_takeover_raises_the_log_even_if_the_clock_is_behind)
+TEST(a_takeover_raises_the_log_even_if_the_clock_is_behind)
 {
     prepare(CLUSTER);
     put_file("volume/.larder/members", "");
@@ -158,7 +157,6 @@ START_TEST(a_takeover_raises_the_log_even_if_the_clock_is_behind)
     ck_assert(sole_master_begin(&self));
     ck_assert(record.roster->log == WALL_S + 1);
 }
-END_TEST
 
 /* The machine is the sole master of "single a - ab", and is told about another roster. */
 struct announcement {
@@ -202,7 +200,7 @@ static void prepare_announcement(const struct announcement *row)
     programs.list[PROCESS_MASTER].wanted = !row->master_is_stopped;
 }
 
-START_TEST(an_announced_roster_stops_an_outdated_master)
+TEST(an_announced_roster_stops_an_outdated_master)
 {
     static const struct announcement rows[] = {
         {.name = "a takeover",
@@ -269,9 +267,8 @@ START_TEST(an_announced_roster_stops_an_outdated_master)
         ck_row(!returning_has_news(&state.returning));
     }
 }
-END_TEST
 
-START_TEST(a_master_that_turns_out_to_have_no_roster_is_outdated)
+TEST(a_master_that_turns_out_to_have_no_roster_is_outdated)
 {
     /* The announced roster stays pending while the master is unavailable. */
     prepare_announcement(&(struct announcement){
@@ -287,9 +284,8 @@ START_TEST(a_master_that_turns_out_to_have_no_roster_is_outdated)
     ck_assert_int_eq(done.signal, SIGKILL);
     ck_assert(index_has(INDEX_RESTORED, INDEX_OUTDATED));
 }
-END_TEST
 
-START_TEST(a_machine_that_was_only_left_out_keeps_its_master_but_has_its_volumes_judged)
+TEST(a_machine_that_was_only_left_out_keeps_its_master_but_has_its_volumes_judged)
 {
     prepare(CLUSTER);
     self.absence = ABSENCE_LEFT_OUT;
@@ -299,7 +295,6 @@ START_TEST(a_machine_that_was_only_left_out_keeps_its_master_but_has_its_volumes
     ck_assert_int_eq(done.signal, 0);
     ck_assert(state.returning.awaits_judgment);
 }
-END_TEST
 
 /* A volume is set aside only if the reason has lasted this long. */
 enum { SET_ASIDE_AFTER_MS = 3000 };
@@ -324,7 +319,7 @@ static void prepare_leader(const char *volumes, bool is_restored)
     buf_addf(respond("b:3000" ROUTE_VOLUMES, 200, ""), "{\"volumes\":[%s]}", volumes);
 }
 
-START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
+TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
 {
     static const struct {
         const char *name;
@@ -392,7 +387,6 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
         ck_row(done.saves == row->is_set_aside);
     }
 }
-END_TEST
 
 /* The periodic check is told whether the master has reported a foreign volume. */
 static void check_with_foreign_volume(void)
@@ -408,7 +402,7 @@ static void check_without_foreign_volume(void)
 /* A volume is superseded if the store has put another one, here with the ID "new", at its address.
  * By default, the leader reports that no object needs that successor. In its census, the first
  * number in "copies" counts the objects that cannot be read. */
-START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
+TEST(a_superseded_volume_stays_while_an_object_may_need_it)
 {
     static const struct {
         const char *name;
@@ -437,7 +431,7 @@ START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
         {.name = "a last replica", .last_replicas = ",\"last_readable\":1,\"last_unreadable\":0"},
         {.name = "an unreadable version",
          .last_replicas = ",\"last_readable\":0,\"last_unreadable\":1"},
-        {.name = "an old master", .last_replicas = ""},
+        {.name = "the master cannot count", .last_replicas = ""},
     };
 
     FOR_EACH (row, rows) {
@@ -464,12 +458,11 @@ START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
         ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside);
     }
 }
-END_TEST
 
 /* These are a master's responses to the question whether the store has an index's last change. */
 enum { HAS_CHANGES = 204, LACKS_CHANGES = 409, UNAVAILABLE = 503 };
 
-START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
+TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
 {
     static const struct {
         const char *name;
@@ -531,19 +524,8 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
         ck_row(!record.needs_rebuild);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_takeover_trusts_no_index_of_a_cluster,
-        a_takeover_raises_the_log_even_if_the_clock_is_behind,
-        an_announced_roster_stops_an_outdated_master,
-        a_master_that_turns_out_to_have_no_roster_is_outdated,
-        a_machine_that_was_only_left_out_keeps_its_master_but_has_its_volumes_judged,
-        only_a_volume_that_the_leader_keeps_refusing_is_set_aside,
-        a_superseded_volume_stays_while_an_object_may_need_it,
-        an_index_is_given_up_only_if_this_store_lacks_its_changes,
-        NULL};
-    return run_tests("tool_returning", tests);
+    return run_tests_on_a_machine();
 }

@@ -52,7 +52,7 @@ static void add_volumes(struct member_volumes *volumes, const char *letters, con
     }
 }
 
-START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
+TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
 {
     static const struct {
         const char *name;
@@ -143,9 +143,8 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
         master_client_close(&self);
     }
 }
-END_TEST
 
-START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
+TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
 {
     static const struct {
         const char *name;
@@ -182,7 +181,6 @@ START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
         master_client_close(&self);
     }
 }
-END_TEST
 
 /* --- Giving up the disk "g" --- */
 
@@ -298,7 +296,7 @@ static void prepare_giving_up(const char *roster)
     self.given_up_count = 1;
 }
 
-START_TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
+TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
 {
     static const struct object_row rows[] = {
         {.name = "the only replica", .volumes = "g", .is_lost = true},
@@ -331,27 +329,24 @@ START_TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
         ck_row(giving_up_check(&self) == !row->is_lost);
     }
 }
-END_TEST
 
-START_TEST(no_disk_is_given_up_without_an_index)
+TEST(no_disk_is_given_up_without_an_index)
 {
     prepare_giving_up("single a - ab");
 
     ck_assert(!giving_up_check(&self));
 }
-END_TEST
 
-START_TEST(no_disk_is_given_up_with_an_unreadable_index)
+TEST(no_disk_is_given_up_with_an_unreadable_index)
 {
     prepare_giving_up("single a - ab");
     put_file("index/CURRENT", "corrupt");
 
     ck_assert(!giving_up_check(&self));
 }
-END_TEST
 
 /* The master of "b" counts the objects that depend on the leaving volumes. */
-START_TEST(a_machine_without_a_master_needs_the_count_of_another)
+TEST(a_machine_without_a_master_needs_the_count_of_another)
 {
     static const struct {
         const char *name;
@@ -367,7 +362,7 @@ START_TEST(a_machine_without_a_master_needs_the_count_of_another)
         {.name = "an unreadable one",
          .counts = "{\"keys\":9,\"last_readable\":0,\"last_unreadable\":1}",
          .gives_up = false},
-        {.name = "an older master", .counts = "{\"keys\":9}", .gives_up = false},
+        {.name = "the master cannot count", .counts = "{\"keys\":9}", .gives_up = false},
         {.name = "an empty response", .counts = "", .gives_up = false},
     };
 
@@ -381,11 +376,10 @@ START_TEST(a_machine_without_a_master_needs_the_count_of_another)
         master_client_close(&self);
     }
 }
-END_TEST
 
 /* --- The banner --- */
 
-START_TEST(the_banner_names_the_size_above_which_objects_are_coded)
+TEST(the_banner_names_the_size_above_which_objects_are_coded)
 {
     static const struct {
         const char *name;
@@ -413,17 +407,8 @@ START_TEST(the_banner_names_the_size_above_which_objects_are_coded)
         options.given = NULL;
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_token_replaces_only_the_lost_sole_master_of_its_store,
-                                  a_machine_joins_only_its_store_and_hides_no_unmounted_disk,
-                                  a_disk_is_given_up_only_if_its_objects_stay_readable,
-                                  no_disk_is_given_up_without_an_index,
-                                  no_disk_is_given_up_with_an_unreadable_index,
-                                  a_machine_without_a_master_needs_the_count_of_another,
-                                  the_banner_names_the_size_above_which_objects_are_coded,
-                                  NULL};
-    return run_tests("tool_start", tests);
+    return run_tests_on_a_machine();
 }

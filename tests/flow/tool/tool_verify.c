@@ -119,7 +119,7 @@ static void verify_says(const char *more, int result, const char *text)
 }
 
 /* The records name b:1, whose address is now c:1. */
-START_TEST(a_volume_that_has_moved)
+TEST(a_volume_that_has_moved)
 {
     struct fake_entry *moved = NULL;
     fake_server_count--;
@@ -141,16 +141,14 @@ START_TEST(a_volume_that_has_moved)
     moved->gone = true;
     verify_says("--deep", EXIT_FAILED, "missing   /b on b:1/sv00");
 }
-END_TEST
 
-START_TEST(all_is_well)
+TEST(all_is_well)
 {
     two_keys_stand(MD5_A);
     verify_says("", EXIT_OK, "2 keys, 4 files, 20 bytes; all is well");
 }
-END_TEST
 
-START_TEST(a_missing_copy)
+TEST(a_missing_copy)
 {
     index_has(two_keys, MD5_A, "");
     both_copies("/a", MD5_A);
@@ -158,9 +156,8 @@ START_TEST(a_missing_copy)
     verify_says("", EXIT_FAILED, "missing   /b on b:1/sv00, generation 3: ");
     check_output("1 problem: 1 missing\n");
 }
-END_TEST
 
-START_TEST(a_file_of_a_key_before_between_and_behind)
+TEST(a_file_of_a_key_before_between_and_behind)
 {
     two_keys_stand(MD5_A);
     (void)fake_copy("a:1/sv00", "/A", 0, 5, MD5_A, "");
@@ -169,9 +166,8 @@ START_TEST(a_file_of_a_key_before_between_and_behind)
     verify_says("", EXIT_FAILED, "extra     /A on a:1/sv00: 5 bytes");
     check_output("3 problems: 3 extra\n");
 }
-END_TEST
 
-START_TEST(a_volume_that_has_another_md5)
+TEST(a_volume_that_has_another_md5)
 {
     index_has(two_keys, MD5_A, "");
     both_copies("/a", MD5_A);
@@ -195,46 +191,41 @@ START_TEST(a_volume_that_has_another_md5)
     json_free(json);
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(only_a_deep_check_reads_the_values)
+TEST(only_a_deep_check_reads_the_values)
 {
     two_keys_stand(MD5_A); /* The fixture's objects have another MD5. */
     ck_assert_int_eq(verify(""), EXIT_OK);
     verify_says("--deep", EXIT_FAILED, "4 problems: 4 md5\n");
 }
-END_TEST
 
-START_TEST(a_deep_check_of_good_values)
+TEST(a_deep_check_of_good_values)
 {
     index_has(two_keys, MD5_X, "");
     both_copies("/a", MD5_X);
     both_copies("/b", NULL);
     verify_says("--deep", EXIT_OK, "every replica was read; all is well");
 }
-END_TEST
 
-START_TEST(few_copies_are_told)
+TEST(few_copies_are_told)
 {
     index_has(two_keys, MD5_A, ",\"few\":true");
     both_copies("/a", MD5_A);
     both_copies("/b", MD5_A);
     verify_says("", EXIT_FAILED, "2 problems: 2 few\n");
 }
-END_TEST
 
 /* --- While clients are writing --- */
 
-START_TEST(a_value_written_after_the_scan_is_no_fault)
+TEST(a_value_written_after_the_scan_is_no_fault)
 {
     two_keys_stand(MD5_A);
     /* The listings are older than the record. */
     (void)fake_answer("http://a:1/sv00/?meta&fragments&client-keys", 200, "[]");
     ck_assert_int_eq(verify(""), EXIT_OK);
 }
-END_TEST
 
-START_TEST(a_value_deleted_after_the_scan_is_no_fault)
+TEST(a_value_deleted_after_the_scan_is_no_fault)
 {
     static const char *const one_key[] = {"/a", NULL};
     struct buf list = BUF_INIT;
@@ -257,7 +248,6 @@ START_TEST(a_value_deleted_after_the_scan_is_no_fault)
     ck_assert_int_eq(verify(""), EXIT_OK);
     buf_free(&list);
 }
-END_TEST
 
 static unsigned record_requests;
 
@@ -276,7 +266,7 @@ static void change_record(const char *method UNUSED, const char *url)
     buf_free(&record);
 }
 
-START_TEST(a_key_that_changes_all_the_time_is_not_checked)
+TEST(a_key_that_changes_all_the_time_is_not_checked)
 {
     static const char *const one_key[] = {"/a", NULL};
     index_has(one_key, MD5_A, "");
@@ -286,21 +276,19 @@ START_TEST(a_key_that_changes_all_the_time_is_not_checked)
     check_output("\"complete\":false");
     check_output("\"findings\":[]");
 }
-END_TEST
 
 /* --- What cannot be checked --- */
 
-START_TEST(a_volume_that_is_down_cannot_be_checked)
+TEST(a_volume_that_is_down_cannot_be_checked)
 {
     index_has(two_keys, MD5_A, "");
     fake_server_count = 2;
     ck_assert_int_eq(verify(""), EXIT_TROUBLE);
 }
-END_TEST
 
 /* The response is no JSON, has no list, or has a volume without a name. To continue would be to
  * overlook a volume. */
-START_TEST(a_list_of_volumes_that_is_none)
+LOOP_TEST(a_list_of_volumes_that_is_none, 3)
 {
     static const char *const lists[] = {"volumes", "{\"list\":[]}",
                                         "{\"volumes\":[{\"name\":\"a:1\"},{\"address\":\"b:1\"}]}"};
@@ -308,7 +296,6 @@ START_TEST(a_list_of_volumes_that_is_none)
     (void)fake_answer("http://m:1/admin/volumes", 200, lists[_i]);
     ck_assert_int_eq(verify(""), EXIT_TROUBLE);
 }
-END_TEST
 
 static void interrupt_the_second_look(const char *method UNUSED, const char *url)
 {
@@ -319,7 +306,7 @@ static void interrupt_the_second_look(const char *method UNUSED, const char *url
 }
 
 /* A replica that was not read because of a signal must not count as missing. */
-START_TEST(an_interruption_makes_no_findings)
+TEST(an_interruption_makes_no_findings)
 {
     static const char *const one_key[] = {"/b", NULL};
     index_has(one_key, MD5_X, "");
@@ -330,23 +317,20 @@ START_TEST(an_interruption_makes_no_findings)
     ck_assert_msg(!strstr(buf_text(&text), "missing"), "%s", buf_text(&text));
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(unless_it_is_left_out)
+TEST(unless_it_is_left_out)
 {
     two_keys_stand(MD5_A);
     fake_server_count = 2;
     ck_assert_int_eq(verify("--without b:1"), EXIT_OK);
     ck_assert_int_eq(verify("--without b:1 --deep"), EXIT_FAILED); /* a:1 is still read. */
 }
-END_TEST
 
-START_TEST(without_a_master_nothing_can_be_checked)
+TEST(without_a_master_nothing_can_be_checked)
 {
     fake_servers[0] = "nobody:1";
     ck_assert_int_eq(verify(""), EXIT_TROUBLE);
 }
-END_TEST
 
 /* --- Repairing an index that was restored from a backup --- */
 
@@ -354,11 +338,12 @@ static struct fake_entry *begin_of_repair(void)
 {
     (void)fake_answer("http://m:1/admin/status", 200, "{\"restored\":false}");
     (void)fake_answer("http://m:1/admin/status?own", 200, "{\"restored\":false}");
+    (void)fake_answer("http://m:1/admin/shards", 200, "{}");
     return fake_method("POST", "http://m:1/admin/reconcile?begin", 204, NULL);
 }
 
 /* Either the master reports the volume as foreign, or only the command notices its other ID. */
-START_TEST(a_volume_that_is_not_the_one_is_refused)
+LOOP_TEST(a_volume_that_is_not_the_one_is_refused, 2)
 {
     const struct fake_entry *begin = begin_of_repair();
     (void)fake_answer("http://m:1/admin/volumes", 200,
@@ -371,10 +356,9 @@ START_TEST(a_volume_that_is_not_the_one_is_refused)
     ck_assert_int_eq(verify("--repair --adopt --without b:1"), EXIT_TROUBLE);
     ck_assert_uint_eq(begin->requests, 1);
 }
-END_TEST
 
 /* The cases: a volume is down, --without is misspelt, or the scratch directory does not exist. */
-START_TEST(nothing_is_stopped_for_a_repair_that_cannot_begin)
+LOOP_TEST(nothing_is_stopped_for_a_repair_that_cannot_begin, 3)
 {
     static const char *const more[] = {"--repair --adopt", "--repair --adopt --without b:2",
                                        "--repair --adopt --scratch /proc/none"};
@@ -384,7 +368,6 @@ START_TEST(nothing_is_stopped_for_a_repair_that_cannot_begin)
     ck_assert_int_eq(verify(more[_i]), EXIT_TROUBLE);
     ck_assert_uint_eq(begin->requests, 0);
 }
-END_TEST
 
 /* Runs a repair that fails because there is no list of keys. Its messages go to the output file. */
 static void repair_said(void)
@@ -399,7 +382,7 @@ static void repair_said(void)
     (void)close(old);
 }
 
-START_TEST(a_repair_that_fails_says_that_writes_are_refused)
+TEST(a_repair_that_fails_says_that_writes_are_refused)
 {
     const struct fake_entry *begin = begin_of_repair();
     const struct fake_entry *leave =
@@ -409,9 +392,8 @@ START_TEST(a_repair_that_fails_says_that_writes_are_refused)
     ck_assert_uint_eq(leave->requests, 1); /* The next repair need not wait. */
     check_output("writes stay refused");
 }
-END_TEST
 
-START_TEST(a_second_repair_is_refused)
+TEST(a_second_repair_is_refused)
 {
     const struct fake_entry *begin = begin_of_repair();
     ck_assert_ptr_eq(fake_method("POST", "http://m:1/admin/reconcile?begin", 409, NULL), begin);
@@ -422,33 +404,8 @@ START_TEST(a_second_repair_is_refused)
     ck_assert(!strstr(buf_text(&text), "writes stay refused"));
     buf_free(&text);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {all_is_well,
-                                  a_volume_that_has_moved,
-                                  a_missing_copy,
-                                  a_file_of_a_key_before_between_and_behind,
-                                  a_volume_that_has_another_md5,
-                                  only_a_deep_check_reads_the_values,
-                                  a_deep_check_of_good_values,
-                                  few_copies_are_told,
-                                  a_value_written_after_the_scan_is_no_fault,
-                                  a_value_deleted_after_the_scan_is_no_fault,
-                                  a_key_that_changes_all_the_time_is_not_checked,
-                                  a_volume_that_is_down_cannot_be_checked,
-                                  an_interruption_makes_no_findings,
-                                  unless_it_is_left_out,
-                                  without_a_master_nothing_can_be_checked,
-                                  a_repair_that_fails_says_that_writes_are_refused,
-                                  a_second_repair_is_refused,
-                                  NULL};
-    Suite *suite = suite_create("tool/verify");
-    TCase *tcase = suite_case(suite, "verify", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, a_list_of_volumes_that_is_none, 0, 3);
-    tcase_add_loop_test(tcase, a_volume_that_is_not_the_one_is_refused, 0, 2);
-    tcase_add_loop_test(tcase, nothing_is_stopped_for_a_repair_that_cannot_begin, 0, 3);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

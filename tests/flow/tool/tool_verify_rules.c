@@ -233,12 +233,6 @@ START_TEST(a_takeover_keeps_an_object_that_only_the_lost_disks_may_have)
          .keys = {{.record = "live 5 A b"}},
          .responses = {{TAKEOVER}, {MASTER_SEES_B("'unswept':true")}}, .changes = UNCHANGED,
          .status = EXIT_FAILED},
-        {"an older master is sweeping", .options = "--repair", .keys = {{.record = "live 5 A b"}},
-         .responses = {{RESTORED_STATUS("'takeover':true,'sweep':{'running':true}")}},
-         .changes = UNCHANGED, .status = EXIT_FAILED},
-        {"an older master may be sweeping", .options = "--repair",
-         .keys = {{.record = "live 5 A b"}}, .responses = {{RESTORED_STATUS("'takeover':true")}},
-         .changes = UNCHANGED, .status = EXIT_FAILED},
     };
 
     FOR_EACH (row, rows)

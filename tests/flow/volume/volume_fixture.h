@@ -220,4 +220,32 @@ static inline void wait_until_set(atomic_bool *flag)
     }
 }
 
+/* --- Two leaders, one after the other --- */
+
+#define OLD_EPOCH "0000000000000000000000000000000a 5"
+#define NEW_EPOCH "0000000000000000000000000000000b 6"
+#define AS(epoch) "Larder-Turn: " epoch
+
+/* Claims sv00 for an epoch, as the successor of `former`, which may be NULL. A claim succeeds only
+ * after the owner has been inactive for a second, so it is repeated. */
+static inline void claim_sv00_for(const char *epoch, const char *former)
+{
+    char url[128], owner[128], turn[64], saw[64];
+    (void)snprintf(url, sizeof url, "http://127.0.0.1:%u/admin/owner?disk=sv00",
+                   server_port(volume));
+    (void)snprintf(owner, sizeof owner, "Larder-Owner: %032d %s v/sv00 m:1", 1, epoch);
+    (void)snprintf(turn, sizeof turn, AS("%s"), epoch);
+    (void)snprintf(saw, sizeof saw, "Larder-Saw: %s", former ? former : "");
+
+    const char *const headers[] = {owner, turn, former ? saw : NULL, NULL};
+    const struct http_call_spec spec = {
+        .method = "POST", .url = url, .headers = headers, .timeout_ms = PATIENCE_MS};
+    ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
+    while (http_fetch_status(fetcher) == 409) {
+        (void)usleep(100 * 1000);
+        ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
+    }
+    ck_assert_int_eq(http_fetch_status(fetcher), 200);
+}
+
 #endif

@@ -176,7 +176,7 @@ static bool try_to_gather(const char *url, const struct goal *row)
     return true;
 }
 
-START_TEST(test_a_failed_allocation_affects_only_its_request)
+LOOP_TEST(test_a_failed_allocation_affects_only_its_request, ROW_COUNT(goals))
 {
     const struct goal *row = &goals[_i];
     is_client = true;
@@ -202,7 +202,6 @@ START_TEST(test_a_failed_allocation_affects_only_its_request)
     ck_assert_uint_gt(failed_requests, 5); /* The failed allocations have had an effect. */
     remove_volume();
 }
-END_TEST
 
 /* Reads the object's first 1000 bytes, which are in fragment 1. */
 static void read_first_fragment(const char *url, unsigned times)
@@ -216,7 +215,7 @@ static void read_first_fragment(const char *url, unsigned times)
     }
 }
 
-START_TEST(test_a_slow_disk_is_avoided_for_a_while)
+TEST(test_a_slow_disk_is_avoided_for_a_while)
 {
     enum {
         REQUESTS = 10,
@@ -251,9 +250,8 @@ START_TEST(test_a_slow_disk_is_avoided_for_a_while)
     remove_volume();
     fake_ms = 0;
 }
-END_TEST
 
-START_TEST(test_a_failure_to_gather_from_replicas_speaks_of_replicas)
+TEST(test_a_failure_to_gather_from_replicas_speaks_of_replicas)
 {
     start_empty_volume();
     /* The code 1-0 says that the sources are replicas. The only replica is missing. */
@@ -269,9 +267,8 @@ START_TEST(test_a_failure_to_gather_from_replicas_speaks_of_replicas)
     ck_assert(!body_has("fragment"));
     remove_volume();
 }
-END_TEST
 
-START_TEST(test_a_failure_to_gather_from_fragments_speaks_of_fragments)
+TEST(test_a_failure_to_gather_from_fragments_speaks_of_fragments)
 {
     start_empty_volume();
     /* The object needs two fragments, but only fragment 2 exists. */
@@ -288,17 +285,8 @@ START_TEST(test_a_failure_to_gather_from_fragments_speaks_of_fragments)
     ck_assert(!body_has("replica"));
     remove_volume();
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_a_slow_disk_is_avoided_for_a_while,
-                                  test_a_failure_to_gather_from_replicas_speaks_of_replicas,
-                                  test_a_failure_to_gather_from_fragments_speaks_of_fragments,
-                                  NULL};
-    Suite *suite = suite_create("volume_gather");
-    TCase *tcase = suite_case(suite, "gather", tests);
-    tcase_add_loop_test(tcase, test_a_failed_allocation_affects_only_its_request, 0,
-                        ROW_COUNT(goals));
-    return suite_run(suite);
+    return run_tests();
 }

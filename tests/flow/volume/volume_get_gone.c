@@ -73,7 +73,7 @@ static void change_file(bool damage)
     (void)close(fd);
 }
 
-START_TEST(test_sent_while_it_is_read)
+LOOP_TEST(test_sent_while_it_is_read, 2)
 {
     struct disk disk = disk_real;
     disk.read = holding_read;
@@ -95,12 +95,8 @@ START_TEST(test_sent_while_it_is_read)
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 int main(void)
 {
-    static const TTest *none[1];
-    Suite *suite = suite_create("volume get without room");
-    tcase_add_loop_test(suite_case(suite, "no room", none), test_sent_while_it_is_read, 0, 2);
-    return suite_run(suite);
+    return run_tests();
 }

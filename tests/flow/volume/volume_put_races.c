@@ -106,7 +106,7 @@ static void meet(struct writer *first, struct writer *second, const struct disk 
 
 /* The first PUT creates aa/bb, and its fsync of sv00 is slow. The second PUT's file in aa/bb would
  * be lost with those directories, so that PUT must wait for the fsync. */
-START_TEST(test_waits_for_a_directory_of_another)
+TEST(test_waits_for_a_directory_of_another)
 {
     struct writer first, second;
     struct disk disk = holding_disk(4); /* The order is the file, bb, aa and sv00. */
@@ -120,7 +120,6 @@ START_TEST(test_waits_for_a_directory_of_another)
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 /* --- A wake-up that is lost --- */
 
@@ -136,7 +135,7 @@ int __wrap_pthread_cond_broadcast(pthread_cond_t *condition)
 }
 
 /* A PUT that waits for another PUT's directory continues even if its wake-up is lost. */
-START_TEST(test_does_not_need_to_be_woken)
+TEST(test_does_not_need_to_be_woken)
 {
     struct writer first, second;
     struct disk disk = holding_disk(4);
@@ -149,7 +148,6 @@ START_TEST(test_does_not_need_to_be_woken)
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 /* --- Many at once --- */
 
@@ -175,7 +173,7 @@ static void *put_many(void *arg)
     return NULL;
 }
 
-START_TEST(test_many_at_once)
+TEST(test_many_at_once)
 {
     pthread_t threads[WRITERS];
     unsigned numbers[WRITERS];
@@ -204,7 +202,6 @@ START_TEST(test_many_at_once)
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 /* --- A body that does not end --- */
 
@@ -224,7 +221,7 @@ static int send_part(void)
     return fd;
 }
 
-START_TEST(test_client_that_goes_away)
+TEST(test_client_that_goes_away)
 {
     volume_make_dir();
     volume_start(&disk_real);
@@ -245,10 +242,9 @@ START_TEST(test_client_that_goes_away)
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 /* A server that is stopping waits for a request in progress. */
-START_TEST(test_stop_waits_for_a_put)
+TEST(test_stop_waits_for_a_put)
 {
     struct writer writer;
     struct disk disk = holding_disk(1);
@@ -261,23 +257,23 @@ START_TEST(test_stop_waits_for_a_put)
     join(&writer);
     volume_remove_dir();
 }
-END_TEST
 
 /* --- A change of leader --- */
 
-/* An upload of the old leader is not stored if the server hears of a new leader meanwhile. */
-START_TEST(test_a_term_that_is_over)
+/* An upload of the old leader is not stored if a new leader claims the disk meanwhile. */
+TEST(an_upload_does_not_outlast_its_epoch)
 {
-    struct writer late = {.path = "/sv00/late", .field = "Larder-Term: 5"};
+    struct writer late = {.path = "/sv00/late", .field = AS(OLD_EPOCH)};
     struct disk disk = holding_disk(1000);
     volume_make_dir();
     volume_start(&disk);
-    ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, "Larder-Term: 5"), 201);
+    ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, NULL), 201);
+    claim_sv00_for(OLD_EPOCH, NULL);
     atomic_store(&syncs_seen, 0);
     atomic_store(&sync_to_hold, 1);
     ck_assert_int_eq(pthread_create(&late.thread, NULL, put_once, &late), 0);
     wait_until_set(&sync_is_held);
-    ck_assert_int_eq(ask("GET", "/admin/health", NULL, 0, "Larder-Term: 6"), 200);
+    claim_sv00_for(NEW_EPOCH, OLD_EPOCH);
     atomic_store(&let_go, true);
     ck_assert_int_eq(pthread_join(late.thread, NULL), 0);
     ck_assert_int_eq(late.status, 503);
@@ -285,18 +281,16 @@ START_TEST(test_a_term_that_is_over)
     ck_assert_uint_eq(files_in("sv00/.larder/tmp"), 0);
 
     /* The old leader's other changes are refused too, but its reads are harmless. */
-    ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, "Larder-Term: 5"), 503);
-    ck_assert_int_eq(ask("PUT", "/sv00/y", "y", 1, "Larder-Term: 5"), 503);
-    ck_assert_int_eq(ask("GET", "/sv00/x", NULL, 0, "Larder-Term: 5"), 200);
-    ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, "Larder-Term: 6"), 204);
-    ck_assert_int_eq(ask("PUT", "/sv00/x", "x", 1, NULL), 201); /* A single master sends no term. */
+    ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, AS(OLD_EPOCH)), 503);
+    ck_assert_int_eq(ask("PUT", "/sv00/y", "y", 1, AS(OLD_EPOCH)), 503);
+    ck_assert_int_eq(ask("GET", "/sv00/x", NULL, 0, AS(OLD_EPOCH)), 200);
+    ck_assert_int_eq(ask("DELETE", "/sv00/x", NULL, 0, AS(NEW_EPOCH)), 204);
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 /* The master's request was meant for the volume that had this address before. */
-START_TEST(test_another_volume_is_meant)
+TEST(test_another_volume_is_meant)
 {
     char other[] = "Larder-Identity: 0123456789abcdef0123456789abcdef";
     char own[80];
@@ -327,19 +321,8 @@ START_TEST(test_another_volume_is_meant)
     volume_stop();
     volume_remove_dir();
 }
-END_TEST
 
 int main(void)
 {
-    static const TTest *tests[8];
-    tests[0] = test_waits_for_a_directory_of_another;
-    tests[1] = test_many_at_once;
-    tests[2] = test_client_that_goes_away;
-    tests[3] = test_stop_waits_for_a_put;
-    tests[4] = test_a_term_that_is_over;
-    tests[5] = test_does_not_need_to_be_woken;
-    tests[6] = test_another_volume_is_meant;
-    Suite *suite = suite_create("volume put races");
-    (void)suite_case(suite, "races", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -92,7 +92,7 @@ static void teardown(void)
 
 /* The scrub covers directories of any depth and size, including the volume's files that are outside
  * its disks. It skips links and larder's own files. */
-START_TEST(test_each_object_is_read_once)
+TEST(test_each_object_is_read_once)
 {
     enum { EMPTY_FILES = 3000, ONE_BYTE_FILES = 5, PRIME = 7919 };
     write_file("sv00/aa/bb/1", "x");
@@ -121,7 +121,6 @@ START_TEST(test_each_object_is_read_once)
     ck_assert_uint_eq(scrub_report("values"), EMPTY_FILES + ONE_BYTE_FILES);
     ck_assert_uint_eq(scrub_report("bytes"), ONE_BYTE_FILES);
 }
-END_TEST
 
 /* A scrub resumes with the paths that sort after its saved position, whether or not that path still
  * exists. */
@@ -139,7 +138,7 @@ static const struct position {
     {.name = "the last file", .saved_path = "top", .files_left = 0},
 };
 
-START_TEST(test_a_round_resumes_after_its_saved_path)
+LOOP_TEST(test_a_round_resumes_after_its_saved_path, ROW_COUNT(positions))
 {
     enum { READ_BEFORE = 100, STARTED = 1000 };
     const struct position *row = &positions[_i];
@@ -166,10 +165,9 @@ START_TEST(test_a_round_resumes_after_its_saved_path)
     ck_row(scrub_report("values") == READ_BEFORE + row->files_left);
     ck_row(scrub_report("started") == STARTED);
 }
-END_TEST
 
 /* A small object counts as 16 KiB, so a rate of 16384 bytes allows one object per second. */
-START_TEST(test_a_round_continues_at_its_rate_after_a_restart)
+TEST(test_a_round_continues_at_its_rate_after_a_restart)
 {
     enum { OBJECTS = 5, NEARLY_A_SECOND_MS = 900 };
     for (unsigned i = 0; i < OBJECTS; i++) {
@@ -198,10 +196,9 @@ START_TEST(test_a_round_continues_at_its_rate_after_a_restart)
     ck_assert_uint_eq(scrub_report("started"), started);
     ck_assert_uint_ge(loop_now_ms() - stopped_ms, NEARLY_A_SECOND_MS);
 }
-END_TEST
 
 /* A request changes the rate of a running round at once, even in the middle of a long pause. */
-START_TEST(test_a_request_speeds_up_a_running_round)
+TEST(test_a_request_speeds_up_a_running_round)
 {
     write_file("sv00/aa/bb/1", "x");
     write_file("sv00/aa/bb/2", "x");
@@ -214,7 +211,6 @@ START_TEST(test_a_request_speeds_up_a_running_round)
 
     ck_assert_uint_eq(scrub_report("values"), 2);
 }
-END_TEST
 
 static atomic_bool hangs;
 static atomic_bool is_stuck; /* A read has been blocked. */
@@ -239,7 +235,7 @@ static dev_t device_of(const char *path)
 
 /* The scrub reads two disks independently only if they are on different devices. sv00 is in /tmp,
  * so sv01 is a link to a directory in /dev/shm. */
-START_TEST(test_a_hanging_disk_does_not_delay_the_other_disk)
+TEST(test_a_hanging_disk_does_not_delay_the_other_disk)
 {
     if (device_of(volume_dir) == device_of("/dev/shm")) {
         suite_skip("volume_scrub_rounds", "needs /tmp and /dev/shm on different file systems");
@@ -272,17 +268,8 @@ START_TEST(test_a_hanging_disk_does_not_delay_the_other_disk)
 
     (void)nftw(other_disk, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_each_object_is_read_once,
-                                  test_a_round_continues_at_its_rate_after_a_restart,
-                                  test_a_request_speeds_up_a_running_round,
-                                  test_a_hanging_disk_does_not_delay_the_other_disk, NULL};
-    Suite *suite = suite_create("volume_scrub_rounds");
-    TCase *tcase = suite_case(suite, "rounds", tests);
-    tcase_add_loop_test(tcase, test_a_round_resumes_after_its_saved_path, 0, ROW_COUNT(positions));
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

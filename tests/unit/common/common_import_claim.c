@@ -28,11 +28,13 @@ static const struct {
      .runs = " 1x0"},
     {"two runs", "STAMP 0 " MD5 "-4 3x10 1x7", .object_size = 37, .modified_ms = 0,
      .etag = MD5 "-4", .runs = " 3x10 1x7"},
+    {"unknown sizes", "- 5 " MD5 "-3 ?", .object_size = 9, .modified_ms = 5, .etag = MD5 "-3",
+     .runs = ""},
     {"the most parts", "STAMP 5 " MD5 "-10000 10000x2", .object_size = 20000, .modified_ms = 5,
      .etag = MD5 "-10000", .runs = " 10000x2"},
 };
 
-START_TEST(a_valid_claim_is_read)
+LOOP_TEST(a_valid_claim_is_read, ROW_COUNT(valid))
 {
     struct import_claim claim;
     ck_assert_msg(import_claim_parse(&claim, valid[_i].text, valid[_i].object_size), "%s",
@@ -41,7 +43,6 @@ START_TEST(a_valid_claim_is_read)
     ck_assert_str_eq(claim.etag, valid[_i].etag);
     ck_assert_str_eq(claim.runs, valid[_i].runs);
 }
-END_TEST
 
 /* Each invalid claim is for an object of this size. */
 enum { OBJECT_SIZE = 10 };
@@ -57,6 +58,8 @@ static const char *const invalid[] = {
     "STAMP 5 " MD5 "-10001 10000x0 1x10",      /* more than 10,000 parts */
     "STAMP 5 " MD5 MD5 "-1 1x10",              /* an overlong ETag */
     "STAMP 5 " MD5 "-1",                       /* no runs */
+    "STAMP 5 " MD5 " ?",                       /* unknown sizes, but no number of parts */
+    "STAMP 5 " MD5 "-2 1x5 ?",                 /* some unknown sizes */
     "STAMP 5 " MD5 "-1 1x9",                   /* too few bytes */
     "STAMP 5 " MD5 "-1 1x11",                  /* too many bytes */
     "STAMP 5 " MD5 "-1 2x5",                   /* more parts than the ETag has */
@@ -66,12 +69,11 @@ static const char *const invalid[] = {
     "STAMP 5 " MD5 "-2 2x9223372036854775813", /* a size that wraps around to 10 */
 };
 
-START_TEST(an_invalid_claim_is_refused)
+LOOP_TEST(an_invalid_claim_is_refused, ROW_COUNT(invalid))
 {
     struct import_claim claim;
     ck_assert_msg(!import_claim_parse(&claim, invalid[_i], OBJECT_SIZE), "%s", invalid[_i]);
 }
-END_TEST
 
 static const struct {
     const char *etag;
@@ -84,16 +86,15 @@ static const struct {
     {.etag = "other-2", .ends = {5, 10}, .text = ""}, /* An ETag without an MD5 is not claimed. */
 };
 
-START_TEST(equal_parts_form_a_run)
+LOOP_TEST(equal_parts_form_a_run, ROW_COUNT(parts))
 {
     SCOPED_BUF text = BUF_INIT;
     import_claim_add_parts(&text, parts[_i].etag, parts[_i].ends);
     ck_assert_str_eq(buf_text(&text), parts[_i].text);
 }
-END_TEST
 
 /* Every part has another size, so the runs would be too long for a header. */
-START_TEST(too_many_runs_claim_no_etag)
+TEST(too_many_runs_claim_no_etag)
 {
     SCOPED_BUF text = BUF_INIT;
     uint64_t ends[1000];
@@ -104,7 +105,6 @@ START_TEST(too_many_runs_claim_no_etag)
     import_claim_add_parts(&text, MD5 "-1000", ends);
     ck_assert_str_eq(buf_text(&text), "STAMP 5");
 }
-END_TEST
 
 enum { STORED_MS = 9000 };
 
@@ -119,21 +119,13 @@ static const struct {
     {"the text in a user's header", "x-amz-meta-a: Larder-Modified: 1234\n", STORED_MS},
 };
 
-START_TEST(clients_see_a_kept_time)
+LOOP_TEST(clients_see_a_kept_time, ROW_COUNT(times))
 {
     const struct meta meta = {.time_ms = STORED_MS, .headers = times[_i].headers};
     ck_assert_msg(meta_client_time_ms(&meta) == times[_i].client_ms, "%s", times[_i].name);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {too_many_runs_claim_no_etag, NULL};
-    Suite *suite = suite_create("common_import_claim");
-    TCase *claims = suite_case(suite, "claims", tests);
-    tcase_add_loop_test(claims, a_valid_claim_is_read, 0, ROW_COUNT(valid));
-    tcase_add_loop_test(claims, an_invalid_claim_is_refused, 0, ROW_COUNT(invalid));
-    tcase_add_loop_test(claims, equal_parts_form_a_run, 0, ROW_COUNT(parts));
-    tcase_add_loop_test(claims, clients_see_a_kept_time, 0, ROW_COUNT(times));
-    return suite_run(suite);
+    return run_tests();
 }

@@ -6,7 +6,7 @@
 
 /* The result is an S3 error code, or the stored form of the ACL: its owner, followed by
  * PERMISSION:GRANTEE for each grant. "*all" is the group of everyone. */
-START_TEST(an_acl_document_grants_what_it_says)
+TEST(an_acl_document_grants_what_it_says)
 {
 #define GRANT(grantee, permission)                                                                 \
     "<AccessControlList><Grant><Grantee>" grantee "</Grantee><Permission>" permission              \
@@ -43,7 +43,6 @@ START_TEST(an_acl_document_grants_what_it_says)
         ck_assert_msg(!strcmp(result, row->result), "%s: %s", row->name, result);
     }
 }
-END_TEST
 
 /* These return the permissions of an account, or of an anonymous client if `account` is NULL. */
 static unsigned granted_with_groups(struct acl acl, const char *account)
@@ -56,7 +55,7 @@ static unsigned granted_without_groups(struct acl acl, const char *account)
     return acl_granted(acl, account, false);
 }
 
-START_TEST(a_malformed_acl_is_invalid_and_grants_nothing)
+TEST(a_malformed_acl_is_invalid_and_grants_nothing)
 {
     static const struct {
         const char *name, *text;
@@ -76,9 +75,8 @@ START_TEST(a_malformed_acl_is_invalid_and_grants_nothing)
         ck_row(granted_with_groups(acl, "bob") == 0);
     }
 }
-END_TEST
 
-START_TEST(an_acl_may_have_100_grants)
+TEST(an_acl_may_have_100_grants)
 {
     SCOPED_BUF text = BUF_INIT;
     acl_begin(&text, "ann");
@@ -90,9 +88,8 @@ START_TEST(an_acl_may_have_100_grants)
     acl_add(&text, ACL_READ, ACL_ACCOUNT, "bob");
     ck_assert(!acl_is_valid((struct acl){text.data, text.len}));
 }
-END_TEST
 
-START_TEST(grants_in_headers_reach_their_grantees)
+TEST(grants_in_headers_reach_their_grantees)
 {
     enum { OWNER, NAMED_LIKE_A_GROUP, NEEDS_ESCAPING, AUTHENTICATED, EVERYONE, GRANTEES };
     static const char *const grantees[GRANTEES] = {
@@ -132,14 +129,8 @@ START_TEST(grants_in_headers_reach_their_grantees)
         ck_assert_uint_eq(granted_without_groups(acl, "owner"), 0);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_acl_document_grants_what_it_says, a_malformed_acl_is_invalid_and_grants_nothing,
-        an_acl_may_have_100_grants, grants_in_headers_reach_their_grantees, NULL};
-    Suite *suite = suite_create("master_acl");
-    suite_case(suite, "master_acl", tests);
-    return suite_run(suite);
+    return run_tests();
 }

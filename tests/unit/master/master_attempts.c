@@ -67,7 +67,7 @@ static void make_all_keys_wait(void)
     ck_assert_uint_eq(probes, (size_t)KINDS_OF_FAILURE * EARLY_PROBES);
 }
 
-START_TEST(each_kind_of_failure_gets_one_probe_a_minute)
+TEST(each_kind_of_failure_gets_one_probe_a_minute)
 {
     enum { MINUTES = 3 };
     make_all_keys_wait();
@@ -83,9 +83,8 @@ START_TEST(each_kind_of_failure_gets_one_probe_a_minute)
         ck_assert_uint_eq(tries[i], ATTEMPTS_MAX);
     attempts_free(attempts);
 }
-END_TEST
 
-START_TEST(a_successful_probe_ends_all_waits)
+TEST(a_successful_probe_ends_all_waits)
 {
     make_all_keys_wait();
 
@@ -96,18 +95,16 @@ START_TEST(a_successful_probe_ends_all_waits)
     ck_assert_uint_gt(tries[KEYS / 2], ATTEMPTS_MAX);
     attempts_free(attempts);
 }
-END_TEST
 
-START_TEST(no_key_is_tried_between_probes_if_nothing_changes)
+TEST(no_key_is_tried_between_probes_if_nothing_changes)
 {
     make_all_keys_wait();
 
     ck_assert_uint_eq(run_rounds(1, KEYS), 0);
     attempts_free(attempts);
 }
-END_TEST
 
-START_TEST(a_retry_ends_the_wait_of_one_key)
+TEST(a_retry_ends_the_wait_of_one_key)
 {
     make_all_keys_wait();
 
@@ -117,9 +114,8 @@ START_TEST(a_retry_ends_the_wait_of_one_key)
     ck_assert_uint_eq(run_rounds(1, KEYS), 1);
     attempts_free(attempts);
 }
-END_TEST
 
-START_TEST(a_new_fingerprint_ends_the_wait)
+TEST(a_new_fingerprint_ends_the_wait)
 {
     make_all_keys_wait();
 
@@ -128,9 +124,8 @@ START_TEST(a_new_fingerprint_ends_the_wait)
     ck_assert_uint_eq(run_rounds(1, KEYS), KEYS);
     attempts_free(attempts);
 }
-END_TEST
 
-START_TEST(clearing_the_table_ends_all_waits)
+TEST(clearing_the_table_ends_all_waits)
 {
     make_all_keys_wait();
 
@@ -139,9 +134,8 @@ START_TEST(clearing_the_table_ends_all_waits)
     ck_assert_uint_eq(run_rounds(1, KEYS), KEYS);
     attempts_free(attempts);
 }
-END_TEST
 
-START_TEST(a_key_that_a_round_did_not_offer_no_longer_waits)
+TEST(a_key_that_a_round_did_not_offer_no_longer_waits)
 {
     enum { STILL_OFFERED = 10 };
     make_all_keys_wait();
@@ -151,7 +145,6 @@ START_TEST(a_key_that_a_round_did_not_offer_no_longer_waits)
     ck_assert_uint_eq(run_rounds(1, KEYS), KEYS - STILL_OFFERED);
     attempts_free(attempts);
 }
-END_TEST
 
 /* Runs rounds in which one key finds its files corrupt, and returns how often it reads them. Like a
  * real repair, it skips the read if the attempt still has the `corrupt_files` that it has set. */
@@ -174,7 +167,7 @@ static unsigned count_reads(unsigned rounds)
     return reads;
 }
 
-START_TEST(corrupt_files_are_read_only_once)
+TEST(corrupt_files_are_read_only_once)
 {
     attempts = attempts_new();
     ck_assert_uint_eq(count_reads(ATTEMPTS_MAX), 1);
@@ -184,20 +177,8 @@ START_TEST(corrupt_files_are_read_only_once)
     ck_assert_uint_eq(count_reads(24 * 60 * MINUTE), 0);
     attempts_free(attempts);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_kind_of_failure_gets_one_probe_a_minute,
-                                  a_successful_probe_ends_all_waits,
-                                  no_key_is_tried_between_probes_if_nothing_changes,
-                                  a_retry_ends_the_wait_of_one_key,
-                                  a_new_fingerprint_ends_the_wait,
-                                  clearing_the_table_ends_all_waits,
-                                  a_key_that_a_round_did_not_offer_no_longer_waits,
-                                  corrupt_files_are_read_only_once,
-                                  NULL};
-    Suite *suite = suite_create("master_attempts");
-    suite_case(suite, "attempts", tests);
-    return suite_run(suite);
+    return run_tests();
 }

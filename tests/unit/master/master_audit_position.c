@@ -46,7 +46,8 @@ static const char *const last_keys[] = {
     "/a b%\xff", /* These bytes need escaping. */
 };
 
-START_TEST(saving_the_position_changes_neither_the_sequence_number_nor_the_digest)
+LOOP_TEST(saving_the_position_changes_neither_the_sequence_number_nor_the_digest,
+          ROW_COUNT(last_keys))
 {
     const struct audit_position position = position_after(last_keys[_i]);
     uint64_t keys;
@@ -62,9 +63,8 @@ START_TEST(saving_the_position_changes_neither_the_sequence_number_nor_the_diges
     ck_assert_uint_eq(sequence_after, sequence_before);
     ck_assert_str_eq(digest_after, digest_before);
 }
-END_TEST
 
-START_TEST(the_position_survives_a_restart)
+LOOP_TEST(the_position_survives_a_restart, ROW_COUNT(last_keys))
 {
     const struct audit_position saved = position_after(last_keys[_i]);
     ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
@@ -79,9 +79,8 @@ START_TEST(the_position_survives_a_restart)
     ck_assert_mem_eq(&loaded, &saved, size_of_counters);
     ck_assert_str_eq(loaded.after.bytes, saved.after.bytes);
 }
-END_TEST
 
-START_TEST(the_end_of_a_pass_replaces_the_saved_position)
+LOOP_TEST(the_end_of_a_pass_replaces_the_saved_position, ROW_COUNT(last_keys))
 {
     struct audit_position saved = position_after(last_keys[_i]);
     ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
@@ -95,7 +94,6 @@ START_TEST(the_end_of_a_pass_replaces_the_saved_position)
     audit_position_load(&loaded, tested);
     ck_assert(!loaded.in_pass);
 }
-END_TEST
 
 /* A valid text has the format 1, ten counters and a percent-encoded key. The sixth counter is
  * `keys`, which is 1 here, so that a partly loaded position would show. */
@@ -106,7 +104,7 @@ static const char *const invalid_texts[] = {
     "1 0 0 0 0 0 1 0 0 0 -1 /k", /* a negative counter */
 };
 
-START_TEST(an_invalid_position_is_ignored)
+LOOP_TEST(an_invalid_position_is_ignored, ROW_COUNT(invalid_texts))
 {
     const bool with_sync = false;
     ck_assert_int_eq(index_save_local(tested, INDEX_AUDIT, "", invalid_texts[_i], with_sync),
@@ -118,20 +116,8 @@ START_TEST(an_invalid_position_is_ignored)
     ck_assert(!loaded.in_pass);
     ck_assert_uint_eq(loaded.keys, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {NULL};
-    Suite *suite = suite_create("master_audit_position");
-    TCase *tcase = suite_case(suite, "position", tests);
-    tcase_add_loop_test(tcase,
-                        saving_the_position_changes_neither_the_sequence_number_nor_the_digest, 0,
-                        ROW_COUNT(last_keys));
-    tcase_add_loop_test(tcase, the_position_survives_a_restart, 0, ROW_COUNT(last_keys));
-    tcase_add_loop_test(tcase, the_end_of_a_pass_replaces_the_saved_position, 0,
-                        ROW_COUNT(last_keys));
-    tcase_add_loop_test(tcase, an_invalid_position_is_ignored, 0, ROW_COUNT(invalid_texts));
-    tcase_add_checked_fixture(tcase, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

@@ -66,7 +66,7 @@ static enum verdict verdict(enum dialect dialect, const char *members, const cha
 #define HOME    "b/${jwt:sub}/*"
 #define IF(...) ON("*") PROVIDED(__VA_ARGS__)
 
-START_TEST(a_claim_never_acts_as_a_pattern)
+TEST(a_claim_never_acts_as_a_pattern)
 {
     static const struct {
         const char *name, *members, *claims, *key;
@@ -130,7 +130,6 @@ START_TEST(a_claim_never_acts_as_a_pattern)
         ck_row(verdict(MINIO, row->members, row->claims, row->key) == row->on_minio);
     }
 }
-END_TEST
 
 /* The verdict for each of the sets of groups in the function below. */
 struct group_verdicts {
@@ -164,7 +163,7 @@ static void assert_group_verdicts(enum dialect dialect, const char *comparison,
                       dialect == AWS ? "AWS" : "MinIO");
 }
 
-START_TEST(groups_are_compared_as_a_set)
+TEST(groups_are_compared_as_a_set)
 {
     static const struct {
         const char *comparison;
@@ -270,9 +269,8 @@ START_TEST(groups_are_compared_as_a_set)
             assert_group_verdicts(MINIO, row->comparison, row->expected);
     }
 }
-END_TEST
 
-START_TEST(a_value_that_does_not_fit_is_left_out)
+TEST(a_value_that_does_not_fit_is_left_out)
 {
     static const struct {
         size_t max_bytes;
@@ -293,9 +291,8 @@ START_TEST(a_value_that_does_not_fit_is_left_out)
         ck_assert_str_eq(buf_text(&text), row->text);
     }
 }
-END_TEST
 
-START_TEST(a_value_that_is_too_long_leaves_a_condition_undecided)
+TEST(a_value_that_is_too_long_leaves_a_condition_undecided)
 {
     const char *ends_in_0 = IF("StringLike", "jwt:sub", "*0");
     SCOPED_BUF claims = BUF_INIT;
@@ -306,14 +303,8 @@ START_TEST(a_value_that_is_too_long_leaves_a_condition_undecided)
     buf_addc(&claims, '1');
     ck_assert_int_eq(verdict(AWS, ends_in_0, claims.data, "/b/x"), UNDECIDED);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_claim_never_acts_as_a_pattern, groups_are_compared_as_a_set,
-                                  a_value_that_does_not_fit_is_left_out,
-                                  a_value_that_is_too_long_leaves_a_condition_undecided, NULL};
-    Suite *suite = suite_create("master_claims");
-    suite_case(suite, "claims", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -101,7 +101,7 @@ static enum truth compare_max_keys_with_10(const char *ordering, const char *sen
     return evaluate(AWS, comparison, "s3:max-keys", "10", sent, listing);
 }
 
-START_TEST(numbers_are_compared_by_value)
+TEST(numbers_are_compared_by_value)
 {
     FOR_EACH (row, orderings) {
         ck_row(compare_max_keys_with_10(row->name, "GET /b/?max-keys=9") == row->smaller);
@@ -111,7 +111,6 @@ START_TEST(numbers_are_compared_by_value)
         ck_row(compare_max_keys_with_10(row->name, "GET /b/?max-keys=10x") == row->malformed);
     }
 }
-END_TEST
 
 static enum truth compare_clock_with(const char *ordering, const char *date)
 {
@@ -121,7 +120,7 @@ static enum truth compare_clock_with(const char *ordering, const char *date)
 }
 
 /* The fake clock is in the first second of 2027. */
-START_TEST(dates_are_compared_to_the_second)
+TEST(dates_are_compared_to_the_second)
 {
     FOR_EACH (row, orderings) {
         ck_row(compare_clock_with(row->name, "2027-01-01T00:00:01Z") == row->smaller);
@@ -129,7 +128,6 @@ START_TEST(dates_are_compared_to_the_second)
         ck_row(compare_clock_with(row->name, "2026-12-31T23:59:59Z") == row->greater);
     }
 }
-END_TEST
 
 /* The list ends with NULL. */
 static bool list_has(const char *const *list, const char *text)
@@ -143,7 +141,7 @@ static bool list_has(const char *const *list, const char *text)
 /* Each row is a condition on s3:delimiter. It must hold for the delimiters that the row lists, and
  * for none of the others. "ab','" is a list of the two values "ab" and "". ${*} is a literal star,
  * and both variables stand for the account "a*". */
-START_TEST(texts_are_compared_completely)
+TEST(texts_are_compared_completely)
 {
     static const struct {
         const char *delimiter, *sent;
@@ -184,25 +182,22 @@ START_TEST(texts_are_compared_completely)
         }
     }
 }
-END_TEST
 
-START_TEST(a_variable_without_a_value_leaves_the_condition_undecided)
+TEST(a_variable_without_a_value_leaves_the_condition_undecided)
 {
     /* The listing is anonymous, so it has no user name. */
     ck_assert(evaluate(AWS, "StringNotEquals", "s3:prefix", "${aws:username}", GET, listing) ==
               UNDECIDED);
 }
-END_TEST
 
 /* The request does not use TLS, and creates no object. */
-START_TEST(a_boolean_is_compared_in_any_letter_case)
+TEST(a_boolean_is_compared_in_any_letter_case)
 {
     ck_assert(evaluate(AWS, "Bool", "aws:SecureTransport", "False", GET, listing) == YES);
     ck_assert(evaluate(AWS, "Bool", "s3:ObjectCreationOperation", "true", GET, listing) == NO);
 }
-END_TEST
 
-START_TEST(a_header_of_more_than_4095_bytes_leaves_the_condition_undecided)
+TEST(a_header_of_more_than_4095_bytes_leaves_the_condition_undecided)
 {
     SCOPED_BUF sent = BUF_INIT;
     buf_addf(&sent, GET "\nReferer: %04095d", 0);
@@ -211,9 +206,8 @@ START_TEST(a_header_of_more_than_4095_bytes_leaves_the_condition_undecided)
     buf_addc(&sent, '0');
     ck_assert(evaluate(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == UNDECIDED);
 }
-END_TEST
 
-START_TEST(special_characters_in_the_value_of_a_variable_are_escaped)
+TEST(special_characters_in_the_value_of_a_variable_are_escaped)
 {
     const char *user_name = "$?";
     const char *no_claims = NULL;
@@ -226,9 +220,8 @@ START_TEST(special_characters_in_the_value_of_a_variable_are_escaped)
 
     ck_assert_str_eq(expanded, "a/${$}${?}/${$}${?}");
 }
-END_TEST
 
-START_TEST(an_expansion_fails_if_the_escaped_text_does_not_fit)
+TEST(an_expansion_fails_if_the_escaped_text_does_not_fit)
 {
     const char *user_name = "**";
     const char *no_claims = NULL;
@@ -243,11 +236,10 @@ START_TEST(an_expansion_fails_if_the_escaped_text_does_not_fit)
 
     ck_assert_ptr_null(expanded);
 }
-END_TEST
 
 /* A condition keeps a policy from being public only if none of its networks is larger than a /8, or
  * a /32 in IPv6. */
-START_TEST(only_a_small_network_is_not_public)
+TEST(only_a_small_network_is_not_public)
 {
     static const struct {
         const char *networks;
@@ -266,9 +258,8 @@ START_TEST(only_a_small_network_is_not_public)
         condition_free(&condition);
     }
 }
-END_TEST
 
-START_TEST(a_link_local_peer_matches_with_or_without_its_interface)
+TEST(a_link_local_peer_matches_with_or_without_its_interface)
 {
     static const char *const peers[] = {"[fe80::1]:80", "[fe80::1%eth0]:80"};
 
@@ -278,11 +269,10 @@ START_TEST(a_link_local_peer_matches_with_or_without_its_interface)
         ck_assert(evaluate(AWS, "NotIpAddress", "aws:SourceIp", "fe80::2", GET, request) == YES);
     }
 }
-END_TEST
 
 /* A row gives the value that a condition key has for a request. ABSENT means that the request lacks
  * the key, and UNKNOWN that a condition on the key is undecided. */
-START_TEST(each_key_has_the_value_that_the_manual_gives)
+TEST(each_key_has_the_value_that_the_manual_gives)
 {
     /* The ways in which a request was signed. */
     static const struct signer signed_header = {.date = "20261231T235900Z"};
@@ -290,6 +280,7 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
     static const struct signer future_url = {.in_url = true, .date = "20270101T000100Z"};
     static const struct signer undated_url = {.in_url = true};
     static const struct signer version2_url = {.in_url = true, .version2 = true};
+    static const struct signer lasting_link = {.in_url = true, .version2 = true, .is_link = true};
 
     static const struct {
         const char *key, *value, *sent;
@@ -374,6 +365,7 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         {"s3:signatureAge", UNKNOWN, GET, {.signer = &undated_url}},
         {"s3:signatureAge", ABSENT, GET, {.signer = &signed_header}},
         {"s3:signatureAge", ABSENT, GET, {.signer = &version2_url}},
+        {"s3:signatureAge", UNKNOWN, GET, {.signer = &lasting_link}},
         {"s3:signatureversion", "AWS", GET, {.account = "ann", .signer = &version2_url}},
         {"s3:signatureversion", "AWS4-HMAC-SHA256", GET, {.account = "ann", .signer = &signed_url}},
         {"s3:signatureversion",
@@ -423,10 +415,20 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         ck_assert_msg(is_as_expected, "row %td: %s is not %s", row - rows, row->key, row->value);
     }
 }
-END_TEST
+
+TEST(a_lasting_link_has_the_principal_type_of_its_creator)
+{
+    const struct policy_request service = {.account = "ann", .is_service = true};
+    struct policy_request link = service;
+    link.signer = &(struct signer){.is_link = true};
+
+    ck_assert_int_eq(evaluate(MINIO, "StringEquals", "aws:PrincipalType", "User", GET, link), YES);
+    ck_assert_int_eq(evaluate(MINIO, "StringEquals", "aws:PrincipalType", "User", GET, service),
+                     NO);
+}
 
 /* The request is a listing that has only a delimiter. The conditions have MinIO's meaning. */
-START_TEST(an_absent_key_grants_no_more_than_on_minio)
+TEST(an_absent_key_grants_no_more_than_on_minio)
 {
     static const struct {
         const char *comparison, *key, *value;
@@ -457,9 +459,8 @@ START_TEST(an_absent_key_grants_no_more_than_on_minio)
         ck_assert_msg(result == row->result, "%s %s %s", row->comparison, row->key, row->value);
     }
 }
-END_TEST
 
-START_TEST(minio_has_one_set_of_tags_for_both_keys)
+TEST(minio_has_one_set_of_tags_for_both_keys)
 {
     static const struct {
         const char *name;
@@ -555,25 +556,24 @@ START_TEST(minio_has_one_set_of_tags_for_both_keys)
         ck_row(sent == row->sent_is_red);
     }
 }
-END_TEST
 
-static void assert_key_needs(const char *key, unsigned abilities)
+static void assert_since_1_4(const char *key, bool expected)
 {
     struct condition condition = {0};
     ck_assert_msg(parse(&condition, "Null", key, "true"), "%s", key);
-    ck_assert_msg(condition.needs == abilities, "%s", key);
+    ck_assert_msg(condition.is_since_1_4 == expected, "%s", key);
     condition_free(&condition);
 }
 
-/* All masters must have announced the ability of a release before a policy may use its keys. */
-START_TEST(a_key_needs_the_release_that_introduced_it)
+/* A stored condition with an original key must grant no more than it did in release 1.3.0. */
+TEST(the_original_keys_are_told_from_the_later_ones)
 {
     static const char *const original_keys[] = {
         "aws:SourceIp",        "aws:SecureTransport",  "aws:Referer", "aws:UserAgent",
         "s3:prefix",           "s3:delimiter",         "s3:max-keys", "s3:x-amz-acl",
         "s3:x-amz-grant-read", "s3:x-amz-copy-source", SENT_TAG,      STORED_TAG};
     FOR_EACH (key, original_keys)
-        assert_key_needs(*key, 0);
+        assert_since_1_4(*key, false);
 
     static const char *const keys_of_1_4[] = {"aws:PrincipalType",
                                               "aws:username",
@@ -587,17 +587,16 @@ START_TEST(a_key_needs_the_release_that_introduced_it)
                                               "s3:x-amz-storage-class",
                                               "s3:x-amz-content-sha256"};
     FOR_EACH (key, keys_of_1_4)
-        assert_key_needs(*key, ABILITY_POLICIES_1_4);
+        assert_since_1_4(*key, true);
 
     static const char *const keys_of_1_5[] = {"s3:if-match", "s3:if-none-match",
                                               "s3:ObjectCreationOperation",
                                               "s3:x-amz-server-side-encryption-customer-algorithm"};
     FOR_EACH (key, keys_of_1_5)
-        assert_key_needs(*key, ABILITY_POLICIES_1_5);
+        assert_since_1_4(*key, true);
 }
-END_TEST
 
-START_TEST(an_unsuitable_value_is_refused)
+TEST(an_unsuitable_value_is_refused)
 {
     static const struct {
         const char *comparison, *key, *values;
@@ -629,27 +628,8 @@ START_TEST(an_unsuitable_value_is_refused)
         condition_free(&condition);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {numbers_are_compared_by_value,
-                                  dates_are_compared_to_the_second,
-                                  texts_are_compared_completely,
-                                  a_variable_without_a_value_leaves_the_condition_undecided,
-                                  a_boolean_is_compared_in_any_letter_case,
-                                  a_header_of_more_than_4095_bytes_leaves_the_condition_undecided,
-                                  special_characters_in_the_value_of_a_variable_are_escaped,
-                                  an_expansion_fails_if_the_escaped_text_does_not_fit,
-                                  only_a_small_network_is_not_public,
-                                  a_link_local_peer_matches_with_or_without_its_interface,
-                                  each_key_has_the_value_that_the_manual_gives,
-                                  an_absent_key_grants_no_more_than_on_minio,
-                                  minio_has_one_set_of_tags_for_both_keys,
-                                  a_key_needs_the_release_that_introduced_it,
-                                  an_unsuitable_value_is_refused,
-                                  NULL};
-    Suite *suite = suite_create("master_condition");
-    suite_case(suite, "condition", tests);
-    return suite_run(suite);
+    return run_tests();
 }

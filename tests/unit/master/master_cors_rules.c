@@ -52,7 +52,7 @@ static bool add_random_rule(struct buf *document, int id, const char *origin, co
            fnmatch(header_pattern, header, FNM_CASEFOLD) == 0;
 }
 
-START_TEST(a_request_gets_the_first_rule_that_matches)
+TEST(a_request_gets_the_first_rule_that_matches)
 {
     for (int round = 0; round < ROUNDS; round++) {
         char origin[WORD_MAX + 1];
@@ -81,12 +81,8 @@ START_TEST(a_request_gets_the_first_rule_that_matches)
         cors_rules_kind.free(rules);
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_cors_rules");
-    suite_case(suite, "cors_rules",
-               (const TTest *const[]){a_request_gets_the_first_rule_that_matches, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

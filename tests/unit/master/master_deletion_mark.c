@@ -11,7 +11,7 @@
 #include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
-START_TEST(only_a_positive_number_is_a_mark)
+TEST(only_a_positive_number_is_a_mark)
 {
     static const struct {
         const char *name;
@@ -50,9 +50,8 @@ START_TEST(only_a_positive_number_is_a_mark)
         bucket_settings_release(settings);
     }
 }
-END_TEST
 
-START_TEST(a_mark_is_stale_after_its_lifetime_or_a_failover)
+TEST(a_mark_is_stale_after_its_lifetime_or_a_failover)
 {
     enum { NOW = 1000000, LIFETIME = DELETION_MARK_LIFETIME_MS };
     static const struct {
@@ -74,13 +73,8 @@ START_TEST(a_mark_is_stale_after_its_lifetime_or_a_failover)
     FOR_EACH (row, cases)
         ck_row(deletion_mark_is_stale(row->mark, row->leader_since, NOW) == row->stale);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_a_positive_number_is_a_mark,
-                                  a_mark_is_stale_after_its_lifetime_or_a_failover, NULL};
-    Suite *suite = suite_create("master_deletion_mark");
-    suite_case(suite, "marks", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -168,7 +168,7 @@ static void prepare_request(const struct situation *situation)
     buf_clear(&asked);
 }
 
-START_TEST(a_read_or_a_renewal_goes_to_the_next_member_if_the_first_is_unusable)
+TEST(a_read_or_a_renewal_goes_to_the_next_member_if_the_first_is_unusable)
 {
     FOR_EACH (row, situations) {
         prepare_request(row);
@@ -180,10 +180,9 @@ START_TEST(a_read_or_a_renewal_goes_to_the_next_member_if_the_first_is_unusable)
         ck_row(etcd_command(client, ETCD_KEEP_ALIVE, LEASE, TIMEOUT_MS) == renewal);
     }
 }
-END_TEST
 
 /* A lease's grant and a transaction are changes. */
-START_TEST(a_change_is_repeated_only_if_it_had_no_effect)
+TEST(a_change_is_repeated_only_if_it_had_no_effect)
 {
     FOR_EACH (row, situations) {
         prepare_request(row);
@@ -199,18 +198,16 @@ START_TEST(a_change_is_repeated_only_if_it_had_no_effect)
         ck_row(etcd_is_full() == (row->change == ST_NO_SPACE));
     }
 }
-END_TEST
 
 /* etcd wants keys and values in base64, in which "k" is "aw==" and "v" is "dg==". */
-START_TEST(a_read_of_one_key_sends_only_the_key)
+TEST(a_read_of_one_key_sends_only_the_key)
 {
     ck_assert_int_eq(etcd_range(client, &(struct etcd_range){.key = "k"}, TIMEOUT_MS), ST_OK);
 
     ck_assert_str_eq(buf_text(&sent), "a/v3/kv/range {\"key\":\"aw==\"}");
 }
-END_TEST
 
-START_TEST(a_read_of_a_range_sends_all_its_options)
+TEST(a_read_of_a_range_sends_all_its_options)
 {
     const struct etcd_range range = {
         .key = "k", .end = "v", .limit = 2, .local = true, .revision = 3};
@@ -220,18 +217,16 @@ START_TEST(a_read_of_a_range_sends_all_its_options)
     ck_assert_str_eq(buf_text(&sent), "a/v3/kv/range {\"key\":\"aw==\",\"range_end\":\"dg==\","
                                       "\"limit\":\"2\",\"serializable\":true,\"revision\":\"3\"}");
 }
-END_TEST
 
-START_TEST(a_deletion_sends_its_range)
+TEST(a_deletion_sends_its_range)
 {
     ck_assert_int_eq(etcd_delete(client, "k", "v", TIMEOUT_MS), ST_OK);
 
     ck_assert_str_eq(buf_text(&sent),
                      "a/v3/kv/deleterange {\"key\":\"aw==\",\"range_end\":\"dg==\"}");
 }
-END_TEST
 
-START_TEST(a_transaction_sends_all_its_conditions_and_both_branches)
+TEST(a_transaction_sends_all_its_conditions_and_both_branches)
 {
     const struct etcd_txn txn = {.compares = {{.key = "k", .test = ETCD_VALUE, .value = "v"},
                                               {.key = "k", .test = ETCD_CREATED, .number = 2},
@@ -250,19 +245,8 @@ START_TEST(a_transaction_sends_all_its_conditions_and_both_branches)
         "\"success\":[{\"request_put\":{\"key\":\"aw==\",\"value\":\"dg==\",\"lease\":\"4\"}}],"
         "\"failure\":[{\"request_range\":{\"key\":\"dg==\"}}]}");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_read_or_a_renewal_goes_to_the_next_member_if_the_first_is_unusable,
-        a_change_is_repeated_only_if_it_had_no_effect,
-        a_read_of_one_key_sends_only_the_key,
-        a_read_of_a_range_sends_all_its_options,
-        a_deletion_sends_its_range,
-        a_transaction_sends_all_its_conditions_and_both_branches,
-        NULL};
-    Suite *suite = suite_create("master_etcd");
-    tcase_add_checked_fixture(suite_case(suite, "etcd", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

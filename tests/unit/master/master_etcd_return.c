@@ -16,16 +16,15 @@ static bool test_is_due_at(struct etcd_return *state, uint64_t seconds, enum own
     return etcd_return_is_due(state, member, seconds * 1000);
 }
 
-START_TEST(a_member_in_use_needs_no_test)
+TEST(a_member_in_use_needs_no_test)
 {
     struct etcd_return state = {0};
 
     ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
     ck_assert(!test_is_due_at(&state, 5000, OWN_IN_USE));
 }
-END_TEST
 
-START_TEST(the_pause_begins_with_the_last_commit_through_the_member)
+TEST(the_pause_begins_with_the_last_commit_through_the_member)
 {
     struct etcd_return state = {0};
 
@@ -33,9 +32,8 @@ START_TEST(the_pause_begins_with_the_last_commit_through_the_member)
     ck_assert(!test_is_due_at(&state, 109, OWN_HEALTHY));
     ck_assert(test_is_due_at(&state, 110, OWN_HEALTHY));
 }
-END_TEST
 
-START_TEST(the_pause_of_a_sick_member_begins_when_it_has_recovered)
+TEST(the_pause_of_a_sick_member_begins_when_it_has_recovered)
 {
     struct etcd_return state = {0};
 
@@ -44,9 +42,8 @@ START_TEST(the_pause_of_a_sick_member_begins_when_it_has_recovered)
     ck_assert(!test_is_due_at(&state, 5009, OWN_HEALTHY));
     ck_assert(test_is_due_at(&state, 5010, OWN_HEALTHY));
 }
-END_TEST
 
-START_TEST(a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause)
+TEST(a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause)
 {
     struct etcd_return state = {0};
 
@@ -54,9 +51,8 @@ START_TEST(a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause)
     ck_assert(!test_is_due_at(&state, 110, OWN_PROBED));
     ck_assert(test_is_due_at(&state, 111, OWN_HEALTHY));
 }
-END_TEST
 
-START_TEST(each_failed_test_doubles_the_pause)
+TEST(each_failed_test_doubles_the_pause)
 {
     struct etcd_return state = {0};
 
@@ -66,9 +62,8 @@ START_TEST(each_failed_test_doubles_the_pause)
     ck_assert(!test_is_due_at(&state, 159, OWN_HEALTHY));
     ck_assert(test_is_due_at(&state, 160, OWN_HEALTHY));
 }
-END_TEST
 
-START_TEST(the_pause_stays_doubled_if_the_member_fails_soon_after_its_test)
+TEST(the_pause_stays_doubled_if_the_member_fails_soon_after_its_test)
 {
     struct etcd_return state = {0};
 
@@ -77,9 +72,8 @@ START_TEST(the_pause_stays_doubled_if_the_member_fails_soon_after_its_test)
     ck_assert(!test_is_due_at(&state, 719, OWN_HEALTHY));
     ck_assert(test_is_due_at(&state, 720, OWN_HEALTHY));
 }
-END_TEST
 
-START_TEST(a_member_that_has_worked_for_long_gets_the_short_pause_again)
+TEST(a_member_that_has_worked_for_long_gets_the_short_pause_again)
 {
     struct etcd_return state = {0};
 
@@ -88,30 +82,16 @@ START_TEST(a_member_that_has_worked_for_long_gets_the_short_pause_again)
     ck_assert(!test_is_due_at(&state, 760, OWN_IN_USE));
     ck_assert(test_is_due_at(&state, 770, OWN_HEALTHY));
 }
-END_TEST
 
-START_TEST(the_pause_never_exceeds_640_seconds)
+TEST(the_pause_never_exceeds_640_seconds)
 {
     struct etcd_return state = {0};
 
     for (uint64_t test = 1; test < 100; test++)
         ck_assert(test_is_due_at(&state, test * 640, OWN_HEALTHY));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_member_in_use_needs_no_test,
-        the_pause_begins_with_the_last_commit_through_the_member,
-        the_pause_of_a_sick_member_begins_when_it_has_recovered,
-        a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause,
-        each_failed_test_doubles_the_pause,
-        the_pause_stays_doubled_if_the_member_fails_soon_after_its_test,
-        a_member_that_has_worked_for_long_gets_the_short_pause_again,
-        the_pause_never_exceeds_640_seconds,
-        NULL};
-    Suite *suite = suite_create("master_etcd_return");
-    suite_case(suite, "rule", tests);
-    return suite_run(suite);
+    return run_tests();
 }

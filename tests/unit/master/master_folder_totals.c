@@ -120,7 +120,7 @@ static const uint64_t figures_of_abc[TOTAL_FIGURES] = {
     [TOTAL_VERSIONS] = 1,     [TOTAL_VERSION_BYTES] = 10, [TOTAL_PARTS] = 1,
     [TOTAL_PART_BYTES] = 100, [TOTAL_UPLOADS] = 1};
 
-START_TEST(the_root_lists_the_bucket_and_also_counts_the_object_outside_it)
+TEST(the_root_lists_the_bucket_and_also_counts_the_object_outside_it)
 {
     count_mixed_store();
 
@@ -132,9 +132,8 @@ START_TEST(the_root_lists_the_bucket_and_also_counts_the_object_outside_it)
     ck_assert_uint_eq(page.count, 1);
     ck_assert_mem_eq(rows[0].figures, figures_of_abc, sizeof figures_of_abc);
 }
-END_TEST
 
-START_TEST(a_bucket_lists_its_folders_including_one_with_only_noncurrent_versions)
+TEST(a_bucket_lists_its_folders_including_one_with_only_noncurrent_versions)
 {
     count_mixed_store();
 
@@ -146,9 +145,8 @@ START_TEST(a_bucket_lists_its_folders_including_one_with_only_noncurrent_version
     ck_assert_uint_eq(rows[0].figures[TOTAL_OBJECTS], 2);
     ck_assert_str_eq(rows[1].prefix, "/abc/old/");
 }
-END_TEST
 
-START_TEST(a_folder_is_hidden_from_a_caller_who_may_see_nothing_in_it)
+TEST(a_folder_is_hidden_from_a_caller_who_may_see_nothing_in_it)
 {
     count_mixed_store();
 
@@ -157,9 +155,8 @@ START_TEST(a_folder_is_hidden_from_a_caller_who_may_see_nothing_in_it)
     ck_assert_uint_eq(page.count, 1);
     ck_assert_str_eq(rows[0].prefix, "/abc/f/");
 }
-END_TEST
 
-START_TEST(a_prefix_of_a_bucket_name_matches_nothing)
+TEST(a_prefix_of_a_bucket_name_matches_nothing)
 {
     count_mixed_store();
 
@@ -169,9 +166,8 @@ START_TEST(a_prefix_of_a_bucket_name_matches_nothing)
     ck_assert_uint_eq(page.count, 0);
     ck_assert_uint_eq(page.total[TOTAL_OBJECTS], 0);
 }
-END_TEST
 
-START_TEST(pages_are_in_key_order)
+TEST(pages_are_in_key_order)
 {
     add(NAMES_BUCKETS "/empty", 0);
     add("/b-c/x", 1);
@@ -192,9 +188,8 @@ START_TEST(pages_are_in_key_order)
     page = read_page("/", "", SHOW_CURRENT_OBJECTS);
     ck_assert_str_eq(page.next, "/z/");
 }
-END_TEST
 
-START_TEST(totals_stay_right_beyond_the_limits)
+TEST(totals_stay_right_beyond_the_limits)
 {
     char key[2 * TOTALS_PREFIX_MAX];
 
@@ -232,19 +227,8 @@ START_TEST(totals_stay_right_beyond_the_limits)
     ck_assert(page.total[TOTAL_VERSION_BYTES] == 5);
     ck_assert(!read_page("/c65534/", "", SHOW_ALL).complete);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_folder_totals");
-    TCase *tcase =
-        suite_case(suite, "totals",
-                   (const TTest *const[]){
-                       the_root_lists_the_bucket_and_also_counts_the_object_outside_it,
-                       a_bucket_lists_its_folders_including_one_with_only_noncurrent_versions,
-                       a_folder_is_hidden_from_a_caller_who_may_see_nothing_in_it,
-                       a_prefix_of_a_bucket_name_matches_nothing, pages_are_in_key_order,
-                       totals_stay_right_beyond_the_limits, NULL});
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

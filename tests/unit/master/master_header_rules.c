@@ -110,7 +110,7 @@ FAKE(void, s3_refuse, struct s3 *s3, enum s3_error error, const char *why)
     ck_assert_ptr_nonnull(strstr(why, last_header));
 }
 
-START_TEST(each_header_is_kept_dropped_or_refused)
+TEST(each_header_is_kept_dropped_or_refused)
 {
     FOR_EACH (row, rows) {
         struct http_request req = {0};
@@ -138,12 +138,8 @@ START_TEST(each_header_is_kept_dropped_or_refused)
         buf_free(&req.bytes);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_header_is_kept_dropped_or_refused, NULL};
-    Suite *suite = suite_create("master_header_rules");
-    suite_case(suite, "header_rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -14,7 +14,7 @@
 /* Earlier releases append only these, which gives the era 0. */
 #define HOLDER_AND_PROOF "larder-ticket=for.ann&larder-ticket=1.abc"
 
-START_TEST(only_the_era_before_the_holder_counts)
+TEST(only_the_era_before_the_holder_counts)
 {
     static const struct {
         const char *name, *query;
@@ -30,12 +30,8 @@ START_TEST(only_the_era_before_the_holder_counts)
     FOR_EACH (row, rows)
         ck_row(key_era_of_ticket(row->query, strlen(row->query)) == row->era);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_the_era_before_the_holder_counts, NULL};
-    Suite *suite = suite_create("master_key_era");
-    suite_case(suite, "key_era", tests);
-    return suite_run(suite);
+    return run_tests();
 }

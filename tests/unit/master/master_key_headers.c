@@ -59,7 +59,7 @@ static struct key_refusal parse_and_check_other_kind(const struct http_head *hea
     return s3_parse_key(head, kind->of_source, key);
 }
 
-START_TEST(three_valid_headers_give_a_key)
+TEST(three_valid_headers_give_a_key)
 {
     FOR_EACH (kind, kinds) {
         struct http_head head = head_with(kind, "AES256", KEY, DIGEST);
@@ -71,9 +71,8 @@ START_TEST(three_valid_headers_give_a_key)
         ck_assert_mem_eq(key.bytes, BYTES, CLIENT_KEY_SIZE);
     }
 }
-END_TEST
 
-START_TEST(absent_or_empty_headers_give_no_key_and_no_error)
+TEST(absent_or_empty_headers_give_no_key_and_no_error)
 {
     FOR_EACH (kind, kinds) {
         struct client_key key;
@@ -86,9 +85,8 @@ START_TEST(absent_or_empty_headers_give_no_key_and_no_error)
         ck_assert(!key.is_set);
     }
 }
-END_TEST
 
-START_TEST(incomplete_or_invalid_headers_are_refused)
+TEST(incomplete_or_invalid_headers_are_refused)
 {
     static const struct {
         const char *name, *algorithm, *key, *md5;
@@ -168,9 +166,8 @@ START_TEST(incomplete_or_invalid_headers_are_refused)
         }
     }
 }
-END_TEST
 
-START_TEST(server_side_encryption_conflicts_with_a_key_unless_that_is_for_the_source)
+TEST(server_side_encryption_conflicts_with_a_key_unless_that_is_for_the_source)
 {
     FOR_EACH (kind, kinds) {
         struct http_head head = head_with(kind, "AES256", KEY, DIGEST);
@@ -182,9 +179,8 @@ START_TEST(server_side_encryption_conflicts_with_a_key_unless_that_is_for_the_so
         ck_assert_int_eq(refusal.error, kind->of_source ? S3_OK : S3_InvalidArgument);
     }
 }
-END_TEST
 
-START_TEST(only_a_trusted_proxy_reports_the_scheme)
+TEST(only_a_trusted_proxy_reports_the_scheme)
 {
     static const struct {
         const char *name, *peer;
@@ -211,16 +207,8 @@ START_TEST(only_a_trusted_proxy_reports_the_scheme)
         ck_row(!strcmp(scheme ? scheme : "none", row->scheme));
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_key_headers");
-    suite_case(suite, "headers",
-               (const TTest *const[]){
-                   three_valid_headers_give_a_key, absent_or_empty_headers_give_no_key_and_no_error,
-                   incomplete_or_invalid_headers_are_refused,
-                   server_side_encryption_conflicts_with_a_key_unless_that_is_for_the_source,
-                   only_a_trusted_proxy_reports_the_scheme, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

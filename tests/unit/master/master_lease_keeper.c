@@ -126,82 +126,63 @@ static uint64_t run_keepers(struct scene chosen)
     return own.lease_until_ms - NOW_MS;
 }
 
-START_TEST(a_response_just_before_the_end_extends_the_lease)
+TEST(a_response_just_before_the_end_extends_the_lease)
 {
     uint64_t left_ms = run_keepers((struct scene){.delay_ms = LEFT_MS - 100});
 
     ck_assert_uint_eq(left_ms, RENEWED_MS);
 }
-END_TEST
 
-START_TEST(a_leader_that_is_not_yet_stuck_extends_its_lease)
+TEST(a_leader_that_is_not_yet_stuck_extends_its_lease)
 {
     uint64_t left_ms = run_keepers((struct scene){.poll_age_ms = STUCK_MS - 1000});
 
     ck_assert_uint_eq(left_ms, RENEWED_MS);
 }
-END_TEST
 
-START_TEST(a_stuck_leader_does_not_extend_its_lease)
+TEST(a_stuck_leader_does_not_extend_its_lease)
 {
     uint64_t left_ms = run_keepers((struct scene){.poll_age_ms = STUCK_MS + 1000});
 
     ck_assert_uint_eq(left_ms, LEFT_MS);
 }
-END_TEST
 
-START_TEST(a_response_after_the_end_does_not_extend_the_lease)
+TEST(a_response_after_the_end_does_not_extend_the_lease)
 {
     uint64_t left_ms = run_keepers((struct scene){.delay_ms = LEFT_MS});
 
     ck_assert_uint_eq(left_ms, LEFT_MS);
 }
-END_TEST
 
-START_TEST(the_lease_is_not_extended_without_congestion)
+TEST(the_lease_is_not_extended_without_congestion)
 {
     uint64_t left_ms = run_keepers((struct scene){.is_calm = true});
 
     ck_assert_uint_eq(left_ms, LEFT_MS);
 }
-END_TEST
 
-START_TEST(a_follower_does_not_extend_its_lease)
+TEST(a_follower_does_not_extend_its_lease)
 {
     uint64_t left_ms = run_keepers((struct scene){.is_follower = true});
 
     ck_assert_uint_eq(left_ms, LEFT_MS);
 }
-END_TEST
 
-START_TEST(a_revoked_lease_is_not_extended)
+TEST(a_revoked_lease_is_not_extended)
 {
     uint64_t left_ms = run_keepers((struct scene){.is_revoked = true});
 
     ck_assert_uint_eq(left_ms, LEFT_MS);
 }
-END_TEST
 
-START_TEST(a_response_for_the_old_lease_does_not_extend_a_new_lease)
+TEST(a_response_for_the_old_lease_does_not_extend_a_new_lease)
 {
     uint64_t left_ms = run_keepers((struct scene){.is_replaced = true});
 
     ck_assert_uint_eq(left_ms, LEFT_MS);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_response_just_before_the_end_extends_the_lease,
-                                  a_leader_that_is_not_yet_stuck_extends_its_lease,
-                                  a_stuck_leader_does_not_extend_its_lease,
-                                  a_response_after_the_end_does_not_extend_the_lease,
-                                  the_lease_is_not_extended_without_congestion,
-                                  a_follower_does_not_extend_its_lease,
-                                  a_revoked_lease_is_not_extended,
-                                  a_response_for_the_old_lease_does_not_extend_a_new_lease,
-                                  NULL};
-    Suite *suite = suite_create("master_lease_keeper");
-    suite_case(suite, "rounds", tests);
-    return suite_run(suite);
+    return run_tests();
 }

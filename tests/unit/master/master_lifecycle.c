@@ -107,7 +107,7 @@ static uint64_t expected_due(const struct model_rule *rule, const struct lifecyc
     return end - end % DAY + DAY;
 }
 
-START_TEST(the_earliest_matching_rule_decides)
+TEST(the_earliest_matching_rule_decides)
 {
     unsigned matched = 0;
     for (int round = 0; round < 2000; round++) {
@@ -156,7 +156,6 @@ START_TEST(the_earliest_matching_rule_decides)
     /* Enough rounds had a matching rule. */
     ck_assert_uint_gt(matched, 200);
 }
-END_TEST
 
 #define XML(name, content)    "<" #name ">" content "</" #name ">"
 #define ENABLED(content)      "<Rule><Status>Enabled</Status>" content "</Rule>"
@@ -205,7 +204,7 @@ static void assert_refused(const char *name, const char *rules, const char *code
     lifecycle_kind.free(parse_expecting(name, rules, code));
 }
 
-START_TEST(invalid_rules_are_refused)
+TEST(invalid_rules_are_refused)
 {
     static const struct row {
         const char *name, *rules, *code;
@@ -265,9 +264,8 @@ START_TEST(invalid_rules_are_refused)
     FOR_EACH (row, rows)
         assert_refused(row->name, row->rules, row->code);
 }
-END_TEST
 
-START_TEST(a_document_may_have_1000_rules)
+TEST(a_document_may_have_1000_rules)
 {
     SCOPED_BUF rules = BUF_INIT;
     for (int i = 0; i < 1000; i++)
@@ -277,10 +275,9 @@ START_TEST(a_document_may_have_1000_rules)
     buf_adds(&rules, RULE("", DAYS(1)));
     assert_refused("1001 rules", rules.data, "InvalidRequest");
 }
-END_TEST
 
 /* Each character here has two bytes. */
-START_TEST(an_id_may_have_255_characters)
+TEST(an_id_may_have_255_characters)
 {
     SCOPED_BUF id = BUF_INIT;
     for (int i = 0; i < 255; i++)
@@ -294,9 +291,8 @@ START_TEST(an_id_may_have_255_characters)
     buf_addf(&rule, RULE("", XML(ID, "%s") DAYS(1)), id.data);
     assert_refused("256 characters", rule.data, "InvalidArgument");
 }
-END_TEST
 
-START_TEST(a_prefix_may_have_1024_bytes)
+TEST(a_prefix_may_have_1024_bytes)
 {
     SCOPED_BUF prefix = BUF_INIT;
     for (int i = 0; i < 1024; i++)
@@ -310,9 +306,8 @@ START_TEST(a_prefix_may_have_1024_bytes)
     buf_addf(&rule, RULE(PREFIX("%s"), DAYS(1)), prefix.data);
     assert_refused("1025 bytes", rule.data, "InvalidRequest");
 }
-END_TEST
 
-START_TEST(a_filter_may_have_10_tags)
+TEST(a_filter_may_have_10_tags)
 {
     SCOPED_BUF tags = BUF_INIT;
     for (int i = 0; i < 10; i++)
@@ -326,7 +321,6 @@ START_TEST(a_filter_may_have_10_tags)
     buf_addf(&rule, RULE(XML(And, "%s"), DAYS(1)), tags.data);
     assert_refused("11 tags", rule.data, "InvalidRequest");
 }
-END_TEST
 
 /* The subject dates from just before the second midnight, and has 99 newer noncurrent versions. */
 enum { SINCE_MS = 2 * DAY - 1, NEWER_VERSIONS = 99, AT_ONCE = 0 };
@@ -355,7 +349,7 @@ static void assert_due(const char *name, const struct lifecycle *rules, enum lif
     ck_assert_msg(prefix != NULL, "%s: role %d would not be listed", name, role);
 }
 
-START_TEST(each_action_expires_only_the_roles_that_it_is_for)
+TEST(each_action_expires_only_the_roles_that_it_is_for)
 {
     static const struct row {
         const char *name, *rules;
@@ -393,11 +387,10 @@ START_TEST(each_action_expires_only_the_roles_that_it_is_for)
         lifecycle_kind.free(rules);
     }
 }
-END_TEST
 
 /* The object is called "ab", and has the tags a=12 and b=2. A "c" follows its name in memory, and
  * must not be read. */
-START_TEST(an_object_must_match_every_term)
+TEST(an_object_must_match_every_term)
 {
     static const struct row {
         const char *name, *rules;
@@ -438,7 +431,6 @@ START_TEST(an_object_must_match_every_term)
         lifecycle_kind.free(rules);
     }
 }
-END_TEST
 
 static struct lifecycle *parse_five_rules(void)
 {
@@ -451,7 +443,7 @@ static struct lifecycle *parse_five_rules(void)
     return parse_valid("five rules", text.data);
 }
 
-START_TEST(the_matching_rule_with_the_fewest_days_is_returned)
+TEST(the_matching_rule_with_the_fewest_days_is_returned)
 {
     struct lifecycle *rules = parse_five_rules();
     const struct lifecycle_subject subject = {.name = "abc", .len = 3, .since_ms = 0};
@@ -464,9 +456,8 @@ START_TEST(the_matching_rule_with_the_fewest_days_is_returned)
     ck_assert_uint_eq(due, 3ULL * DAY);
     lifecycle_kind.free(rules);
 }
-END_TEST
 
-START_TEST(objects_and_uploads_each_have_a_common_prefix_that_ignores_disabled_rules)
+TEST(objects_and_uploads_each_have_a_common_prefix_that_ignores_disabled_rules)
 {
     struct lifecycle *rules = parse_five_rules();
     size_t len;
@@ -480,23 +471,8 @@ START_TEST(objects_and_uploads_each_have_a_common_prefix_that_ignores_disabled_r
     ck_assert_mem_eq(prefix, "up/", len);
     lifecycle_kind.free(rules);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        the_earliest_matching_rule_decides,
-        invalid_rules_are_refused,
-        a_document_may_have_1000_rules,
-        an_id_may_have_255_characters,
-        a_prefix_may_have_1024_bytes,
-        a_filter_may_have_10_tags,
-        each_action_expires_only_the_roles_that_it_is_for,
-        an_object_must_match_every_term,
-        the_matching_rule_with_the_fewest_days_is_returned,
-        objects_and_uploads_each_have_a_common_prefix_that_ignores_disabled_rules,
-        NULL};
-    Suite *suite = suite_create("master_lifecycle");
-    suite_case(suite, "lifecycle", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -21,7 +21,7 @@ static struct http_head head_of(enum http_method method, const char *url)
                               .query_len = strlen(mark + 1)};
 }
 
-START_TEST(the_parameter_narrows_the_path)
+TEST(the_parameter_narrows_the_path)
 {
     static const struct {
         const char *name, *prefix; /* `prefix` is NULL if the URL is refused. */
@@ -58,9 +58,8 @@ START_TEST(the_parameter_narrows_the_path)
             ck_row(len == -1);
     }
 }
-END_TEST
 
-START_TEST(only_a_listing_has_a_prefix)
+TEST(only_a_listing_has_a_prefix)
 {
     static const struct {
         const char *name;
@@ -81,13 +80,8 @@ START_TEST(only_a_listing_has_a_prefix)
         ck_row(input_is_listing(&head) == row->lists);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_parameter_narrows_the_path, only_a_listing_has_a_prefix,
-                                  NULL};
-    Suite *suite = suite_create("master_listed_prefix");
-    (void)suite_case(suite, "listed_prefix", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -46,7 +46,7 @@ static void free_sample(struct sample *sample)
     buf_free(&sample->message);
 }
 
-START_TEST(an_intact_message_is_decrypted)
+TEST(an_intact_message_is_decrypted)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         struct sample sample = encrypt_random_text(round);
@@ -58,9 +58,8 @@ START_TEST(an_intact_message_is_decrypted)
         free_sample(&sample);
     }
 }
-END_TEST
 
-START_TEST(a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused)
+TEST(a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         struct sample sample = encrypt_random_text(round);
@@ -76,9 +75,8 @@ START_TEST(a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused)
         free_sample(&sample);
     }
 }
-END_TEST
 
-START_TEST(a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused)
+TEST(a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         struct sample sample = encrypt_random_text(round);
@@ -90,11 +88,10 @@ START_TEST(a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused)
         free_sample(&sample);
     }
 }
-END_TEST
 
 /* The body creates a service account that has a policy, expires and is disabled. If a changed body
  * is accepted at all, it must still have all three restrictions. */
-START_TEST(a_corrupt_body_never_loses_its_restrictions)
+TEST(a_corrupt_body_never_loses_its_restrictions)
 {
     for (unsigned round = 0; round < 5000; round++) {
         struct buf text = BUF_INIT, why = BUF_INIT;
@@ -120,16 +117,8 @@ START_TEST(a_corrupt_body_never_loses_its_restrictions)
         buf_free(&why);
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_mc_admin");
-    suite_case(
-        suite, "bodies",
-        (const TTest *const[]){an_intact_message_is_decrypted,
-                               a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused,
-                               a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused,
-                               a_corrupt_body_never_loses_its_restrictions, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

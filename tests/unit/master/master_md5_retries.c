@@ -21,7 +21,7 @@ static struct key key_numbered(unsigned number)
     return key;
 }
 
-START_TEST(a_failure_delays_only_its_key)
+TEST(a_failure_delays_only_its_key)
 {
     struct md5_retries retries = {0};
 
@@ -57,7 +57,6 @@ START_TEST(a_failure_delays_only_its_key)
 
     md5_retries_free(&retries);
 }
-END_TEST
 
 /* Offers the keys in order, as the janitor does, and returns the first that may start, or NO_KEY.
  */
@@ -75,7 +74,7 @@ static unsigned offer_all(struct md5_retries *retries, uint64_t now)
 static const unsigned job_ms[] = {10, 1000, 30000};
 
 /* One job runs at a time, and every job fails, after one of the times above. */
-START_TEST(every_key_is_retried)
+LOOP_TEST(every_key_is_retried, ROW_COUNT(job_ms))
 {
     struct md5_retries retries = {0};
     unsigned tries[KEYS] = {0};
@@ -104,13 +103,8 @@ START_TEST(every_key_is_retried)
         ck_assert_uint_eq(tries[i], 2);
     md5_retries_free(&retries);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_failure_delays_only_its_key, NULL};
-    Suite *suite = suite_create("master_md5_retries");
-    tcase_add_loop_test(suite_case(suite, "retries", tests), every_key_is_retried, 0,
-                        ROW_COUNT(job_ms));
-    return suite_run(suite);
+    return run_tests();
 }

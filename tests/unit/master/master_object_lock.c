@@ -26,7 +26,7 @@ static const char *configure(struct bucket_settings *settings, const char *conte
     return object_lock_kind.parse("b", text.data, text.len, parsed, &error) ? "" : error.code;
 }
 
-START_TEST(invalid_documents_are_refused)
+TEST(invalid_documents_are_refused)
 {
     static const struct row {
         const char *name, *content, *code;
@@ -57,9 +57,8 @@ START_TEST(invalid_documents_are_refused)
         free(settings.parsed[SETTING_OBJECT_LOCK]);
     }
 }
-END_TEST
 
-START_TEST(a_default_retention_lasts_its_period)
+TEST(a_default_retention_lasts_its_period)
 {
     static const struct row {
         const char *content;
@@ -93,9 +92,8 @@ START_TEST(a_default_retention_lasts_its_period)
         free(settings.parsed[SETTING_OBJECT_LOCK]);
     }
 }
-END_TEST
 
-START_TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
+TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
 {
     const char *one_day = RULE("COMPLIANCE", "<Days>1</Days>");
     const char *own_retention = PROPERTY_RETENTION ": GOVERNANCE 5\n";
@@ -147,9 +145,8 @@ START_TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
         free(settings.parsed[SETTING_OBJECT_LOCK]);
     }
 }
-END_TEST
 
-START_TEST(object_lock_and_versioning_are_permanent)
+TEST(object_lock_and_versioning_are_permanent)
 {
     char lock; /* The checks only test whether the setting exists, so any address serves. */
     const struct bucket_settings plain = {0};
@@ -192,15 +189,8 @@ START_TEST(object_lock_and_versioning_are_permanent)
             ck_row(strcmp(error.code, "InvalidBucketState") == 0);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {invalid_documents_are_refused,
-                                  a_default_retention_lasts_its_period,
-                                  a_version_keeps_its_headers_if_no_default_applies_or_can_be_added,
-                                  object_lock_and_versioning_are_permanent, NULL};
-    Suite *suite = suite_create("master_object_lock");
-    suite_case(suite, "object_lock", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -52,7 +52,7 @@ static void check_with_random_changes(bool (*check_input)(const char *text), con
     ck_assert_uint_lt(refused, rounds);
 }
 
-START_TEST(tokens_that_are_changed_after_encoding_are_parsed_safely)
+TEST(tokens_that_are_changed_after_encoding_are_parsed_safely)
 {
     SCOPED_BUF token = BUF_INIT;
     add_part(&token, HEADER, strlen(HEADER));
@@ -60,17 +60,15 @@ START_TEST(tokens_that_are_changed_after_encoding_are_parsed_safely)
     buf_adds(&token, signed_token.signature);
     check_with_random_changes(check_token, token.data, ROUNDS);
 }
-END_TEST
 
-START_TEST(tokens_that_are_changed_before_encoding_are_parsed_safely)
+TEST(tokens_that_are_changed_before_encoding_are_parsed_safely)
 {
     check_with_random_changes(check_token_parts, HEADER CLAIMS(VALID_TIMES), ROUNDS);
 }
-END_TEST
 
 /* The clock is at the second 1700000100. "exp" must be later than that, and "iat" and "nbf" may be
  * up to 300 seconds ahead. */
-START_TEST(a_token_is_valid_only_between_its_times)
+TEST(a_token_is_valid_only_between_its_times)
 {
     static const struct {
         const char *name, *token;
@@ -91,15 +89,13 @@ START_TEST(a_token_is_valid_only_between_its_times)
     FOR_EACH (row, rows)
         ck_row(check_token_parts(row->token) == row->is_valid);
 }
-END_TEST
 
-START_TEST(changed_key_sets_are_parsed_safely)
+TEST(changed_key_sets_are_parsed_safely)
 {
     check_with_random_changes(check_key_set, KEY_SET, ROUNDS / 4);
 }
-END_TEST
 
-START_TEST(changed_discovery_documents_are_parsed_safely)
+TEST(changed_discovery_documents_are_parsed_safely)
 {
     check_with_random_changes(
         check_discovery,
@@ -108,29 +104,26 @@ START_TEST(changed_discovery_documents_are_parsed_safely)
         "\"userinfo_endpoint\":\"https://a/me\",\"scopes_supported\":[\"realm.roles\"]}",
         ROUNDS);
 }
-END_TEST
 
 /* The first line is an item of --oidc-subject, as SUBJECT=POLICY, and the second is a subject. */
-START_TEST(changed_subjects_are_matched_safely)
+TEST(changed_subjects_are_matched_safely)
 {
     check_with_random_changes(check_subject, "cn%3Dann%2Cou%3Dstaff=readonly\ncn=ann,ou=staff",
                               ROUNDS);
     check_with_random_changes(
         check_subject, "system:serviceaccount:a:b=readonly\nsystem:serviceaccount:a:b", ROUNDS);
 }
-END_TEST
 
 /* After two numbers, a session's first line has its kind, subject, name, policies and audience. */
-START_TEST(changed_session_tokens_are_parsed_safely)
+TEST(changed_session_tokens_are_parsed_safely)
 {
     check_with_random_changes(check_web_session,
                               "2 1700003600 s3 job%2F1 ann readonly,readwrite larder\n{}", ROUNDS);
     check_with_random_changes(check_web_session, "2 1700003600 admin ann   larder\n", ROUNDS);
 }
-END_TEST
 
 /* An extra word in a session's first line could change its kind or its policies. */
-START_TEST(no_subject_can_change_the_other_words_of_a_session)
+TEST(no_subject_can_change_the_other_words_of_a_session)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         char subject[OIDC_SUBJECT_MAX + 1] = {0};
@@ -141,10 +134,9 @@ START_TEST(no_subject_can_change_the_other_words_of_a_session)
         check_description(subject);
     }
 }
-END_TEST
 
 /* In base64, "e30" is {}, "W10" is [], "ew" is {, and "e314" is {}x. */
-START_TEST(malformed_tokens_are_refused)
+TEST(malformed_tokens_are_refused)
 {
     static const struct {
         const char *name, *text;
@@ -172,11 +164,10 @@ START_TEST(malformed_tokens_are_refused)
         token_free(&token);
     }
 }
-END_TEST
 
 /* KEY_SET has the one P-256 key that made `signed_token`. Each row replaces `from` with `to` in
  * that set, and gives the token the ID `key_id`. */
-START_TEST(only_a_suitable_key_verifies_a_token)
+TEST(only_a_suitable_key_verifies_a_token)
 {
 #define USE       "\"use\":\"sig\""
 #define OTHER_KEY "{'kty':'EC','crv':'P-256'},"
@@ -225,7 +216,6 @@ START_TEST(only_a_suitable_key_verifies_a_token)
         ck_assert_msg(jws_verify(&jws, keys) == row->result, "%s", row->name);
     }
 }
-END_TEST
 
 static bool rsa_key_is_usable(int base64_digits)
 {
@@ -236,14 +226,13 @@ static bool rsa_key_is_usable(int base64_digits)
 }
 
 /* Each base64 digit has six bits. */
-START_TEST(an_rsa_key_needs_2048_bits)
+TEST(an_rsa_key_needs_2048_bits)
 {
     ck_assert(!rsa_key_is_usable(341)); /* 2,046 bits */
     ck_assert(rsa_key_is_usable(342));  /* 2,052 bits */
 }
-END_TEST
 
-START_TEST(a_discovery_document_needs_the_same_issuer_and_secure_urls)
+TEST(a_discovery_document_needs_the_same_issuer_and_secure_urls)
 {
     static const struct {
         const char *name, *issuer, *members;
@@ -267,9 +256,8 @@ START_TEST(a_discovery_document_needs_the_same_issuer_and_secure_urls)
         ck_assert_msg(check_discovery(text.data) == row->is_accepted, "%s", row->name);
     }
 }
-END_TEST
 
-START_TEST(invalid_options_are_refused_with_their_cause)
+TEST(invalid_options_are_refused_with_their_cause)
 {
     const struct {
         const char *name, *issuer, *admin, *cause;
@@ -313,13 +301,12 @@ START_TEST(invalid_options_are_refused_with_their_cause)
         free(options.admin);
     }
 }
-END_TEST
 
 /* An extra issuer is a URL, followed by its settings. A comma separates two such items. */
 #define CI_ISSUER      "https://ci.example "
 #define VALID_SETTINGS "audience=a subject=s=p"
 
-START_TEST(invalid_extra_issuers_are_refused_with_their_cause)
+TEST(invalid_extra_issuers_are_refused_with_their_cause)
 {
     static const struct {
         const char *name, *items, *cause;
@@ -361,20 +348,18 @@ START_TEST(invalid_extra_issuers_are_refused_with_their_cause)
         options_list_clear(&options.extra_issuers);
     }
 }
-END_TEST
 
-START_TEST(changed_extra_issuers_are_parsed_safely)
+TEST(changed_extra_issuers_are_parsed_safely)
 {
     check_with_random_changes(check_extra_issuers,
                               CI_ISSUER VALID_SETTINGS
                               ",http://id/r client-id=\"c\" role-policies=p insecure-http",
                               ROUNDS);
 }
-END_TEST
 
 /* Without --oidc-insecure-http, a URL may use plain HTTP only if both it and the issuer are plain
  * HTTP on loopback. */
-START_TEST(plain_http_needs_loopback_or_an_option)
+TEST(plain_http_needs_loopback_or_an_option)
 {
     static const struct {
         char *issuer, *url;
@@ -398,11 +383,10 @@ START_TEST(plain_http_needs_loopback_or_an_option)
         ck_assert(oidc_options_allow_url(&options, row->url));
     }
 }
-END_TEST
 
 /* With `other_address`, a token's "iss" may have another scheme and host than the announced issuer,
  * if both have the same path, and that is not empty. Without the option, no row matches. */
-START_TEST(another_address_names_the_issuer_only_if_its_path_is_the_same)
+TEST(another_address_names_the_issuer_only_if_its_path_is_the_same)
 {
     static const struct {
         const char *announced, *iss;
@@ -424,29 +408,8 @@ START_TEST(another_address_names_the_issuer_only_if_its_path_is_the_same)
         ck_assert_msg(is_same == row->is_same, "%s", row->iss);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {tokens_that_are_changed_after_encoding_are_parsed_safely,
-                                  tokens_that_are_changed_before_encoding_are_parsed_safely,
-                                  a_token_is_valid_only_between_its_times,
-                                  changed_key_sets_are_parsed_safely,
-                                  changed_discovery_documents_are_parsed_safely,
-                                  changed_subjects_are_matched_safely,
-                                  changed_session_tokens_are_parsed_safely,
-                                  no_subject_can_change_the_other_words_of_a_session,
-                                  malformed_tokens_are_refused,
-                                  only_a_suitable_key_verifies_a_token,
-                                  an_rsa_key_needs_2048_bits,
-                                  a_discovery_document_needs_the_same_issuer_and_secure_urls,
-                                  invalid_options_are_refused_with_their_cause,
-                                  invalid_extra_issuers_are_refused_with_their_cause,
-                                  changed_extra_issuers_are_parsed_safely,
-                                  plain_http_needs_loopback_or_an_option,
-                                  another_address_names_the_issuer_only_if_its_path_is_the_same,
-                                  NULL};
-    Suite *suite = suite_create("master_oidc");
-    suite_case(suite, "oidc", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -3,7 +3,7 @@
 #include "master/objects/shard_client.h"
 #include "tests/unit/rows.h"
 
-START_TEST(a_body_is_redirected_only_on_request)
+TEST(a_body_is_redirected_only_on_request)
 {
     static const struct {
         const char *name;
@@ -36,12 +36,8 @@ START_TEST(a_body_is_redirected_only_on_request)
     FOR_EACH (row, rows)
         ck_row(pass_on_decide(&row->facts) == row->expected);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_body_is_redirected_only_on_request, NULL};
-    Suite *suite = suite_create("master_pass_on");
-    suite_case(suite, "pass_on", tests);
-    return suite_run(suite);
+    return run_tests();
 }

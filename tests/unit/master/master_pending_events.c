@@ -74,7 +74,7 @@ static unsigned send_due(enum receiver receiver)
     return dropped;
 }
 
-START_TEST(retries_back_off_from_a_second_to_a_minute)
+TEST(retries_back_off_from_a_second_to_a_minute)
 {
     static const unsigned seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
     add(GOOD_KEY);
@@ -90,9 +90,8 @@ START_TEST(retries_back_off_from_a_second_to_a_minute)
     pending_events_retry_now(&pending);
     ck_assert_ptr_nonnull(pending_events_take(&pending, now - 1));
 }
-END_TEST
 
-START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
+TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
 {
     unsigned dropped = 0;
     for (int i = 0; i < 5; i++)
@@ -120,9 +119,8 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
     }
     ck_assert_uint_eq(dropped, 5);
 }
-END_TEST
 
-START_TEST(a_new_event_is_sent_while_retries_hang)
+TEST(a_new_event_is_sent_while_retries_hang)
 {
     for (uint64_t key = 1; key <= 100; key++)
         add(key);
@@ -137,9 +135,8 @@ START_TEST(a_new_event_is_sent_while_retries_hang)
     ck_assert_ptr_nonnull(event);
     ck_assert_uint_eq(event->number, added);
 }
-END_TEST
 
-START_TEST(an_outage_drops_nothing_even_between_two_successes)
+TEST(an_outage_drops_nothing_even_between_two_successes)
 {
     /* The receiver refuses one key and accepts another. */
     add(REFUSED_KEY);
@@ -156,7 +153,6 @@ START_TEST(an_outage_drops_nothing_even_between_two_successes)
         ck_assert_uint_eq(send_due(RECEIVER_UP), 0);
     ck_assert_uint_eq(pending.count, 1); /* Only the event of REFUSED_KEY still waits. */
 }
-END_TEST
 
 /* Drops the event at this position, unless there is none or it is being sent. Returns whether it
  * has dropped an event. */
@@ -172,7 +168,7 @@ static bool drop_event_at(int position)
 }
 
 /* POSTs end in random order, some fail, and a limit sometimes drops any event. */
-START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
+TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
 {
     enum { KEYS = 24, STEPS_WITH_NEW_EVENTS = 100000, BACKLOG_MAX = 200 };
     struct pending_event *sending[KEYS] = {0};
@@ -213,9 +209,8 @@ START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
     ck_assert_uint_gt(dropped, 0);
     ck_assert_uint_eq(pending.accepted + dropped, added);
 }
-END_TEST
 
-START_TEST(a_full_set_slows_its_retries_and_still_delivers_the_accepted_keys)
+TEST(a_full_set_slows_its_retries_and_still_delivers_the_accepted_keys)
 {
     /* The pending set grows to its limit while the receiver is down. Every other event is
      * for REFUSED_KEY, and the rest each have a key of their own. */
@@ -238,7 +233,6 @@ START_TEST(a_full_set_slows_its_retries_and_still_delivers_the_accepted_keys)
     send_due(RECEIVER_UP);
     ck_assert_uint_eq(pending.accepted, PENDING_EVENTS_MAX / 2);
 }
-END_TEST
 
 struct drain {
     size_t workers;          /* How many POSTs the receiver handles at once. */
@@ -291,7 +285,7 @@ static void expect_drain(struct drain drain)
 }
 
 /* The pace carries over from each backlog to the next. */
-START_TEST(the_pace_follows_a_receiver_that_becomes_fast_and_then_slow_again)
+TEST(the_pace_follows_a_receiver_that_becomes_fast_and_then_slow_again)
 {
     expect_drain(
         (struct drain){.workers = 1, .post_ms = 1000, .within_seconds = 150, .max_repeats = 0});
@@ -300,37 +294,32 @@ START_TEST(the_pace_follows_a_receiver_that_becomes_fast_and_then_slow_again)
     expect_drain(
         (struct drain){.workers = 1, .post_ms = 1000, .within_seconds = 175, .max_repeats = 20});
 }
-END_TEST
 
-START_TEST(one_slow_worker_is_kept_busy_with_few_repeats)
+TEST(one_slow_worker_is_kept_busy_with_few_repeats)
 {
     expect_drain(
         (struct drain){.workers = 1, .post_ms = 3000, .within_seconds = 480, .max_repeats = 8});
 }
-END_TEST
 
-START_TEST(one_very_slow_worker_is_kept_busy_with_few_repeats)
+TEST(one_very_slow_worker_is_kept_busy_with_few_repeats)
 {
     expect_drain(
         (struct drain){.workers = 1, .post_ms = 6000, .within_seconds = 1020, .max_repeats = 20});
 }
-END_TEST
 
-START_TEST(four_slow_workers_are_kept_busy_without_repeats)
+TEST(four_slow_workers_are_kept_busy_without_repeats)
 {
     expect_drain(
         (struct drain){.workers = 4, .post_ms = 3000, .within_seconds = 120, .max_repeats = 0});
 }
-END_TEST
 
-START_TEST(many_very_slow_workers_are_kept_busy_without_repeats)
+TEST(many_very_slow_workers_are_kept_busy_without_repeats)
 {
     expect_drain((struct drain){
         .workers = PACE_MAX, .post_ms = 8000, .within_seconds = 130, .max_repeats = 0});
 }
-END_TEST
 
-START_TEST(only_overload_lowers_the_pace)
+TEST(only_overload_lowers_the_pace)
 {
     struct pace *pace = &pending.pace;
     const bool is_busy = true;
@@ -359,25 +348,8 @@ START_TEST(only_overload_lowers_the_pace)
         pace_failed(pace, (struct pace_post){.began_ms = MINUTE, .sending = 1}, is_busy, MINUTE);
     ck_assert_uint_eq(pace->limit, 1);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_pending_events");
-    TCase *tcase = suite_case(
-        suite, "window",
-        (const TTest *const[]){retries_back_off_from_a_second_to_a_minute,
-                               a_refused_key_is_dropped_after_an_hour_and_delays_no_other,
-                               a_new_event_is_sent_while_retries_hang,
-                               an_outage_drops_nothing_even_between_two_successes,
-                               each_key_is_sent_in_order_and_one_event_at_a_time,
-                               a_full_set_slows_its_retries_and_still_delivers_the_accepted_keys,
-                               the_pace_follows_a_receiver_that_becomes_fast_and_then_slow_again,
-                               one_slow_worker_is_kept_busy_with_few_repeats,
-                               one_very_slow_worker_is_kept_busy_with_few_repeats,
-                               four_slow_workers_are_kept_busy_without_repeats,
-                               many_very_slow_workers_are_kept_busy_without_repeats,
-                               only_overload_lowers_the_pace, NULL});
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

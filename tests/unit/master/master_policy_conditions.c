@@ -15,7 +15,7 @@ static struct http_head head_of(enum http_method method, const char *query)
 
 /* `holds` is the result for the anonymous listing below the table. The policy is public unless its
  * condition limits it to a small network. */
-START_TEST(a_condition_decides_access_and_whether_a_policy_is_public)
+TEST(a_condition_decides_access_and_whether_a_policy_is_public)
 {
     static const struct {
         const char *condition;
@@ -62,7 +62,6 @@ START_TEST(a_condition_decides_access_and_whether_a_policy_is_public)
         policy_free(policy);
     }
 }
-END_TEST
 
 /* Adds a header, unless it has no name. */
 static void add_header(struct http_head *head, struct http_header header)
@@ -81,7 +80,7 @@ static bool holds_for(const char *condition, const struct policy_request *reques
 }
 
 /* Otherwise, a read could send the header to get what a policy allows only to a write. */
-START_TEST(the_condition_keys_of_a_write_do_not_exist_for_a_read)
+TEST(the_condition_keys_of_a_write_do_not_exist_for_a_read)
 {
     static const struct {
         const char *name, *condition, *query;
@@ -116,9 +115,8 @@ START_TEST(the_condition_keys_of_a_write_do_not_exist_for_a_read)
         ck_row(!holds_for(row->condition, &request));
     }
 }
-END_TEST
 
-START_TEST(a_version_id_counts_only_for_an_action_that_uses_it)
+TEST(a_version_id_counts_only_for_an_action_that_uses_it)
 {
     static const struct {
         const char *name, *key;
@@ -137,9 +135,8 @@ START_TEST(a_version_id_counts_only_for_an_action_that_uses_it)
         ck_row(holds_for("'StringEquals':{'s3:versionid':'null'}", &request) == row->holds);
     }
 }
-END_TEST
 
-START_TEST(a_policy_can_demand_conditional_writes)
+TEST(a_policy_can_demand_conditional_writes)
 {
     static const struct {
         const char *name, *condition;
@@ -253,42 +250,16 @@ START_TEST(a_policy_can_demand_conditional_writes)
         ck_row(holds_for(row->condition, &request) == row->holds);
     }
 }
-END_TEST
 
-START_TEST(a_policy_needs_the_abilities_of_all_its_keys)
-{
-    static const struct {
-        const char *condition;
-        unsigned needs;
-    } cases[] = {
-        {"'Null':{'s3:prefix':true}", 0},
-        {"'Null':{'s3:prefix':true,'s3:x-amz-content-sha256':true}", ABILITY_POLICIES_1_4},
-        {"'Null':{'s3:if-match':true,'aws:username':true}",
-         ABILITY_POLICIES_1_4 | ABILITY_POLICIES_1_5},
-        {HAS_IF_NONE_MATCH, ABILITY_POLICIES_1_5},
-        {CREATES_OBJECT, ABILITY_POLICIES_1_5},
-    };
-
-    FOR_EACH (row, cases) {
-        struct policy *policy = with_condition(row->condition);
-        ck_assert_msg(policy != NULL, "%s", row->condition);
-        ck_assert_msg(policy_needs(policy) == row->needs, "%s", row->condition);
-        policy_free(policy);
-    }
-}
-END_TEST
-
-START_TEST(the_arn_of_a_caller_needs_an_ability)
+TEST(the_arn_of_a_caller_is_a_principal)
 {
     struct policy *policy =
         parse_as(OF_BUCKET, "{'Effect':'Deny','Action':'*','Resource':'arn:aws:s3:::b/*',"
                             "'Principal':{'AWS':'arn:aws:iam::000000000000:user/ann'}}");
 
     ck_assert_ptr_nonnull(policy);
-    ck_assert_uint_eq(policy_needs(policy), ABILITY_CALLER_ARNS);
     policy_free(policy);
 }
-END_TEST
 
 #define ON_PRIVATE "'Action':'*','Resource':'arn:aws:s3:::b/private'"
 #define DENY_ANONYMOUS                                                                             \
@@ -297,7 +268,7 @@ END_TEST
 
 /* The request is signed by ann. A grant to everyone does not give her what anonymous clients are
  * denied, but a grant that names her, or all users, does. */
-START_TEST(a_signature_does_not_get_around_a_deny_for_anonymous_clients)
+TEST(a_signature_does_not_get_around_a_deny_for_anonymous_clients)
 {
     static const struct {
         const char *name, *statements, *key;
@@ -329,9 +300,8 @@ START_TEST(a_signature_does_not_get_around_a_deny_for_anonymous_clients)
         policy_free(policy);
     }
 }
-END_TEST
 
-START_TEST(an_unknown_address_denies_and_never_allows)
+TEST(an_unknown_address_denies_and_never_allows)
 {
     struct policy_request request = request_for(ACTION_GetObject, "/b/k", &plain_get);
     struct policy *allow = with_condition("'NotIpAddress':{'aws:SourceIp':'192.0.2.1'}");
@@ -346,20 +316,8 @@ START_TEST(an_unknown_address_denies_and_never_allows)
     policy_free(allow);
     policy_free(deny);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_condition_decides_access_and_whether_a_policy_is_public,
-                                  the_condition_keys_of_a_write_do_not_exist_for_a_read,
-                                  a_version_id_counts_only_for_an_action_that_uses_it,
-                                  a_policy_can_demand_conditional_writes,
-                                  a_policy_needs_the_abilities_of_all_its_keys,
-                                  the_arn_of_a_caller_needs_an_ability,
-                                  a_signature_does_not_get_around_a_deny_for_anonymous_clients,
-                                  an_unknown_address_denies_and_never_allows,
-                                  NULL};
-    Suite *suite = suite_create("master_policy_conditions");
-    suite_case(suite, "master_policy_conditions", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -20,7 +20,7 @@ static bool matches(const char *pattern, const char *text)
     return wildcard_matches(pattern, text, strlen(text), ignore_case);
 }
 
-START_TEST(wildcards_match_like_fnmatch)
+TEST(wildcards_match_like_fnmatch)
 {
     for (int round = 0; round < 20000; round++) {
         char pattern[8] = "";
@@ -32,15 +32,13 @@ START_TEST(wildcards_match_like_fnmatch)
         ck_assert_msg(matches(pattern, text) == expected, "%s against %s", pattern, text);
     }
 }
-END_TEST
 
-START_TEST(a_question_mark_matches_a_character_of_several_bytes)
+TEST(a_question_mark_matches_a_character_of_several_bytes)
 {
     ck_assert(matches("a?b", "aäb"));
 }
-END_TEST
 
-START_TEST(escapes_match_like_backslashes_in_fnmatch)
+TEST(escapes_match_like_backslashes_in_fnmatch)
 {
     static const struct {
         const char *in_policy, *in_fnmatch;
@@ -65,15 +63,13 @@ START_TEST(escapes_match_like_backslashes_in_fnmatch)
         ck_assert_msg(matches(pattern, text) == expected, "%s against %s", pattern, text);
     }
 }
-END_TEST
 
-START_TEST(a_dollar_and_a_brace_begin_a_variable_unless_they_are_an_escape)
+TEST(a_dollar_and_a_brace_begin_a_variable_unless_they_are_an_escape)
 {
     ck_assert(has_policy_variable("${"));
     ck_assert(has_policy_variable("${$"));
     ck_assert(has_policy_variable("${$}${a}"));
 }
-END_TEST
 
 /* The Principal, Action or Resource of a statement. */
 struct element {
@@ -115,7 +111,7 @@ static enum policy_effect add_random_statement(struct buf *text)
     return denies ? POLICY_DENIES : POLICY_ALLOWS;
 }
 
-START_TEST(a_deny_wins_and_every_element_must_match)
+TEST(a_deny_wins_and_every_element_must_match)
 {
     struct policy_request request = request_for(ACTION_GetObject, "/b/dir/k", &plain_get);
     request.account = "ann";
@@ -136,17 +132,8 @@ START_TEST(a_deny_wins_and_every_element_must_match)
         policy_free(policy);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {wildcards_match_like_fnmatch,
-                                  a_question_mark_matches_a_character_of_several_bytes,
-                                  escapes_match_like_backslashes_in_fnmatch,
-                                  a_dollar_and_a_brace_begin_a_variable_unless_they_are_an_escape,
-                                  a_deny_wins_and_every_element_must_match,
-                                  NULL};
-    Suite *suite = suite_create("master_policy_matching");
-    suite_case(suite, "master_policy_matching", tests);
-    return suite_run(suite);
+    return run_tests();
 }

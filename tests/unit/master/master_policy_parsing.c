@@ -3,12 +3,11 @@
  *
  * JSON is written with single quotes. The macros of policy_fixture.h build statements: TO() is an
  * Action, ON() a Resource, USER() and ANYONE a Principal, and WHEN() and PROVIDED() a Condition.
- * POLICY_SILENT means that a policy neither allows nor denies a request. An *ability* is a feature
- * that all masters must have announced before a policy may use it.
+ * POLICY_SILENT means that a policy neither allows nor denies a request.
  */
 #include "tests/unit/master/policy_parser_fixture.h"
 
-START_TEST(a_statement_that_would_not_be_enforced_is_refused)
+TEST(a_statement_that_would_not_be_enforced_is_refused)
 {
     static const struct {
         const char *name, *statement;
@@ -43,9 +42,8 @@ START_TEST(a_statement_that_would_not_be_enforced_is_refused)
     FOR_EACH (row, rows)
         ck_row(parse_as(OF_BUCKET, row->statement) == NULL);
 }
-END_TEST
 
-START_TEST(a_condition_that_would_not_be_enforced_is_refused)
+TEST(a_condition_that_would_not_be_enforced_is_refused)
 {
     static const struct {
         const char *name, *condition;
@@ -68,104 +66,104 @@ START_TEST(a_condition_that_would_not_be_enforced_is_refused)
     FOR_EACH (row, rows)
         ck_row(with_condition(row->condition) == NULL);
 }
-END_TEST
 
-/* The oldest release that all masters must run for a policy, or REFUSED if it cannot be parsed. */
-enum release { REFUSED, V1_3, V1_4, V1_5 };
+enum outcome { REFUSED, ACCEPTED };
 
 /* A text, and its outcome as each kind of policy. A kind that a row omits must refuse the text. */
 struct outcomes {
     const char *name, *text;
-    enum release bucket, session, key, minio;
+    enum outcome bucket, session, key, minio;
 };
 #define REFUSED_BY_ALL .bucket = REFUSED
 
-static enum release release_for(enum kind kind, const char *document)
+static enum outcome outcome_as(enum kind kind, const char *document)
 {
     struct policy *policy = parse_document(kind, document);
     if (!policy)
         return REFUSED;
-    unsigned needs = policy_needs(policy);
     policy_free(policy);
-    if (needs & ABILITY_POLICIES_1_5)
-        return V1_5;
-    return needs ? V1_4 : V1_3;
+    return ACCEPTED;
 }
 
 static void assert_outcomes(const char *document, const struct outcomes *row)
 {
-    ck_row(release_for(OF_BUCKET, document) == row->bucket);
-    ck_row(release_for(OF_SESSION, document) == row->session);
-    ck_row(release_for(OF_KEY, document) == row->key);
-    ck_row(release_for(OF_MINIO, document) == row->minio);
+    ck_row(outcome_as(OF_BUCKET, document) == row->bucket);
+    ck_row(outcome_as(OF_SESSION, document) == row->session);
+    ck_row(outcome_as(OF_KEY, document) == row->key);
+    ck_row(outcome_as(OF_MINIO, document) == row->minio);
 }
 
 #define EVERYTHING TO("*") ON("*")
 
-START_TEST(each_kind_of_policy_accepts_only_the_statements_that_it_enforces)
+TEST(each_kind_of_policy_accepts_only_the_statements_that_it_enforces)
 {
     static const struct outcomes rows[] = {
-        {"no principal", ALLOW(EVERYTHING), .session = V1_3, .key = V1_3, .minio = V1_3},
-        {"everyone as the principal", ALLOW(ANYONE EVERYTHING), .bucket = V1_3, .minio = V1_3},
+        {"no principal", ALLOW(EVERYTHING), .session = ACCEPTED, .key = ACCEPTED,
+         .minio = ACCEPTED},
+        {"everyone as the principal", ALLOW(ANYONE EVERYTHING), .bucket = ACCEPTED,
+         .minio = ACCEPTED},
         {"a NotPrincipal", DENY(",'NotPrincipal':{'CanonicalUser':'ann'}" EVERYTHING),
-         .bucket = V1_3, .minio = V1_3},
-        {"a bare name as the principal", DENY(",'Principal':'ann'" EVERYTHING), .minio = V1_3},
-        {"an empty principal", DENY(USER("") EVERYTHING), .minio = V1_3},
-        {"the user anonymous", DENY(USER("anonymous") EVERYTHING), .minio = V1_3},
+         .bucket = ACCEPTED, .minio = ACCEPTED},
+        {"a bare name as the principal", DENY(",'Principal':'ann'" EVERYTHING), .minio = ACCEPTED},
+        {"an empty principal", DENY(USER("") EVERYTHING), .minio = ACCEPTED},
+        {"the user anonymous", DENY(USER("anonymous") EVERYTHING), .minio = ACCEPTED},
         {"a user whose name begins with anonymous", DENY(USER("anonymous2") EVERYTHING),
-         .bucket = V1_3, .minio = V1_3},
-        {"a variable as the principal", DENY(USER("${aws:username}") EVERYTHING), .minio = V1_3},
+         .bucket = ACCEPTED, .minio = ACCEPTED},
+        {"a variable as the principal", DENY(USER("${aws:username}") EVERYTHING),
+         .minio = ACCEPTED},
         {"a wildcard in a principal's ARN", DENY(USER("arn:aws:iam::*:root") EVERYTHING),
-         .minio = V1_3},
-        {"another bucket", DENY(ANYONE TO("*") ON("bb/*")), .minio = V1_3},
-        {"the bucket in upper case", DENY(ANYONE TO("*") ON("B/*")), .minio = V1_3},
+         .minio = ACCEPTED},
+        {"another bucket", DENY(ANYONE TO("*") ON("bb/*")), .minio = ACCEPTED},
+        {"the bucket in upper case", DENY(ANYONE TO("*") ON("B/*")), .minio = ACCEPTED},
         {"a bucket action on objects, for everyone", ALLOW(ANYONE TO("ListBucket") ON("b/*")),
-         .minio = V1_3},
-        {"a Deny of a bucket action on objects", DENY(TO("ListBucket") ON("b/*")), .minio = V1_3},
+         .minio = ACCEPTED},
+        {"a Deny of a bucket action on objects", DENY(TO("ListBucket") ON("b/*")),
+         .minio = ACCEPTED},
         {"an Allow of a bucket action on objects", ALLOW(TO("ListBucket") ON("b/*")),
-         .session = V1_3, .key = V1_3, .minio = V1_3},
+         .session = ACCEPTED, .key = ACCEPTED, .minio = ACCEPTED},
         {"an object action on all except a bucket", DENY(TO("GetObject") NOT_ON("b")),
-         .session = V1_3, .key = V1_3, .minio = V1_3},
+         .session = ACCEPTED, .key = ACCEPTED, .minio = ACCEPTED},
         {"a condition key that the action lacks",
-         DENY(TO("GetObject") ON("*") PROVIDED("StringLike", "s3:prefix", "a")), .minio = V1_3},
+         DENY(TO("GetObject") ON("*") PROVIDED("StringLike", "s3:prefix", "a")), .minio = ACCEPTED},
         {"a condition on the listing of buckets",
          DENY(TO("ListAllMyBuckets") ON("*") PROVIDED("StringLike", "aws:Referer", "a")),
-         .key = V1_3, .minio = V1_3},
-        {"an Allow of a misspelled action", ALLOW(TO("GetObjekt") ON("*")), .session = V1_3},
+         .key = ACCEPTED, .minio = ACCEPTED},
+        {"an Allow of a misspelled action", ALLOW(TO("GetObjekt") ON("*")), .session = ACCEPTED},
         {"a Deny of a misspelled action", DENY(TO("GetObject" AND "PutObjekt") ON("*")),
          REFUSED_BY_ALL},
         {"a misspelled NotAction", ALLOW(NOT_TO("GetObjekt") ON("*")), REFUSED_BY_ALL},
         {"a misspelled action for everyone", ALLOW(ANYONE TO("GetObject" AND "PutObjekt") ON("*")),
          REFUSED_BY_ALL},
-        {"an action without its service", ALLOW(",'Action':'GetObject'" ON("*")), .session = V1_3},
-        {"the action DeleteBucketCors", ALLOW(TO("DeleteBucketCors") ON("*")), .session = V1_3,
-         .key = V1_3, .minio = V1_3},
+        {"an action without its service", ALLOW(",'Action':'GetObject'" ON("*")),
+         .session = ACCEPTED},
+        {"the action DeleteBucketCors", ALLOW(TO("DeleteBucketCors") ON("*")), .session = ACCEPTED,
+         .key = ACCEPTED, .minio = ACCEPTED},
         {"an Allow for another service",
-         ALLOW(",'Action':'sqs:*'" ON("*") PROVIDED("Bool", "sqs:x", "true")), .session = V1_3,
-         .key = V1_3, .minio = V1_3},
+         ALLOW(",'Action':'sqs:*'" ON("*") PROVIDED("Bool", "sqs:x", "true")), .session = ACCEPTED,
+         .key = ACCEPTED, .minio = ACCEPTED},
         {"a Deny for another service", DENY(",'Action':'sqs:*'" ON("*")), REFUSED_BY_ALL},
         {"MinIO's own actions", DENY(",'Action':['admin:Heal','KMS:*','s3:ListenNotification']"),
-         .key = V1_3, .minio = V1_3},
+         .key = ACCEPTED, .minio = ACCEPTED},
         {"a Resource of another service", ALLOW(TO("*") ",'Resource':'arn:aws:sqs:::q'"),
-         .session = V1_3, .key = V1_3, .minio = V1_3},
+         .session = ACCEPTED, .key = ACCEPTED, .minio = ACCEPTED},
         {"a NotResource of another service", ALLOW(TO("*") ",'NotResource':'arn:aws:sqs:::q'"),
          REFUSED_BY_ALL},
-        {"a resource that is no ARN", ALLOW(TO("*") ",'Resource':'b/*'"), .session = V1_3},
-        {"the user name in a resource", DENY(TO("*") ON("b/${aws:username}")), .key = V1_3,
-         .minio = V1_3},
+        {"a resource that is no ARN", ALLOW(TO("*") ",'Resource':'b/*'"), .session = ACCEPTED},
+        {"the user name in a resource", DENY(TO("*") ON("b/${aws:username}")), .key = ACCEPTED,
+         .minio = ACCEPTED},
         {"the user name in a condition",
-         DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${aws:username}")), .key = V1_3,
-         .minio = V1_3},
-        {"a token's claim in a resource", DENY(TO("*") ON("b/${jwt:sub}")), .key = V1_5,
-         .minio = V1_5},
+         DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${aws:username}")), .key = ACCEPTED,
+         .minio = ACCEPTED},
+        {"a token's claim in a resource", DENY(TO("*") ON("b/${jwt:sub}")), .key = ACCEPTED,
+         .minio = ACCEPTED},
         {"a token's claim in a condition",
-         DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${jwt:email}")), .key = V1_5,
-         .minio = V1_5},
+         DENY(EVERYTHING PROVIDED("StringLike", "s3:prefix", "${jwt:email}")), .key = ACCEPTED,
+         .minio = ACCEPTED},
         {"a token's groups as a condition key",
-         DENY(EVERYTHING PROVIDED("ForAnyValue:StringLike", "jwt:groups", "a")), .key = V1_5,
-         .minio = V1_5},
+         DENY(EVERYTHING PROVIDED("ForAnyValue:StringLike", "jwt:groups", "a")), .key = ACCEPTED,
+         .minio = ACCEPTED},
         {"a token's claim with a principal",
-         DENY(ANYONE EVERYTHING PROVIDED("StringLike", "jwt:sub", "a")), .minio = V1_5},
+         DENY(ANYONE EVERYTHING PROVIDED("StringLike", "jwt:sub", "a")), .minio = ACCEPTED},
         {"an unsupported claim", DENY(EVERYTHING PROVIDED("StringLike", "jwt:name", "a")),
          REFUSED_BY_ALL},
         {"a token's groups in a resource", DENY(TO("*") ON("b/${jwt:groups}")), REFUSED_BY_ALL},
@@ -173,14 +171,14 @@ START_TEST(each_kind_of_policy_accepts_only_the_statements_that_it_enforces)
         {"both Resource and NotResource", DENY(EVERYTHING NOT_ON("b")), REFUSED_BY_ALL},
         {"a number as the Sid", DENY(EVERYTHING ",'Sid':1"), REFUSED_BY_ALL},
         {"two member names in one", DENY(EVERYTHING ",'Sid Effect':''"), REFUSED_BY_ALL},
-        {"both Action and NotAction", DENY(EVERYTHING NOT_TO("GetObject")), .minio = V1_4},
+        {"both Action and NotAction", DENY(EVERYTHING NOT_TO("GetObject")), .minio = ACCEPTED},
         {"an empty Action with NotAction", DENY(",'Action':[]" NOT_TO("GetObject") ON("*")),
-         .minio = V1_4},
+         .minio = ACCEPTED},
         {"ForAnyValue for a single value",
-         DENY(EVERYTHING PROVIDED("ForAnyValue:StringLike", "s3:prefix", "a")), .minio = V1_4},
+         DENY(EVERYTHING PROVIDED("ForAnyValue:StringLike", "s3:prefix", "a")), .minio = ACCEPTED},
         {"both Action and NotAction, with a newer key",
-         DENY(EVERYTHING NOT_TO("GetObject") WHEN(CREATES_OBJECT)), .minio = V1_5},
-        {"no statement", "", .minio = V1_4},
+         DENY(EVERYTHING NOT_TO("GetObject") WHEN(CREATES_OBJECT)), .minio = ACCEPTED},
+        {"no statement", "", .minio = ACCEPTED},
     };
 
     FOR_EACH (row, rows) {
@@ -189,15 +187,14 @@ START_TEST(each_kind_of_policy_accepts_only_the_statements_that_it_enforces)
         assert_outcomes(document.data, row);
     }
 }
-END_TEST
 
-START_TEST(a_document_needs_a_known_version_and_known_members)
+TEST(a_document_needs_a_known_version_and_known_members)
 {
     static const struct outcomes rows[] = {
         {"the old version, with Id and ID",
          "{'Version':'2008-10-17','Id':'a','ID':'b','Statement':" DENY(EVERYTHING) "}",
-         .session = V1_3, .key = V1_3, .minio = V1_3},
-        {"an empty version", "{'Version':'','Statement':" DENY(EVERYTHING) "}", .minio = V1_3},
+         .session = ACCEPTED, .key = ACCEPTED, .minio = ACCEPTED},
+        {"an empty version", "{'Version':'','Statement':" DENY(EVERYTHING) "}", .minio = ACCEPTED},
         {"an unknown version", "{'Version':'2020-10-17','Statement':" DENY(EVERYTHING) "}",
          REFUSED_BY_ALL},
         {"a number as the Id", "{'Id':1,'Statement':" DENY(EVERYTHING) "}", REFUSED_BY_ALL},
@@ -212,24 +209,22 @@ START_TEST(a_document_needs_a_known_version_and_known_members)
         assert_outcomes(document.data, row);
     }
 }
-END_TEST
 
-START_TEST(a_policy_may_have_20_kib)
+TEST(a_policy_may_have_20_kib)
 {
     SCOPED_BUF document = BUF_INIT;
     add_policy(&document, DENY(EVERYTHING));
     buf_addf(&document, "%*s", 20 * 1024 - (int)document.len, "");
-    assert_outcomes(document.data,
-                    &(struct outcomes){"20 KiB", .session = V1_3, .key = V1_3, .minio = V1_3});
+    assert_outcomes(document.data, &(struct outcomes){"20 KiB", .session = ACCEPTED,
+                                                      .key = ACCEPTED, .minio = ACCEPTED});
 
     buf_addc(&document, ' ');
     assert_outcomes(document.data, &(struct outcomes){"one byte more", REFUSED_BY_ALL});
 }
-END_TEST
 
 #define FROM_PRIVATE_NETWORK PROVIDED("IpAddress", "aws:SourceIp", "10.0.0.0/8")
 
-START_TEST(a_policy_is_summarized_from_all_statements)
+TEST(a_policy_is_summarized_from_all_statements)
 {
     static const struct {
         const char *name, *statements;
@@ -281,9 +276,8 @@ START_TEST(a_policy_is_summarized_from_all_statements)
         policy_free(policy);
     }
 }
-END_TEST
 
-START_TEST(the_allowed_folders_are_listed)
+TEST(the_allowed_folders_are_listed)
 {
     SCOPED_BUF statements = BUF_INIT;
     /* Each allowed resource gives its folder once, up to the first wildcard. */
@@ -305,10 +299,9 @@ START_TEST(the_allowed_folders_are_listed)
     ck_assert_mem_eq(folders.data, expected, sizeof expected);
     policy_free(policy);
 }
-END_TEST
 
 /* The request is anonymous, so ${aws:username} has no value. */
-START_TEST(a_resource_with_an_unknown_name_denies_and_never_allows)
+TEST(a_resource_with_an_unknown_name_denies_and_never_allows)
 {
     const struct policy_request request = request_for(ACTION_GetObject, "/b/k", &plain_get);
     struct policy *allow =
@@ -322,20 +315,8 @@ START_TEST(a_resource_with_an_unknown_name_denies_and_never_allows)
     policy_free(allow);
     policy_free(deny);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_statement_that_would_not_be_enforced_is_refused,
-                                  a_condition_that_would_not_be_enforced_is_refused,
-                                  each_kind_of_policy_accepts_only_the_statements_that_it_enforces,
-                                  a_document_needs_a_known_version_and_known_members,
-                                  a_policy_may_have_20_kib,
-                                  a_policy_is_summarized_from_all_statements,
-                                  the_allowed_folders_are_listed,
-                                  a_resource_with_an_unknown_name_denies_and_never_allows,
-                                  NULL};
-    Suite *suite = suite_create("master_policy_parsing");
-    suite_case(suite, "master_policy_parsing", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -35,7 +35,7 @@ static void fill_at_random(struct receipt *receipt, unsigned *seed)
     }
 }
 
-START_TEST(a_receipt_is_parsed_as_it_was_encoded)
+TEST(a_receipt_is_parsed_as_it_was_encoded)
 {
     unsigned seed = 7;
     for (int round = 0; round < 1000; round++) {
@@ -59,9 +59,8 @@ START_TEST(a_receipt_is_parsed_as_it_was_encoded)
         buf_free(&text);
     }
 }
-END_TEST
 
-START_TEST(a_truncated_receipt_is_refused)
+TEST(a_truncated_receipt_is_refused)
 {
     unsigned seed = 7;
     for (int round = 0; round < 1000; round++) {
@@ -77,11 +76,10 @@ START_TEST(a_truncated_receipt_is_refused)
         buf_free(&text);
     }
 }
-END_TEST
 
 #define ID "\"id\":\"0123456789abcdef0123456789abcdef\""
 
-START_TEST(a_malformed_receipt_is_refused)
+TEST(a_malformed_receipt_is_refused)
 {
     static const struct {
         const char *name, *text;
@@ -102,14 +100,8 @@ START_TEST(a_malformed_receipt_is_refused)
     FOR_EACH (row, rows)
         ck_row(receipt_parse(row->text) == NULL);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_receipt");
-    suite_case(suite, "receipt",
-               (const TTest *const[]){a_receipt_is_parsed_as_it_was_encoded,
-                                      a_truncated_receipt_is_refused,
-                                      a_malformed_receipt_is_refused, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

@@ -136,7 +136,7 @@ static const struct {
      .refusal = "other tags"},
 };
 
-START_TEST(a_revival_only_fills_gaps)
+TEST(a_revival_only_fills_gaps)
 {
     FOR_EACH (row, rows) {
         const struct meta meta = {.stored_size = 1, .time_ms = OFFERED_MS, .headers = ""};
@@ -161,7 +161,6 @@ START_TEST(a_revival_only_fills_gaps)
         }
     }
 }
-END_TEST
 
 enum which_part { IN_VERSION, IN_SIDECAR };
 
@@ -192,7 +191,7 @@ static void assert_round_trip(enum which_part which, uint64_t generation, struct
     revival_free(&received);
 }
 
-START_TEST(any_headers_are_read_back)
+TEST(any_headers_are_read_back)
 {
     unsigned seed = 1;
     for (unsigned round = 0; round < 200; round++) {
@@ -209,13 +208,8 @@ START_TEST(any_headers_are_read_back)
         assert_round_trip(IN_SIDECAR, round, meta);
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_recover_records_rule");
-    (void)suite_case(
-        suite, "recover_records_rule",
-        (const TTest *const[]){a_revival_only_fills_gaps, any_headers_are_read_back, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

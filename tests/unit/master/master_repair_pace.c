@@ -124,7 +124,7 @@ static void run(uint64_t ms)
 
 static const double repair_rates[] = {50, 400, 5000};
 
-START_TEST(the_window_follows_the_speed_of_the_disks)
+LOOP_TEST(the_window_follows_the_speed_of_the_disks, ROW_COUNT(repair_rates))
 {
     const double repair_rate = repair_rates[_i];
     create_world(SHARE, repair_rate);
@@ -142,10 +142,9 @@ START_TEST(the_window_follows_the_speed_of_the_disks)
     run(5ULL * MINUTE_MS);
     ck_assert_uint_eq(world.count, MIN_ALONE);
 }
-END_TEST
 
 /* A wide window would fill up with repairs that wait for the slow disk. */
-START_TEST(quick_disks_do_not_widen_the_window_beyond_what_a_slow_disk_handles)
+TEST(quick_disks_do_not_widen_the_window_beyond_what_a_slow_disk_handles)
 {
     const double repair_rate = 50;
     create_world(SHARE, repair_rate);
@@ -157,9 +156,8 @@ START_TEST(quick_disks_do_not_widen_the_window_beyond_what_a_slow_disk_handles)
     ck_assert_double_ge(world.repaired, 0.99 * repair_rate);
     ck_assert_uint_le(world.slowest_ms, 3000);
 }
-END_TEST
 
-START_TEST(quick_failures_do_not_widen_the_window)
+TEST(quick_failures_do_not_widen_the_window)
 {
     const double repair_rate = 5000;
     create_world(SHARE, repair_rate);
@@ -169,9 +167,8 @@ START_TEST(quick_failures_do_not_widen_the_window)
 
     ck_assert_uint_eq(world.count, MIN_ALONE);
 }
-END_TEST
 
-START_TEST(a_reset_shrinks_the_window_to_its_minimum)
+TEST(a_reset_shrinks_the_window_to_its_minimum)
 {
     const double repair_rate = 5000;
     create_world(SHARE, repair_rate);
@@ -182,11 +179,10 @@ START_TEST(a_reset_shrinks_the_window_to_its_minimum)
 
     ck_assert_uint_eq(repair_pace_limit(&world.pace), MIN_ALONE);
 }
-END_TEST
 
 static const double request_rates[] = {1, 100, 20000};
 
-START_TEST(clients_that_lose_nothing_hardly_slow_repair)
+LOOP_TEST(clients_that_lose_nothing_hardly_slow_repair, ROW_COUNT(request_rates))
 {
     const double repair_rate = 200;
     create_world(SHARE, repair_rate);
@@ -197,11 +193,10 @@ START_TEST(clients_that_lose_nothing_hardly_slow_repair)
 
     ck_assert_double_ge(world.repaired, 0.9 * repair_rate);
 }
-END_TEST
 
 static const unsigned shares_with_busy_clients[] = {5, 20, 50, 100};
 
-START_TEST(busy_clients_lose_the_share)
+LOOP_TEST(busy_clients_lose_the_share, ROW_COUNT(shares_with_busy_clients))
 {
     const unsigned percent = shares_with_busy_clients[_i];
     const double share = percent / 100.0;
@@ -224,12 +219,11 @@ START_TEST(busy_clients_lose_the_share)
     run(MINUTE_MS);
     ck_assert_double_ge(world.repaired, 0.99 * repair_rate);
 }
-END_TEST
 
 static const unsigned shares_with_many_clients[] = {10, 20, 40};
 
 /* Beside these clients, even the fewest repairs take more than a second. */
-START_TEST(many_clients_do_not_crowd_out_repair)
+LOOP_TEST(many_clients_do_not_crowd_out_repair, ROW_COUNT(shares_with_many_clients))
 {
     const unsigned percent = shares_with_many_clients[_i];
     const double share = percent / 100.0;
@@ -244,12 +238,11 @@ START_TEST(many_clients_do_not_crowd_out_repair)
     ck_assert_double_eq_tol(world.requests / world.free_rate, 1 - share, 0.06);
     ck_assert_double_ge(world.repaired, 0.8 * share * repair_rate);
 }
-END_TEST
 
 static const uint64_t arrival_seconds[] = {15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26};
 
 /* The repairs are so slow beside these clients that a short pause never sees the last one end. */
-START_TEST(clients_that_arrive_during_a_repair_are_measured)
+LOOP_TEST(clients_that_arrive_during_a_repair_are_measured, ROW_COUNT(arrival_seconds))
 {
     const unsigned percent = 10;
     const double repair_rate = 10;
@@ -264,7 +257,6 @@ START_TEST(clients_that_arrive_during_a_repair_are_measured)
     ck_assert_double_ge(world.requests / world.free_rate, 0.8);
     ck_assert_double_ge(world.repaired, 0.05 * repair_rate);
 }
-END_TEST
 
 static void tick_without_repair(double requests)
 {
@@ -273,7 +265,7 @@ static void tick_without_repair(double requests)
     tick();
 }
 
-START_TEST(clients_that_left_before_the_repair_cause_no_pause)
+TEST(clients_that_left_before_the_repair_cause_no_pause)
 {
     const double repair_rate = 200;
     create_world(SHARE, repair_rate);
@@ -286,10 +278,9 @@ START_TEST(clients_that_left_before_the_repair_cause_no_pause)
 
     ck_assert_double_ge(world.repaired, 0.99 * repair_rate);
 }
-END_TEST
 
 /* If clients send fewer requests of their own accord, the difference is not a loss. */
-START_TEST(repair_speeds_up_when_the_load_falls)
+TEST(repair_speeds_up_when_the_load_falls)
 {
     const double repair_rate = 200;
     create_world(SHARE, repair_rate);
@@ -303,27 +294,8 @@ START_TEST(repair_speeds_up_when_the_load_falls)
 
     ck_assert_double_ge(world.repaired, 0.9 * repair_rate);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        clients_that_left_before_the_repair_cause_no_pause,
-        quick_disks_do_not_widen_the_window_beyond_what_a_slow_disk_handles,
-        quick_failures_do_not_widen_the_window,
-        a_reset_shrinks_the_window_to_its_minimum,
-        repair_speeds_up_when_the_load_falls,
-        NULL};
-    Suite *suite = suite_create("master_repair_pace");
-    TCase *pace = suite_case(suite, "pace", tests);
-    tcase_add_loop_test(pace, the_window_follows_the_speed_of_the_disks, 0,
-                        ROW_COUNT(repair_rates));
-    tcase_add_loop_test(pace, clients_that_lose_nothing_hardly_slow_repair, 0,
-                        ROW_COUNT(request_rates));
-    tcase_add_loop_test(pace, busy_clients_lose_the_share, 0, ROW_COUNT(shares_with_busy_clients));
-    tcase_add_loop_test(pace, many_clients_do_not_crowd_out_repair, 0,
-                        ROW_COUNT(shares_with_many_clients));
-    tcase_add_loop_test(pace, clients_that_arrive_during_a_repair_are_measured, 0,
-                        ROW_COUNT(arrival_seconds));
-    return suite_run(suite);
+    return run_tests();
 }

@@ -223,7 +223,7 @@ static void teardown(void)
     volumes_free(volumes);
 }
 
-START_TEST(counts_follow_volumes_that_fail_and_return)
+LOOP_TEST(counts_follow_volumes_that_fail_and_return, ROW_COUNT(table_sizes))
 {
     report_down(4);
     report_disk_down(2, 0);
@@ -243,9 +243,8 @@ START_TEST(counts_follow_volumes_that_fail_and_return)
     report_up(1);
     update_and_check_counts();
 }
-END_TEST
 
-START_TEST(coded_keys_follow_the_volumes)
+LOOP_TEST(coded_keys_follow_the_volumes, ROW_COUNT(table_sizes))
 {
     has_fragments = true;
     count_and_check_keys(table_sizes[_i]);
@@ -262,9 +261,8 @@ START_TEST(coded_keys_follow_the_volumes)
     }
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].replicas[0], KEYS * 3 / 4);
 }
-END_TEST
 
-START_TEST(counts_follow_a_change_of_zones)
+LOOP_TEST(counts_follow_a_change_of_zones, ROW_COUNT(table_sizes))
 {
     count_and_check_keys(table_sizes[_i]);
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].crowded, 0);
@@ -275,9 +273,8 @@ START_TEST(counts_follow_a_change_of_zones)
     move_to_zone(4, "");
     update_and_check_counts();
 }
-END_TEST
 
-START_TEST(counts_follow_a_replaced_disk_until_its_sweep_ends)
+LOOP_TEST(counts_follow_a_replaced_disk_until_its_sweep_ends, ROW_COUNT(table_sizes))
 {
     count_and_check_keys(table_sizes[_i]);
     set_facts(4, "c", (struct disk_facts){.unswept = true});
@@ -288,25 +285,22 @@ START_TEST(counts_follow_a_replaced_disk_until_its_sweep_ends)
     set_facts(4, "c", (struct disk_facts){.swept_ms = SWEPT_MS});
     ck_assert(!replica_sets_update(sets, counts));
 }
-END_TEST
 
-START_TEST(counts_follow_a_single_disk_in_a_large_table)
+TEST(counts_follow_a_single_disk_in_a_large_table)
 {
     count_and_check_keys(LARGE);
     report_disk_down(3, 1);
     update_and_check_counts();
 }
-END_TEST
 
-START_TEST(a_table_with_merged_disks_needs_a_recount_if_a_single_disk_fails)
+TEST(a_table_with_merged_disks_needs_a_recount_if_a_single_disk_fails)
 {
     count_and_check_keys(MEDIUM);
     report_disk_down(3, 1);
     ck_assert(!replica_sets_update(sets, counts));
 }
-END_TEST
 
-START_TEST(disks_that_volumes_share_are_not_merged)
+TEST(disks_that_volumes_share_are_not_merged)
 {
     count_and_check_keys(MEDIUM);
     shares_disks = true;
@@ -317,33 +311,16 @@ START_TEST(disks_that_volumes_share_are_not_merged)
     ck_assert(!replica_sets_update(sets, counts));
     count_and_check_keys(MEDIUM);
 }
-END_TEST
 
-START_TEST(keys_that_do_not_fit_are_counted_but_need_a_recount_after_a_change)
+TEST(keys_that_do_not_fit_are_counted_but_need_a_recount_after_a_change)
 {
     count_and_check_keys(SMALL);
     report_down(0);
     ck_assert(!replica_sets_update(sets, counts));
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_replica_sets");
     log_set_level(LOG_ERROR);
-    TCase *tcase =
-        suite_case(suite, "sets",
-                   (const TTest *const[]){
-                       counts_follow_a_single_disk_in_a_large_table,
-                       a_table_with_merged_disks_needs_a_recount_if_a_single_disk_fails,
-                       disks_that_volumes_share_are_not_merged,
-                       keys_that_do_not_fit_are_counted_but_need_a_recount_after_a_change, NULL});
-    tcase_add_loop_test(tcase, counts_follow_volumes_that_fail_and_return, 0,
-                        ROW_COUNT(table_sizes));
-    tcase_add_loop_test(tcase, coded_keys_follow_the_volumes, 0, ROW_COUNT(table_sizes));
-    tcase_add_loop_test(tcase, counts_follow_a_change_of_zones, 0, ROW_COUNT(table_sizes));
-    tcase_add_loop_test(tcase, counts_follow_a_replaced_disk_until_its_sweep_ends, 0,
-                        ROW_COUNT(table_sizes));
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

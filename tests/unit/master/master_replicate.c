@@ -5,7 +5,7 @@
 
 /* --- The usual case --- */
 
-START_TEST(stores_on_all_volumes)
+TEST(stores_on_all_volumes)
 {
     spec.type = "image/png";
     start();
@@ -38,9 +38,8 @@ START_TEST(stores_on_all_volumes)
     time_passes(600000);
     ck_ended(ST_OK); /* The callback has run only once. */
 }
-END_TEST
 
-START_TEST(a_chunked_value_ends_with_its_last_byte)
+TEST(a_chunked_value_ends_with_its_last_byte)
 {
     spec.length = -1;
     spec.digest = false;
@@ -59,11 +58,10 @@ START_TEST(a_chunked_value_ends_with_its_last_byte)
     ck_ended(ST_OK);
     ck_assert_str_eq(replicate_md5(rep), "");
 }
-END_TEST
 
 /* --- The window --- */
 
-START_TEST(the_slowest_sets_the_pace)
+TEST(the_slowest_sets_the_pace)
 {
     start_big();
     ck_assert_uint_eq(replicate_data(rep, big, BIG), WINDOW);
@@ -77,9 +75,8 @@ START_TEST(the_slowest_sets_the_pace)
     ck_assert_uint_eq(rooms, 1);
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW, BIG - WINDOW), 1000);
 }
-END_TEST
 
-START_TEST(a_long_value_arrives_whole)
+TEST(a_long_value_arrives_whole)
 {
     start_big();
 
@@ -102,7 +99,6 @@ START_TEST(a_long_value_arrives_whole)
     }
     ck_ended(ST_OK);
 }
-END_TEST
 
 /* --- Replicas that fail --- */
 
@@ -111,7 +107,7 @@ static const struct failure_row {
     bool counts_against_volume;
 } failure_rows[] = {{ST_UNAVAILABLE, true}, {ST_PEER_TIMEOUT, true}, {ST_PEER, false}};
 
-START_TEST(another_takes_over_while_the_beginning_is_here)
+LOOP_TEST(another_takes_over_while_the_beginning_is_here, ROW_COUNT(failure_rows))
 {
     const struct failure_row *row = &failure_rows[_i];
     start_big();
@@ -134,9 +130,8 @@ START_TEST(another_takes_over_while_the_beginning_is_here)
     ck_assert_uint_eq(ends, 0); /* Two replicas are enough. */
     check_results("FFFFF");     /* The calls in progress may leave a file too. */
 }
-END_TEST
 
-START_TEST(nobody_takes_over_what_has_gone_by)
+TEST(nobody_takes_over_what_has_gone_by)
 {
     start_big();
     (void)replicate_data(rep, big, WINDOW);
@@ -149,9 +144,8 @@ START_TEST(nobody_takes_over_what_has_gone_by)
     call_ends(call_to("v1:1"), ST_PEER, 0);
     ck_ended(ST_UNAVAILABLE); /* It fails at once, because one replica is not enough. */
 }
-END_TEST
 
-START_TEST(what_the_volume_says_counts)
+LOOP_TEST(what_the_volume_says_counts, 11)
 {
     static const struct { /* NOLINT(clang-analyzer-optin.performance.Padding): a table */
         int status;
@@ -175,9 +169,8 @@ START_TEST(what_the_volume_says_counts)
     /* The volume has responded, so it is not down. */
     ck_assert_uint_eq(fake_volumes[0].failures, 0);
 }
-END_TEST
 
-START_TEST(an_answer_before_the_end_is_no_success)
+TEST(an_answer_before_the_end_is_no_success)
 {
     start();
     ck_assert_uint_eq(replicate_data(rep, "val", 3), 3);
@@ -190,9 +183,8 @@ START_TEST(an_answer_before_the_end_is_no_success)
     stores("v2:1", NULL);
     ck_assert_int_eq(replicate_result(rep, 1), REPLICA_FAILED);
 }
-END_TEST
 
-START_TEST(too_few_copies)
+LOOP_TEST(too_few_copies, 3)
 {
     spec.candidate_count = 3;
     start();
@@ -214,9 +206,8 @@ START_TEST(too_few_copies)
         check_results("FSF");
     }
 }
-END_TEST
 
-START_TEST(too_few_candidates)
+TEST(too_few_candidates)
 {
     spec.candidate_count = 1;
     rep = replicate_start(&spec);
@@ -225,9 +216,8 @@ START_TEST(too_few_candidates)
     ck_ended(ST_UNAVAILABLE);
     check_results("F");
 }
-END_TEST
 
-START_TEST(calls_cannot_be_started)
+TEST(calls_cannot_be_started)
 {
     calls.fail_at = 2;
     start();
@@ -239,11 +229,10 @@ START_TEST(calls_cannot_be_started)
     ck_ended(ST_UNAVAILABLE);
     check_results("FFFFF");
 }
-END_TEST
 
 /* --- Stalled replicas --- */
 
-START_TEST(a_replica_that_stands_still_is_dropped)
+TEST(a_replica_that_stands_still_is_dropped)
 {
     start_big();
     (void)replicate_data(rep, big, WINDOW + 1); /* The last byte does not fit. */
@@ -262,10 +251,9 @@ START_TEST(a_replica_that_stands_still_is_dropped)
     ck_assert_uint_eq(rooms, 1); /* The client may continue. */
     ck_assert_uint_eq(ends, 0);
 }
-END_TEST
 
 /* The wait ends after a minute, or when the congestion does. */
-START_TEST(a_replica_on_a_congested_link_gets_longer)
+LOOP_TEST(a_replica_on_a_congested_link_gets_longer, 2)
 {
     start_big();
     call_to("v2:1")->congested = true;
@@ -278,10 +266,9 @@ START_TEST(a_replica_on_a_congested_link_gets_longer)
     time_passes(600);
     ck_trace("cancel:v2:1 PUT:v4:1 ");
 }
-END_TEST
 
 /* Two of three replicas stall. They either continue after a minute, or never. */
-START_TEST(replicas_that_are_needed_are_waited_for)
+LOOP_TEST(replicas_that_are_needed_are_waited_for, 2)
 {
     spec.candidate_count = 3;
     start_big();
@@ -304,9 +291,8 @@ START_TEST(replicas_that_are_needed_are_waited_for)
     ck_trace("");
     ck_assert_uint_eq(rooms, 1);
 }
-END_TEST
 
-START_TEST(who_can_try_again_does_not_wait)
+TEST(who_can_try_again_does_not_wait)
 {
     spec.candidate_count = 3;
     spec.drop_stalled = true;
@@ -315,9 +301,8 @@ START_TEST(who_can_try_again_does_not_wait)
     time_passes(5500);
     ck_ended(ST_UNAVAILABLE);
 }
-END_TEST
 
-START_TEST(who_waits_for_the_client_is_not_to_blame)
+TEST(who_waits_for_the_client_is_not_to_blame)
 {
     start_big();
     (void)replicate_data(rep, big, 1000);
@@ -331,18 +316,16 @@ START_TEST(who_waits_for_the_client_is_not_to_blame)
         ck_assert_uint_eq(takes_all(locations[i]), 1000);
     ck_assert_uint_eq(ends, 0);
 }
-END_TEST
 
-START_TEST(a_volume_that_went_down_is_dropped_at_once)
+TEST(a_volume_that_went_down_is_dropped_at_once)
 {
     start_big();
     fake_volumes[0].lost = true;
     time_passes(300);
     ck_trace("cancel:v1:1 PUT:v4:1 ");
 }
-END_TEST
 
-START_TEST(the_replacement_of_a_dropped_volume_is_kept)
+TEST(the_replacement_of_a_dropped_volume_is_kept)
 {
     start();
     give_value();
@@ -354,9 +337,8 @@ START_TEST(the_replacement_of_a_dropped_volume_is_kept)
     ck_trace("cancel:v1:1 PUT:v4:1 ");
     ck_assert_uint_eq(fake_volumes[3].failures, 0);
 }
-END_TEST
 
-START_TEST(a_volume_has_time_to_make_it_durable)
+TEST(a_volume_has_time_to_make_it_durable)
 {
     start();
     give_value();
@@ -376,30 +358,8 @@ START_TEST(a_volume_has_time_to_make_it_durable)
     ck_ended(ST_OK);
     check_results("SSFSU");
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {stores_on_all_volumes, 1},
-        {a_chunked_value_ends_with_its_last_byte, 1},
-        {the_slowest_sets_the_pace, 1},
-        {a_long_value_arrives_whole, 1},
-        {another_takes_over_while_the_beginning_is_here, ROW_COUNT(failure_rows)},
-        {nobody_takes_over_what_has_gone_by, 1},
-        {what_the_volume_says_counts, 11},
-        {an_answer_before_the_end_is_no_success, 1},
-        {too_few_copies, 3},
-        {too_few_candidates, 1},
-        {calls_cannot_be_started, 1},
-        {a_replica_that_stands_still_is_dropped, 1},
-        {a_replica_on_a_congested_link_gets_longer, 2},
-        {replicas_that_are_needed_are_waited_for, 2},
-        {who_can_try_again_does_not_wait, 1},
-        {who_waits_for_the_client_is_not_to_blame, 1},
-        {a_volume_that_went_down_is_dropped_at_once, 1},
-        {the_replacement_of_a_dropped_volume_is_kept, 1},
-        {a_volume_has_time_to_make_it_durable, 1},
-        {NULL, 0}};
-    return play_all("master_replicate", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -28,7 +28,7 @@ static void give_big_from(size_t given)
             (void)takes_all(locations[i]);
 }
 
-START_TEST(what_the_volumes_agree_on_is_the_md5)
+TEST(what_the_volumes_agree_on_is_the_md5)
 {
     start_big();
     give_big_from(0);
@@ -41,9 +41,8 @@ START_TEST(what_the_volumes_agree_on_is_the_md5)
     check_results("SSSUU");
     ck_assert_str_eq(replicate_md5(rep), OTHER_MD5);
 }
-END_TEST
 
-START_TEST(nothing_is_stored_where_they_differ)
+LOOP_TEST(nothing_is_stored_where_they_differ, 3)
 {
     start_big();
     give_big_from(0);
@@ -56,9 +55,8 @@ START_TEST(nothing_is_stored_where_they_differ)
     for (int i = 0; i < 3; i++) /* Each volume may have a file now. */
         ck_assert_int_ne(replicate_result(rep, (size_t)i), REPLICA_UNUSED);
 }
-END_TEST
 
-START_TEST(after_that_it_is_computed_here)
+LOOP_TEST(after_that_it_is_computed_here, 2)
 {
     /* The upload fails if the volumes report different MD5s. */
     start_big();
@@ -79,11 +77,10 @@ START_TEST(after_that_it_is_computed_here)
     if (!_i)
         check_results("SSFUU"); /* The master knows which volume was wrong. */
 }
-END_TEST
 
 /* Each wrong replica extends the time for which the master computes MD5s itself. Otherwise, a
  * volume that stays wrong would fail one PUT every minute. */
-START_TEST(it_goes_on_while_a_volume_is_wrong)
+TEST(it_goes_on_while_a_volume_is_wrong)
 {
     for (int round = 0; round < 3; round++) {
         if (round)
@@ -97,9 +94,8 @@ START_TEST(it_goes_on_while_a_volume_is_wrong)
         time_passes(40000);
     }
 }
-END_TEST
 
-START_TEST(who_tells_no_md5_does_not_count)
+LOOP_TEST(who_tells_no_md5_does_not_count, 2)
 {
     static const char *const said[] = {NULL, "nonsense"};
     start_big();
@@ -111,10 +107,9 @@ START_TEST(who_tells_no_md5_does_not_count)
     check_results("FSSUU");
     ck_assert_str_eq(replicate_md5(rep), big_md5);
 }
-END_TEST
 
 /* One replica is too few if two are needed, so a single volume's MD5 never counts on its own. */
-START_TEST(one_alone_is_too_few)
+TEST(one_alone_is_too_few)
 {
     start_big();
     give_big_from(0);
@@ -123,10 +118,9 @@ START_TEST(one_alone_is_too_few)
     call_ends(call_to("v3:1"), ST_OK, 507);
     ck_ended(ST_NO_SPACE);
 }
-END_TEST
 
 /* The master computes the MD5 if a replica could count without being compared with another. */
-START_TEST(it_is_computed_here_where_they_cannot_tell)
+LOOP_TEST(it_is_computed_here_where_they_cannot_tell, 3)
 {
     if (_i == 0)
         spec.minimum = 1;
@@ -146,11 +140,10 @@ START_TEST(it_is_computed_here_where_they_cannot_tell)
     check_results("FSSUU");
     ck_assert_str_eq(replicate_md5(rep), big_md5);
 }
-END_TEST
 
 /* A plain server replaces a volume that has failed. The master's MD5 must include the earlier
  * bytes. */
-START_TEST(a_plain_volume_takes_over)
+TEST(a_plain_volume_takes_over)
 {
     fake_volumes[3].kind = VOLUME_WEBDAV;
     start_big();
@@ -170,10 +163,9 @@ START_TEST(a_plain_volume_takes_over)
     check_results("SFFSU");
     ck_assert_str_eq(replicate_md5(rep), big_md5);
 }
-END_TEST
 
 /* A candidate is skipped if its replica could no longer be verified. */
-START_TEST(no_memory_to_compute_it)
+TEST(no_memory_to_compute_it)
 {
     fake_volumes[3].kind = VOLUME_WEBDAV;
     start_big();
@@ -190,19 +182,8 @@ START_TEST(no_memory_to_compute_it)
     ck_ended(ST_OK);
     check_results("SFSFS");
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{what_the_volumes_agree_on_is_the_md5, 1},
-                                   {nothing_is_stored_where_they_differ, 3},
-                                   {after_that_it_is_computed_here, 2},
-                                   {it_goes_on_while_a_volume_is_wrong, 1},
-                                   {who_tells_no_md5_does_not_count, 2},
-                                   {one_alone_is_too_few, 1},
-                                   {it_is_computed_here_where_they_cannot_tell, 3},
-                                   {a_plain_volume_takes_over, 1},
-                                   {no_memory_to_compute_it, 1},
-                                   {NULL, 0}};
-    return play_all("master_replicate_agree", tests, set_up, teardown);
+    return run_tests_with_fixture(set_up, teardown);
 }

@@ -78,7 +78,7 @@ static const struct trailer_row {
     {.expects_md5 = true, .hashes_early = true},
 };
 
-START_TEST(the_trailer_follows_the_hashed_object)
+LOOP_TEST(the_trailer_follows_the_hashed_object, ROW_COUNT(trailer_rows))
 {
     const struct trailer_row *row = &trailer_rows[_i];
     spec.expected_md5 = row->expects_md5 ? expected.md5 : NULL;
@@ -113,9 +113,8 @@ START_TEST(the_trailer_follows_the_hashed_object)
     ck_assert_str_eq(replicate_md5(rep), expected.md5);
     ck_assert_uint_eq(replicate_length(rep), LENGTH);
 }
-END_TEST
 
-START_TEST(bytes_stay_in_the_ring_until_they_are_hashed)
+TEST(bytes_stay_in_the_ring_until_they_are_hashed)
 {
     start();
     ck_assert_uint_eq(replicate_data(rep, big, LENGTH), WINDOW);
@@ -133,9 +132,8 @@ START_TEST(bytes_stay_in_the_ring_until_they_are_hashed)
 
     ck_assert_uint_eq(rooms, 1);
 }
-END_TEST
 
-START_TEST(bytes_are_sent_in_batches_or_after_a_wait)
+TEST(bytes_are_sent_in_batches_or_after_a_wait)
 {
     start();
     ck_assert_uint_eq(replicate_data(rep, big, BATCH - 1), BATCH - 1);
@@ -148,7 +146,6 @@ START_TEST(bytes_are_sent_in_batches_or_after_a_wait)
     time_passes(BATCH_WAIT_MS);
     ck_assert_uint_eq(takes_all("v1:1"), SURPLUS);
 }
-END_TEST
 
 /* Supplies so many bytes, ends the write, and lets the volumes read all that they get. */
 static void write_and_end(size_t length)
@@ -161,7 +158,7 @@ static void write_and_end(size_t length)
     let_all_volumes_read();
 }
 
-START_TEST(an_object_that_differs_from_its_announced_md5_gets_no_trailer)
+TEST(an_object_that_differs_from_its_announced_md5_gets_no_trailer)
 {
     spec.expected_md5 = OTHER_MD5;
 
@@ -170,9 +167,8 @@ START_TEST(an_object_that_differs_from_its_announced_md5_gets_no_trailer)
     ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH);
     ck_ended(ST_DIGEST);
 }
-END_TEST
 
-START_TEST(an_object_that_lacks_its_last_byte_gets_no_trailer)
+TEST(an_object_that_lacks_its_last_byte_gets_no_trailer)
 {
     spec.expected_md5 = NULL;
 
@@ -181,7 +177,6 @@ START_TEST(an_object_that_lacks_its_last_byte_gets_no_trailer)
     ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH - 1);
     ck_ended(ST_PEER);
 }
-END_TEST
 
 static void send_object_and_trailer(void)
 {
@@ -192,7 +187,7 @@ static void send_object_and_trailer(void)
     let_all_volumes_read();
 }
 
-START_TEST(a_replica_fails_if_its_volume_reports_no_md5)
+TEST(a_replica_fails_if_its_volume_reports_no_md5)
 {
     send_object_and_trailer();
 
@@ -203,9 +198,8 @@ START_TEST(a_replica_fails_if_its_volume_reports_no_md5)
     ck_ended(ST_OK);
     check_results("FSSUU");
 }
-END_TEST
 
-START_TEST(a_replica_fails_if_its_volume_reports_another_md5)
+TEST(a_replica_fails_if_its_volume_reports_another_md5)
 {
     send_object_and_trailer();
 
@@ -216,9 +210,8 @@ START_TEST(a_replica_fails_if_its_volume_reports_another_md5)
     ck_ended(ST_OK);
     check_results("FSSUU");
 }
-END_TEST
 
-START_TEST(a_replica_fails_if_its_volume_reports_a_mismatch)
+TEST(a_replica_fails_if_its_volume_reports_a_mismatch)
 {
     send_object_and_trailer();
 
@@ -230,18 +223,16 @@ START_TEST(a_replica_fails_if_its_volume_reports_a_mismatch)
     ck_ended(ST_OK);
     check_results("FSSUU");
 }
-END_TEST
 
-START_TEST(one_old_candidate_prevents_trailers)
+TEST(one_old_candidate_prevents_trailers)
 {
     fake_volumes[4].features = 0; /* The last candidate is only a spare. */
     start();
     ck_assert_ptr_null(strstr(call_to("v1:1")->fields, HEADER_TRAILER));
     ck_assert_int_eq(call_to("v1:1")->spec.body_length, LENGTH);
 }
-END_TEST
 
-START_TEST(a_job_may_outlive_its_write)
+TEST(a_job_may_outlive_its_write)
 {
     start();
     ck_assert_uint_eq(replicate_data(rep, big, LENGTH), WINDOW);
@@ -255,9 +246,8 @@ START_TEST(a_job_may_outlive_its_write)
     ck_assert_uint_eq(rooms, 0);
     ck_assert_uint_eq(ends, 0);
 }
-END_TEST
 
-START_TEST(every_flipped_bit_of_a_trailer_is_detected)
+TEST(every_flipped_bit_of_a_trailer_is_detected)
 {
     char bytes[TRAILER_SIZE];
     struct trailer trailer;
@@ -269,22 +259,8 @@ START_TEST(every_flipped_bit_of_a_trailer_is_detected)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {the_trailer_follows_the_hashed_object, ROW_COUNT(trailer_rows)},
-        {bytes_stay_in_the_ring_until_they_are_hashed, 1},
-        {bytes_are_sent_in_batches_or_after_a_wait, 1},
-        {an_object_that_differs_from_its_announced_md5_gets_no_trailer, 1},
-        {an_object_that_lacks_its_last_byte_gets_no_trailer, 1},
-        {a_replica_fails_if_its_volume_reports_no_md5, 1},
-        {a_replica_fails_if_its_volume_reports_another_md5, 1},
-        {a_replica_fails_if_its_volume_reports_a_mismatch, 1},
-        {one_old_candidate_prevents_trailers, 1},
-        {a_job_may_outlive_its_write, 1},
-        {every_flipped_bit_of_a_trailer_is_detected, 1},
-        {NULL, 0}};
-    return play_all("master_replicate_trailer", tests, setup_with_hasher, teardown);
+    return run_tests_with_fixture(setup_with_hasher, teardown);
 }

@@ -16,7 +16,7 @@ static void start_short(void)
     ck_assert_uint_eq(replicate_data(rep, "ue", 2), 2);
 }
 
-START_TEST(a_short_value_leaves_when_it_is_complete)
+LOOP_TEST(a_short_value_leaves_when_it_is_complete, 2)
 {
     char md5[] = VALUE_MD5;
     spec.expected_md5 = _i ? md5 : NULL;
@@ -37,9 +37,8 @@ START_TEST(a_short_value_leaves_when_it_is_complete)
     check_results("SSSUU");
     ck_assert_uint_eq(replicate_length(rep), 5);
 }
-END_TEST
 
-START_TEST(another_volume_takes_a_short_value)
+TEST(another_volume_takes_a_short_value)
 {
     start_short();
     replicate_end(rep);
@@ -62,9 +61,8 @@ START_TEST(another_volume_takes_a_short_value)
     ck_ended(ST_OK);
     check_results("SFFFS");
 }
-END_TEST
 
-START_TEST(a_wrong_short_value_reaches_nobody)
+TEST(a_wrong_short_value_reaches_nobody)
 {
     spec.expected_md5 = OTHER_MD5;
     start_short();
@@ -73,9 +71,8 @@ START_TEST(a_wrong_short_value_reaches_nobody)
     ck_trace("");
     check_results("UUUUU");
 }
-END_TEST
 
-START_TEST(a_short_value_that_breaks_off_reaches_nobody)
+TEST(a_short_value_that_breaks_off_reaches_nobody)
 {
     spec.length = 6;
     start();
@@ -83,11 +80,10 @@ START_TEST(a_short_value_that_breaks_off_reaches_nobody)
     ck_ended(ST_PEER);
     ck_trace("");
 }
-END_TEST
 
 /* The upload has failed, but one volume has all bytes. The master must wait for that volume's
  * response, or its file could appear after the key was deleted. */
-START_TEST(a_failure_waits_for_who_has_it_all)
+LOOP_TEST(a_failure_waits_for_who_has_it_all, 2)
 {
     spec.length = _i ? -1 : 5;
     spec.candidate_count = 2;
@@ -105,9 +101,8 @@ START_TEST(a_failure_waits_for_who_has_it_all)
     ck_ended(ST_NO_SPACE);
     check_results("SF");
 }
-END_TEST
 
-START_TEST(a_short_value_needs_volumes_in_the_end)
+TEST(a_short_value_needs_volumes_in_the_end)
 {
     spec.length = 5;
     spec.candidate_count = 1;
@@ -119,11 +114,10 @@ START_TEST(a_short_value_needs_volumes_in_the_end)
     stores("v1:1", NULL);
     ck_ended(ST_UNAVAILABLE);
 }
-END_TEST
 
 /* --- The client's MD5 --- */
 
-START_TEST(the_last_byte_waits_for_the_digest)
+LOOP_TEST(the_last_byte_waits_for_the_digest, 2)
 {
     spec.expected_md5 = VALUE_MD5;
     spec.digest = _i == 0; /* The MD5 is computed in either case. */
@@ -143,9 +137,8 @@ START_TEST(the_last_byte_waits_for_the_digest)
     }
     ck_ended(ST_OK);
 }
-END_TEST
 
-START_TEST(a_wrong_value_is_never_complete)
+TEST(a_wrong_value_is_never_complete)
 {
     spec.expected_md5 = OTHER_MD5;
     start();
@@ -157,10 +150,9 @@ START_TEST(a_wrong_value_is_never_complete)
     ck_ended(ST_DIGEST);
     check_results("FFFUU");
 }
-END_TEST
 
 /* Volumes that verify the MD5 themselves get it in advance, and get all bytes at once. */
-START_TEST(the_volumes_compare_the_digest)
+LOOP_TEST(the_volumes_compare_the_digest, 3)
 {
     spec.expected_md5 = VALUE_MD5;
     spec.digest = false;
@@ -195,9 +187,8 @@ START_TEST(the_volumes_compare_the_digest)
         ck_ended(ST_DIGEST);
     }
 }
-END_TEST
 
-START_TEST(breaking_off_cancels_all)
+TEST(breaking_off_cancels_all)
 {
     start_big();
     (void)replicate_data(rep, big, WINDOW);
@@ -207,7 +198,6 @@ START_TEST(breaking_off_cancels_all)
     time_passes(10000);
     ck_assert_uint_eq(ends, 0);
 }
-END_TEST
 
 static void play_without_memory(unsigned k, int64_t length)
 {
@@ -242,26 +232,13 @@ static void send_short_without_memory(unsigned k)
     play_without_memory(k, 5);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(stream_without_memory);
     memory_sweep(send_short_without_memory);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_short_value_leaves_when_it_is_complete, 2},
-                                   {another_volume_takes_a_short_value, 1},
-                                   {a_wrong_short_value_reaches_nobody, 1},
-                                   {a_short_value_that_breaks_off_reaches_nobody, 1},
-                                   {a_short_value_needs_volumes_in_the_end, 1},
-                                   {a_failure_waits_for_who_has_it_all, 2},
-                                   {the_last_byte_waits_for_the_digest, 2},
-                                   {a_wrong_value_is_never_complete, 1},
-                                   {the_volumes_compare_the_digest, 3},
-                                   {breaking_off_cancels_all, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
-    return play_all("master_replicate_whole", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -6,51 +6,161 @@
  * any other access key.
  */
 #include "master/buckets/restoring.h"
+#include "master/objects/import_grant.h"
 #include "tests/unit/rows.h"
 
-START_TEST(a_restore_configures_only_closed_buckets_and_deletes_no_data)
+TEST(a_restore_changes_only_closed_buckets_and_deletes_no_data)
 {
     static const struct {
         const char *name;
-        enum action action;
+        struct restoring_request request;
         enum restoring_right open, closed;
     } rows[] = {
-        {"GetObject", ACTION_GetObject, .open = RESTORING_AS_USUAL, .closed = RESTORING_ALWAYS},
-        {"PutObject", ACTION_PutObject, .open = RESTORING_AS_USUAL, .closed = RESTORING_ALWAYS},
-        {"GetBucketPolicy", ACTION_GetBucketPolicy, .open = RESTORING_ALWAYS,
+        {"GetObject",
+         {.action = ACTION_GetObject},
+         .open = RESTORING_AS_USUAL,
          .closed = RESTORING_ALWAYS},
-        {"PutBucketPolicy", ACTION_PutBucketPolicy, .open = RESTORING_NEVER,
+        {"GetObjectVersion",
+         {.action = ACTION_GetObjectVersion},
+         .open = RESTORING_AS_USUAL,
          .closed = RESTORING_ALWAYS},
-        {"DeleteBucketPolicy", ACTION_DeleteBucketPolicy, .open = RESTORING_NEVER,
+        {"ListBucketVersions",
+         {.action = ACTION_ListBucketVersions},
+         .open = RESTORING_AS_USUAL,
          .closed = RESTORING_ALWAYS},
-        {"PutLifecycleConfiguration", ACTION_PutLifecycleConfiguration, .open = RESTORING_NEVER,
+        {"PutObject",
+         {.action = ACTION_PutObject},
+         .open = RESTORING_AS_USUAL,
          .closed = RESTORING_ALWAYS},
-        {"DeleteBucket", ACTION_DeleteBucket, .open = RESTORING_NEVER, .closed = RESTORING_NEVER},
-        {"DeleteObject", ACTION_DeleteObject, .open = RESTORING_NEVER, .closed = RESTORING_NEVER},
-        {"DeleteObjectVersion", ACTION_DeleteObjectVersion, .open = RESTORING_NEVER,
+        {"GetBucketPolicy",
+         {.action = ACTION_GetBucketPolicy},
+         .open = RESTORING_ALWAYS,
+         .closed = RESTORING_ALWAYS},
+        {"PutBucketPolicy",
+         {.action = ACTION_PutBucketPolicy},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"DeleteBucketPolicy",
+         {.action = ACTION_DeleteBucketPolicy},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"PutLifecycleConfiguration",
+         {.action = ACTION_PutLifecycleConfiguration},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"PutBucketVersioning",
+         {.action = ACTION_PutBucketVersioning},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"DeleteBucket",
+         {.action = ACTION_DeleteBucket},
+         .open = RESTORING_NEVER,
          .closed = RESTORING_NEVER},
-        {"PutObjectAcl", ACTION_PutObjectAcl, .open = RESTORING_NEVER, .closed = RESTORING_NEVER},
-        {"PutObjectTagging", ACTION_PutObjectTagging, .open = RESTORING_NEVER,
-         .closed = RESTORING_NEVER},
-        {"PutObjectLegalHold", ACTION_PutObjectLegalHold, .open = RESTORING_NEVER,
-         .closed = RESTORING_NEVER},
-        {"GetObjectVersion", ACTION_GetObjectVersion, .open = RESTORING_AS_USUAL,
+        {"an upload's tags",
+         {.action = ACTION_PutObjectTagging, .with_upload = true},
+         .open = RESTORING_AS_USUAL,
          .closed = RESTORING_ALWAYS},
+        {"an object's tags",
+         {.action = ACTION_PutObjectTagging},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"a version's tags",
+         {.action = ACTION_PutObjectVersionTagging},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"DeleteObjectTagging",
+         {.action = ACTION_DeleteObjectTagging},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"an upload's retention",
+         {.action = ACTION_PutObjectRetention, .with_upload = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"an object's retention",
+         {.action = ACTION_PutObjectRetention},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"a bypass",
+         {.action = ACTION_BypassGovernanceRetention},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"an upload's hold",
+         {.action = ACTION_PutObjectLegalHold, .with_upload = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"an object's hold",
+         {.action = ACTION_PutObjectLegalHold},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"a multipart upload's retention",
+         {.action = ACTION_PutObjectRetention, .with_upload = true, .may_end_late = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"a multipart upload's hold",
+         {.action = ACTION_PutObjectLegalHold, .with_upload = true, .may_end_late = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"lifting a hold",
+         {.action = ACTION_PutObjectLegalHold, .lifts_hold = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"an upload's ACL",
+         {.action = ACTION_PutObjectAcl, .with_upload = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"an object's ACL",
+         {.action = ACTION_PutObjectAcl},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"a version's ACL",
+         {.action = ACTION_PutObjectVersionAcl},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"a delete marker",
+         {.action = ACTION_DeleteObject, .keeps_versions = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_ALWAYS},
+        {"destroying an object",
+         {.action = ACTION_DeleteObject},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
+        {"destroying a version",
+         {.action = ACTION_DeleteObjectVersion, .keeps_versions = true},
+         .open = RESTORING_NEVER,
+         .closed = RESTORING_NEVER},
     };
 
-    const bool is_closed = true;
     FOR_EACH (row, rows) {
-        ck_row(restoring_right(row->action, !is_closed) == row->open);
-        ck_row(restoring_right(row->action, is_closed) == row->closed);
+        struct restoring_request request = row->request;
+        ck_row(restoring_right(&request) == row->open);
+
+        request.is_closed = true;
+        ck_row(restoring_right(&request) == row->closed);
     }
 }
-END_TEST
+
+TEST(a_restore_claims_a_time_for_an_existing_key_only_in_a_closed_bucket)
+{
+    static const struct {
+        const char *name;
+        struct importer importer;
+        enum import_right right;
+    } rows[] = {
+        {"a restore in an open bucket", {.is_restore_key = true}, IMPORT_IF_ABSENT},
+        {"a restore in a closed bucket",
+         {.is_restore_key = true, .may_bypass = true},
+         IMPORT_GRANTED},
+        {"an admin", {.is_admin = true, .may_bypass = true}, IMPORT_GRANTED},
+        {"an admin whom the bucket's policy restricts", {.is_admin = true}, IMPORT_REFUSED},
+        {"an application with s3:*", {.may_bypass = true}, IMPORT_WITHOUT_CLAIM},
+        {"any other writer", {0}, IMPORT_REFUSED},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(import_decide(&row->importer) == row->right);
+}
 
 int main(void)
 {
-    const TTest *const tests[] = {a_restore_configures_only_closed_buckets_and_deletes_no_data,
-                                  NULL};
-    Suite *suite = suite_create("master_restoring");
-    (void)suite_case(suite, "rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -44,7 +44,7 @@ static const struct file_row {
      .verdict = RETURNED_AGREES},
 };
 
-START_TEST(files_are_judged_by_their_record)
+TEST(files_are_judged_by_their_record)
 {
     FOR_EACH (row, files) {
         SCOPED_RECORD rec = record_of(row->value, row->work);
@@ -53,9 +53,8 @@ START_TEST(files_are_judged_by_their_record)
         ck_row(returned_judge_file(&rec, &found) == row->verdict);
     }
 }
-END_TEST
 
-START_TEST(only_a_listed_tombstone_is_known)
+TEST(only_a_listed_tombstone_is_known)
 {
     SCOPED_RECORD rec =
         record_of(NULL, "W1\ntombstone 7\ngarbage 7 larder v4:1\nholder v1:1\nmaybe v2:1\n");
@@ -63,13 +62,8 @@ START_TEST(only_a_listed_tombstone_is_known)
     ck_assert(returned_knows_tombstone(&rec, "v2:1"));
     ck_assert(!returned_knows_tombstone(&rec, "v3:1"));
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_returned_rule");
-    (void)suite_case(suite, "rules",
-                     (const TTest *const[]){files_are_judged_by_their_record,
-                                            only_a_listed_tombstone_is_known, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

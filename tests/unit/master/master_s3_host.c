@@ -5,7 +5,7 @@
 #include "master/s3/host.h"
 #include "tests/unit/rows.h"
 
-START_TEST(only_a_prefix_of_the_stores_names_could_be_a_bucket)
+TEST(only_a_prefix_of_the_stores_names_could_be_a_bucket)
 {
     static char *names[] = {"files.example", "archive.files.example", "minio.localhost"};
     static const struct config config = {.host_name = "store1",
@@ -46,12 +46,8 @@ START_TEST(only_a_prefix_of_the_stores_names_could_be_a_bucket)
             ck_row(strcmp(bucket.bytes, row->bucket) == 0);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_a_prefix_of_the_stores_names_could_be_a_bucket, NULL};
-    Suite *suite = suite_create("master_s3_host");
-    (void)suite_case(suite, "host", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -26,7 +26,7 @@ static struct bucket_settings *decode(const char *json, size_t len)
     return settings;
 }
 
-START_TEST(only_enabled_and_suspended_are_versioning_states)
+TEST(only_enabled_and_suspended_are_versioning_states)
 {
     static const struct {
         const char *name, *content;
@@ -67,9 +67,8 @@ START_TEST(only_enabled_and_suspended_are_versioning_states)
         buf_free(&json);
     }
 }
-END_TEST
 
-START_TEST(settings_that_are_not_understood_are_unknown)
+TEST(settings_that_are_not_understood_are_unknown)
 {
     static const struct {
         const char *name, *json;
@@ -87,7 +86,6 @@ START_TEST(settings_that_are_not_understood_are_unknown)
         bucket_settings_release(settings);
     }
 }
-END_TEST
 
 enum { ROUNDS = 2000 };
 
@@ -117,7 +115,7 @@ static void assert_unknown_or_complete(const char *json, size_t len)
     bucket_settings_release(settings);
 }
 
-START_TEST(settings_are_encoded_as_one_line_and_decoded_unchanged)
+TEST(settings_are_encoded_as_one_line_and_decoded_unchanged)
 {
     for (int round = 0; round < ROUNDS; round++) {
         SCOPED_BUF json = BUF_INIT, tags = BUF_INIT;
@@ -133,9 +131,8 @@ START_TEST(settings_are_encoded_as_one_line_and_decoded_unchanged)
         bucket_settings_release(settings);
     }
 }
-END_TEST
 
-START_TEST(truncation_or_a_changed_byte_never_loses_a_setting_silently)
+TEST(truncation_or_a_changed_byte_never_loses_a_setting_silently)
 {
     for (int round = 0; round < ROUNDS; round++) {
         SCOPED_BUF json = BUF_INIT, tags = BUF_INIT;
@@ -150,16 +147,8 @@ START_TEST(truncation_or_a_changed_byte_never_loses_a_setting_silently)
         assert_unknown_or_complete(json.data, json.len);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_enabled_and_suspended_are_versioning_states,
-                                  settings_that_are_not_understood_are_unknown,
-                                  settings_are_encoded_as_one_line_and_decoded_unchanged,
-                                  truncation_or_a_changed_byte_never_loses_a_setting_silently,
-                                  NULL};
-    Suite *suite = suite_create("master_settings");
-    suite_case(suite, "values", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -101,7 +101,7 @@ static void count_a_million_names_and_check_heap(enum outcome outcome)
     ck_assert_uint_le(after, before);
 }
 
-START_TEST(a_million_invented_names_get_no_rows)
+TEST(a_million_invented_names_get_no_rows)
 {
     count("gallery", "photos", SUCCEEDS);
 
@@ -119,9 +119,8 @@ START_TEST(a_million_invented_names_get_no_rows)
     ck_assert_uint_eq(requests(TRAFFIC_BY_BUCKET, "later"), 1);
     ck_assert_uint_eq(report.minutes[CURRENT_MINUTE][TRAFFIC_REQUESTS], MILLION + 3);
 }
-END_TEST
 
-START_TEST(a_million_real_names_only_fill_the_tables)
+TEST(a_million_real_names_only_fill_the_tables)
 {
     count("gallery", "photos", SUCCEEDS);
 
@@ -138,9 +137,8 @@ START_TEST(a_million_real_names_only_fill_the_tables)
     ck_assert_uint_eq(requests(TRAFFIC_BY_BUCKET, "later"), 0);
     ck_assert_uint_eq(report.minutes[CURRENT_MINUTE][TRAFFIC_REQUESTS], MILLION + 3);
 }
-END_TEST
 
-START_TEST(unused_names_give_up_their_rows)
+TEST(unused_names_give_up_their_rows)
 {
     count_and_refuse_names(0, TRAFFIC_NAMES, SUCCEEDS);
 
@@ -162,7 +160,6 @@ START_TEST(unused_names_give_up_their_rows)
     ck_assert_uint_eq(requests(TRAFFIC_BY_BUCKET, "late"), 1);
     ck_assert_uint_eq(requests(TRAFFIC_BY_ACCESS_KEY, "0000505"), 2);
 }
-END_TEST
 
 enum { BUSY_MINUTES = 200 };
 
@@ -182,7 +179,7 @@ static void count_one_request_per_minute(const char *access_key, const char *buc
     }
 }
 
-START_TEST(a_report_covers_the_current_minute_and_the_requested_minutes_before_it)
+TEST(a_report_covers_the_current_minute_and_the_requested_minutes_before_it)
 {
     static const struct {
         const char *name;
@@ -211,9 +208,8 @@ START_TEST(a_report_covers_the_current_minute_and_the_requested_minutes_before_i
         ck_row(report.minutes[CURRENT_MINUTE][TRAFFIC_REQUESTS] == in_current_minute);
     }
 }
-END_TEST
 
-START_TEST(the_metrics_count_all_minutes_escape_the_bucket_and_show_no_access_key)
+TEST(the_metrics_count_all_minutes_escape_the_bucket_and_show_no_access_key)
 {
     const char *access_key = long_access_key();
     count_one_request_per_minute(access_key, "a \"b\"");
@@ -227,9 +223,8 @@ START_TEST(the_metrics_count_all_minutes_escape_the_bucket_and_show_no_access_ke
     ck_assert_ptr_nonnull(strstr(text.data, expected.data));
     ck_assert_ptr_null(strstr(text.data, access_key));
 }
-END_TEST
 
-START_TEST(a_persistent_client_hides_no_other_refusal)
+TEST(a_persistent_client_hides_no_other_refusal)
 {
     /* The first refusal has control characters and invalid UTF-8, which the report must not show.
      * The next 1,000 differ only in their port and object, so they share one entry. */
@@ -250,9 +245,8 @@ START_TEST(a_persistent_client_hides_no_other_refusal)
     ck_assert_str_eq(report.refusals[1].texts[REFUSED_CLAIMED_ACCESS_KEY], "é?????");
     ck_assert_str_eq(report.refusals[1].texts[REFUSED_BUCKET], "%FF");
 }
-END_TEST
 
-START_TEST(a_refusal_has_the_address_without_its_port)
+TEST(a_refusal_has_the_address_without_its_port)
 {
     static const struct {
         const char *client, *shown;
@@ -266,9 +260,8 @@ START_TEST(a_refusal_has_the_address_without_its_port)
         ck_assert_str_eq(report.refusals[0].texts[REFUSED_CLIENT], row->shown);
     }
 }
-END_TEST
 
-START_TEST(adding_and_ranking_lose_no_request)
+TEST(adding_and_ranking_lose_no_request)
 {
     struct traffic_report part;
 
@@ -297,22 +290,9 @@ START_TEST(adding_and_ranking_lose_no_request)
     ck_assert_uint_eq(report.refusals[12].count, 2);
     wire_memory_free(&part.memory);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_million_invented_names_get_no_rows,
-        a_million_real_names_only_fill_the_tables,
-        unused_names_give_up_their_rows,
-        a_report_covers_the_current_minute_and_the_requested_minutes_before_it,
-        the_metrics_count_all_minutes_escape_the_bucket_and_show_no_access_key,
-        a_persistent_client_hides_no_other_refusal,
-        a_refusal_has_the_address_without_its_port,
-        adding_and_ranking_lose_no_request,
-        NULL};
-    Suite *suite = suite_create("master_traffic");
     traffic_start();
-    suite_case(suite, "traffic", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -17,7 +17,7 @@ static void check_key(const char *text, bool raw, const char *expected)
     ck_assert_mem_eq(key.bytes, expected, key.len);
 }
 
-START_TEST(keys_are_decoded_once)
+TEST(keys_are_decoded_once)
 {
     check_key("/a", false, "/a");
     check_key("/a%20b", false, "/a b");
@@ -26,9 +26,8 @@ START_TEST(keys_are_decoded_once)
     check_key("/%ff\xff", false, "/\xff\xff");
     check_key("/a//b/../c", false, "/a//b/../c");
 }
-END_TEST
 
-START_TEST(the_leading_slash_may_be_left_off)
+TEST(the_leading_slash_may_be_left_off)
 {
     check_key("a", false, "/a");
     check_key("a", true, "/a");
@@ -37,17 +36,15 @@ START_TEST(the_leading_slash_may_be_left_off)
     check_key("%41", false, "/A");
     check_key("//a", false, "//a");
 }
-END_TEST
 
-START_TEST(raw_keys_are_taken_as_they_are)
+TEST(raw_keys_are_taken_as_they_are)
 {
     check_key("/100%", true, "/100%");
     check_key("/a%20b", true, "/a%20b");
     check_key("%2Fa", true, "/%2Fa");
 }
-END_TEST
 
-START_TEST(what_is_no_key)
+TEST(what_is_no_key)
 {
     struct key key;
     ck_assert(!arguments_key("", false, &key));
@@ -56,9 +53,8 @@ START_TEST(what_is_no_key)
     ck_assert(!arguments_key("/a%zz", false, &key));
     ck_assert(!arguments_key("/a%00", false, &key));
 }
-END_TEST
 
-START_TEST(the_longest_key)
+TEST(the_longest_key)
 {
     char text[KEY_MAX + 2];
     struct key key;
@@ -72,9 +68,8 @@ START_TEST(the_longest_key)
     ck_assert(!arguments_key(text, false, &key));
     ck_assert(!arguments_key(text + 1, false, &key)); /* The '/' is added. */
 }
-END_TEST
 
-START_TEST(prefixes_may_be_empty)
+TEST(prefixes_may_be_empty)
 {
     struct buf out = BUF_INIT;
     ck_assert(arguments_prefix("", false, &out));
@@ -87,16 +82,14 @@ START_TEST(prefixes_may_be_empty)
     ck_assert_str_eq(buf_text(&out), "/b/c");
     buf_free(&out);
 }
-END_TEST
 
-START_TEST(numbers_of_arguments)
+TEST(numbers_of_arguments)
 {
     ck_assert(arguments_check_count("larder put", 1, 1, 2));
     ck_assert(arguments_check_count("larder put", 2, 1, 2));
     ck_assert(!arguments_check_count("larder put", 0, 1, 2));
     ck_assert(!arguments_check_count("larder put", 3, 1, 2));
 }
-END_TEST
 
 /* Runs a command with up to three arguments. No such command may reach a server. */
 static int run(int (*command)(int argc, char **argv), const char *a, const char *b, const char *c)
@@ -112,7 +105,7 @@ static int run(int (*command)(int argc, char **argv), const char *a, const char 
     return result;
 }
 
-START_TEST(wrong_usage_is_status_2)
+TEST(wrong_usage_is_status_2)
 {
     ck_assert_int_eq(run(put_run, NULL, NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(put_run, "a", "b", "c"), EXIT_TROUBLE);
@@ -137,29 +130,15 @@ START_TEST(wrong_usage_is_status_2)
     ck_assert_int_eq(run(verify_run, "x", NULL, NULL), EXIT_TROUBLE);
     ck_assert_int_eq(run(verify_run, "-m", "ftp://x", NULL), EXIT_TROUBLE);
 }
-END_TEST
 
-START_TEST(help_is_no_failure)
+TEST(help_is_no_failure)
 {
     ck_assert_int_eq(run(put_run, "--help", NULL, NULL), EXIT_OK);
     ck_assert_int_eq(run(rebuild_run, "-help", NULL, NULL), EXIT_OK);
     ck_assert_int_eq(run(verify_run, "--version", NULL, NULL), EXIT_OK);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {keys_are_decoded_once,
-                                  the_leading_slash_may_be_left_off,
-                                  raw_keys_are_taken_as_they_are,
-                                  what_is_no_key,
-                                  the_longest_key,
-                                  prefixes_may_be_empty,
-                                  numbers_of_arguments,
-                                  wrong_usage_is_status_2,
-                                  help_is_no_failure,
-                                  NULL};
-    Suite *suite = suite_create("tool/arguments");
-    (void)suite_case(suite, "arguments", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -11,15 +11,14 @@
 
 /* --- The histogram --- */
 
-START_TEST(an_empty_histogram_says_nothing)
+TEST(an_empty_histogram_says_nothing)
 {
     static const struct benchhist hist;
     ck_assert_uint_eq(benchhist_quantile(&hist, 0.5), 0);
     ck_assert_uint_eq(benchhist_mean(&hist), 0);
 }
-END_TEST
 
-START_TEST(every_duration_is_told_within_its_precision)
+TEST(every_duration_is_told_within_its_precision)
 {
     for (uint64_t ns = 1; ns < (uint64_t)1 << 42; ns += ns / 100 + 1) {
         static struct benchhist hist;
@@ -33,9 +32,8 @@ START_TEST(every_duration_is_told_within_its_precision)
             ck_assert_uint_eq(told, ns);
     }
 }
-END_TEST
 
-START_TEST(quantiles_of_a_thousand)
+TEST(quantiles_of_a_thousand)
 {
     static struct benchhist hist;
     memset(&hist, 0, sizeof hist);
@@ -47,9 +45,8 @@ START_TEST(quantiles_of_a_thousand)
     ck_assert_uint_eq(hist.max_ns, 1000000);
     ck_assert_uint_eq(benchhist_mean(&hist), 500500);
 }
-END_TEST
 
-START_TEST(merged_is_as_if_counted_together)
+TEST(merged_is_as_if_counted_together)
 {
     static struct benchstats one, two, both;
     memset(&one, 0, sizeof one);
@@ -62,20 +59,18 @@ START_TEST(merged_is_as_if_counted_together)
     benchstats_merge(&one, &two);
     ck_assert_mem_eq(&one, &both, sizeof one);
 }
-END_TEST
 
-START_TEST(what_lasts_for_ever_is_counted_too)
+TEST(what_lasts_for_ever_is_counted_too)
 {
     static struct benchhist hist;
     memset(&hist, 0, sizeof hist);
     benchhist_add(&hist, UINT64_MAX);
     ck_assert_uint_eq(benchhist_quantile(&hist, 0.5), UINT64_MAX);
 }
-END_TEST
 
 /* --- Sizes --- */
 
-START_TEST(one_size)
+TEST(one_size)
 {
     static const struct {
         const char *text;
@@ -88,9 +83,8 @@ START_TEST(one_size)
         ck_assert_uint_eq(benchsize_of(&size, 12345), cases[i].bytes);
     }
 }
-END_TEST
 
-START_TEST(what_is_no_size)
+TEST(what_is_no_size)
 {
     static const char *const bad[] = {"",         "0",        "k",          "-1",
                                       "1K-",      "2K-1K",    "1X",         "1K:",
@@ -102,9 +96,8 @@ START_TEST(what_is_no_size)
         ck_assert_msg(benchsize_parse(&size, bad[i]) != NULL, "%s", bad[i]);
     }
 }
-END_TEST
 
-START_TEST(there_are_sixteen_parts_at_most)
+TEST(there_are_sixteen_parts_at_most)
 {
     struct buf text = BUF_INIT;
     struct benchsize size;
@@ -115,9 +108,8 @@ START_TEST(there_are_sixteen_parts_at_most)
     ck_assert(benchsize_parse(&size, buf_text(&text)) != NULL);
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(a_mixture_has_its_weights)
+TEST(a_mixture_has_its_weights)
 {
     enum { DRAWN = 100000 };
     struct benchsize size;
@@ -137,9 +129,8 @@ START_TEST(a_mixture_has_its_weights)
     ck_assert(small > DRAWN * 69 / 100 && small < DRAWN * 71 / 100);
     ck_assert(middle > DRAWN * 24 / 100 && middle < DRAWN * 26 / 100);
 }
-END_TEST
 
-START_TEST(a_range_is_log_uniform)
+TEST(a_range_is_log_uniform)
 {
     enum { DRAWN = 100000 };
     struct benchsize size;
@@ -159,7 +150,6 @@ START_TEST(a_range_is_log_uniform)
     ck_assert_uint_eq(benchsize_of(&size, 0), 1 << 10);
     ck_assert_uint_eq(benchsize_of(&size, UINT64_MAX), 1 << 20);
 }
-END_TEST
 
 /* --- Objects --- */
 
@@ -187,7 +177,7 @@ static char *whole_value(const struct benchplan *plan, const struct benchobject 
     return bytes;
 }
 
-START_TEST(a_value_matches_itself_in_any_pieces)
+TEST(a_value_matches_itself_in_any_pieces)
 {
     enum { SIZE = 3 * 1024 * 1024 + 77 };
     struct benchplan plan = plan_of(1);
@@ -204,9 +194,8 @@ START_TEST(a_value_matches_itself_in_any_pieces)
     free(bytes);
     free(plan.sequence);
 }
-END_TEST
 
-START_TEST(every_wrong_byte_is_seen)
+TEST(every_wrong_byte_is_seen)
 {
     enum { SIZE = 3000 };
     struct benchplan plan = plan_of(1);
@@ -223,10 +212,9 @@ START_TEST(every_wrong_byte_is_seen)
     free(bytes);
     free(plan.sequence);
 }
-END_TEST
 
 /* These bytes are stored, so a later release must be able to check them. */
-START_TEST(values_stay_what_they_are)
+TEST(values_stay_what_they_are)
 {
     struct benchplan plan = plan_of(1);
     struct benchobject value;
@@ -236,9 +224,8 @@ START_TEST(values_stay_what_they_are)
     ck_assert_str_eq(md5, "c25156fcdb8e1f5adc2ba7e8ba2f4d67");
     free(plan.sequence);
 }
-END_TEST
 
-START_TEST(other_keys_seeds_and_places_have_other_bytes)
+TEST(other_keys_seeds_and_places_have_other_bytes)
 {
     enum { SIZE = 2 * 1024 * 1024 };
     struct benchplan plan = plan_of(1);
@@ -264,9 +251,8 @@ START_TEST(other_keys_seeds_and_places_have_other_bytes)
     free(others.sequence);
     free(plan.sequence);
 }
-END_TEST
 
-START_TEST(the_md5_is_that_of_the_bytes)
+TEST(the_md5_is_that_of_the_bytes)
 {
     static const size_t sizes[] = {1, 8, 9, 1000, 1048583, 2500000};
     struct benchplan plan = plan_of(7);
@@ -287,7 +273,6 @@ START_TEST(the_md5_is_that_of_the_bytes)
 
     free(plan.sequence);
 }
-END_TEST
 
 /* --- URLs and keys --- */
 
@@ -300,7 +285,7 @@ static void check_url(const char *url, const char *host, const char *base)
     ck_assert_int_eq(strncmp(plan.base, base, strlen(base)), 0);
 }
 
-START_TEST(urls)
+TEST(urls)
 {
     static const char *const bad[] = {"",           "http://", "https://a:1", "http://a:1?x",
                                       "http://u@a", "/path",   ":80",         "http://a b/"};
@@ -313,9 +298,8 @@ START_TEST(urls)
         ck_assert_msg(benchplan_url(&plan, bad[i]) != NULL, "%s", bad[i]);
     }
 }
-END_TEST
 
-START_TEST(keys_sort_as_their_numbers)
+TEST(keys_sort_as_their_numbers)
 {
     char prefix[] = "/p/";
     struct benchplan plan = {.op = BENCH_GET, .prefix = prefix};
@@ -328,11 +312,10 @@ START_TEST(keys_sort_as_their_numbers)
     ck_assert_str_eq(buf_text(&key), "/p/0000000042-missing");
     buf_free(&key);
 }
-END_TEST
 
 /* --- The tally --- */
 
-START_TEST(tallies_add_up)
+TEST(tallies_add_up)
 {
     struct benchstats *one = calloc(1, sizeof *one);
     struct benchstats *two = calloc(1, sizeof *two);
@@ -360,34 +343,8 @@ START_TEST(tallies_add_up)
     free(one);
     free(two);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const counted[] = {an_empty_histogram_says_nothing,
-                                    every_duration_is_told_within_its_precision,
-                                    quantiles_of_a_thousand,
-                                    merged_is_as_if_counted_together,
-                                    what_lasts_for_ever_is_counted_too,
-                                    tallies_add_up,
-                                    NULL};
-    const TTest *const asked[] = {one_size,
-                                  what_is_no_size,
-                                  there_are_sixteen_parts_at_most,
-                                  a_mixture_has_its_weights,
-                                  a_range_is_log_uniform,
-                                  urls,
-                                  keys_sort_as_their_numbers,
-                                  NULL};
-    const TTest *const values[] = {a_value_matches_itself_in_any_pieces,
-                                   every_wrong_byte_is_seen,
-                                   other_keys_seeds_and_places_have_other_bytes,
-                                   values_stay_what_they_are,
-                                   the_md5_is_that_of_the_bytes,
-                                   NULL};
-    Suite *suite = suite_create("tool/bench");
-    (void)suite_case(suite, "counted", counted);
-    (void)suite_case(suite, "asked", asked);
-    (void)suite_case(suite, "values", values);
-    return suite_run(suite);
+    return run_tests();
 }

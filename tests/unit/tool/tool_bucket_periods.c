@@ -32,7 +32,7 @@ static const struct bucket_values earlier_values = {.retention = RETENTION_COMPL
                                                     .expire_days = 5,
                                                     .expire_old_days = 5};
 
-START_TEST(a_period_reaches_the_document_and_comes_back)
+TEST(a_period_reaches_the_document_and_comes_back)
 {
     static const struct row {
         enum bucket_field field;
@@ -87,10 +87,9 @@ START_TEST(a_period_reaches_the_document_and_comes_back)
         bucket_document_free(&document);
     }
 }
-END_TEST
 
 /* A period must be from 1 to 36,500 days. */
-START_TEST(an_invalid_period_is_refused)
+TEST(an_invalid_period_is_refused)
 {
     static const struct {
         const char *name;
@@ -112,14 +111,13 @@ START_TEST(an_invalid_period_is_refused)
         ck_row(!bucket_values_parse(&values, row->field, row->typed, &why));
     }
 }
-END_TEST
 
 #define NARROWED_LARDER_RULE RULE("larder-expire", "<Prefix>a/</Prefix>", CURRENT(3))
 #define KEEP_3_VERSIONS                                                                            \
     RULE("few", ALL_OBJECTS, NONCURRENT(7, "<NewerNoncurrentVersions>3</NewerNoncurrentVersions>"))
 
 /* A plain rule is enabled, selects all objects, and expires them by their age alone. */
-START_TEST(an_expiry_replaces_only_the_plain_rules)
+TEST(an_expiry_replaces_only_the_plain_rules)
 {
     static const struct row {
         const char *name;
@@ -255,14 +253,8 @@ START_TEST(an_expiry_replaces_only_the_plain_rules)
         ck_row((obstacles.len > 0) == row->has_obstacle);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_period_reaches_the_document_and_comes_back,
-                                  an_invalid_period_is_refused,
-                                  an_expiry_replaces_only_the_plain_rules, NULL};
-    Suite *suite = suite_create("tool_bucket_periods");
-    suite_case(suite, "bucket_periods", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -10,7 +10,7 @@
 #include "tests/unit/rows.h"
 #include "tools/larder/console/callback.h"
 
-START_TEST(a_valid_setting_gives_the_uri_and_its_path)
+TEST(a_valid_setting_gives_the_uri_and_its_path)
 {
     static const struct {
         const char *name;
@@ -112,9 +112,8 @@ START_TEST(a_valid_setting_gives_the_uri_and_its_path)
         buf_free(&callback.uri);
     }
 }
-END_TEST
 
-START_TEST(an_invalid_setting_is_refused)
+TEST(an_invalid_setting_is_refused)
 {
     static const struct {
         const char *name;
@@ -141,13 +140,8 @@ START_TEST(an_invalid_setting_is_refused)
         buf_free(&callback.uri);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_valid_setting_gives_the_uri_and_its_path,
-                                  an_invalid_setting_is_refused, NULL};
-    Suite *suite = suite_create("tool_callback");
-    (void)suite_case(suite, "callback", tests);
-    return suite_run(suite);
+    return run_tests();
 }

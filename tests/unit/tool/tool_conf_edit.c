@@ -7,10 +7,11 @@
 #include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/service/conf_edit.h"
+#include "tools/larder/service/unfinished.h"
 
 /* conf_edit_set() replaces all lines of an option with one. conf_edit_put() does too, but also
  * accepts a list or an empty value, and replaces the bare lines NAME and no-NAME. */
-START_TEST(an_edit_changes_only_its_lines)
+TEST(an_edit_changes_only_its_lines)
 {
     static const struct {
         const char *name;
@@ -126,10 +127,9 @@ START_TEST(an_edit_changes_only_its_lines)
         ck_assert_str_eq(buf_text(&text), row->after);
     }
 }
-END_TEST
 
 /* An edit refuses a value by marking the buffer as failed. */
-START_TEST(a_value_cannot_add_items_or_lines)
+TEST(a_value_cannot_add_items_or_lines)
 {
     static const char *const values[] = {"",    "/a,/b", "/a\nallow-loss", "/a\r", "/a\"",
                                          "/a ", "'/a'"};
@@ -139,45 +139,54 @@ START_TEST(a_value_cannot_add_items_or_lines)
         ck_assert_msg(!buf_ok(&text), "'%s' was accepted", *value);
     }
 }
-END_TEST
 
-static void add_comment(struct buf *text, const char *comment)
+TEST(a_mark_is_added_once_and_removed_without_touching_a_longer_one)
 {
-    conf_edit_set_comment(text, comment, true);
+    static const char *const paths[] = {"/disk1", "/a b", "/a #b", "/it's", "/a=b"};
+    FOR_EACH (path, paths) {
+        SCOPED_BUF marks = BUF_INIT;
+        unfinished_set(&marks, UNFINISHED_REPLACE, "/disk10", true);
+
+        unfinished_set(&marks, UNFINISHED_REPLACE, *path, true);
+        unfinished_set(&marks, UNFINISHED_REPLACE, *path, true);
+        ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REPLACE, *path), 1);
+        ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REPLACE, NULL), 2);
+        ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REMOVE, *path), 0);
+
+        unfinished_set(&marks, UNFINISHED_REPLACE, *path, false);
+        ck_assert_str_eq(buf_text(&marks), "replace = /disk10\n");
+
+        unfinished_set(&marks, UNFINISHED_REPLACE, NULL, false);
+        ck_assert_str_eq(buf_text(&marks), "");
+    }
 }
 
-static void remove_comment(struct buf *text, const char *comment)
+TEST(the_comments_of_earlier_releases_become_marks)
 {
-    conf_edit_set_comment(text, comment, false);
+    static const struct {
+        const char *name, *comment, *mark;
+    } cases[] = {
+        {"disk replace", "Unfinished, so run it again: larder disk replace /a b",
+         "replace = /a b\n"},
+        {"disk remove", "Unfinished, so run it again: larder disk remove /a", "remove = /a\n"},
+        {"join", "Unfinished: this machine replaces 2001:db8::1", "old-machine = 2001:db8::1\n"},
+        {"take-over", "Unfinished: larder take-over needs the disks of store2",
+         "take-over = store2\n"},
+        {"secrets replace",
+         "Unfinished, so run 'larder secrets replace' again. The secret's fingerprint is 0123abcd",
+         "secrets = 0123abcd\n"},
+    };
+    FOR_EACH (row, cases) {
+        SCOPED_BUF conf = BUF_INIT, marks = BUF_INIT;
+        buf_addf(&conf, "# Unfinished business\r\n# %s\r\ndir = /a\r\n", row->comment);
+
+        unfinished_read_comments(&marks, &conf);
+        unfinished_remove_comments(&conf);
+
+        ck_assert_str_eq(buf_text(&marks), row->mark);
+        ck_assert_str_eq(buf_text(&conf), "# Unfinished business\r\ndir = /a\r\n");
+    }
 }
-
-START_TEST(a_comment_is_added_once_and_removed_without_touching_a_longer_one)
-{
-    SCOPED_BUF text = BUF_INIT;
-    buf_adds(&text, "# disk10\n");
-    ck_assert_uint_eq(conf_edit_count_comments(&text, "disk1"), 0);
-
-    add_comment(&text, "disk1");
-    add_comment(&text, "disk1");
-    ck_assert_str_eq(buf_text(&text), "# disk10\n# disk1\n");
-    ck_assert_uint_eq(conf_edit_count_comments(&text, "disk1"), 1);
-
-    remove_comment(&text, "disk1");
-    ck_assert_str_eq(buf_text(&text), "# disk10\n");
-}
-END_TEST
-
-START_TEST(a_comment_that_ends_with_a_space_matches_any_text_after_it)
-{
-    SCOPED_BUF text = BUF_INIT;
-    buf_adds(&text, "# disk10\n# remove a\r\n# remove b");
-    ck_assert_uint_eq(conf_edit_count_comments(&text, "remove "), 2);
-
-    remove_comment(&text, "remove ");
-
-    ck_assert_str_eq(buf_text(&text), "# disk10\n");
-}
-END_TEST
 
 static size_t count_occurrences(const struct option_list *list, const char *path)
 {
@@ -189,7 +198,7 @@ static size_t count_occurrences(const struct option_list *list, const char *path
 }
 
 /* The file begins with all paths. Each step removes a random path, or adds it if it is absent. */
-START_TEST(the_parser_agrees_after_random_edits)
+TEST(the_parser_agrees_after_random_edits)
 {
     static const char *const paths[] = {"/a", "/a b", "/a #b", "/it's", "/a=b"};
     enum { PATHS = ROW_COUNT(paths) };
@@ -221,17 +230,8 @@ START_TEST(the_parser_agrees_after_random_edits)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_edit_changes_only_its_lines,
-                                  a_value_cannot_add_items_or_lines,
-                                  a_comment_is_added_once_and_removed_without_touching_a_longer_one,
-                                  a_comment_that_ends_with_a_space_matches_any_text_after_it,
-                                  the_parser_agrees_after_random_edits,
-                                  NULL};
-    Suite *suite = suite_create("tool_conf_edit");
-    (void)suite_case(suite, "conf_edit", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -14,7 +14,7 @@
 
 /* `writable` is the value of ReadWritePaths= in the systemd unit, whose paths may be quoted and may
  * have the prefixes '-' and '+'. */
-START_TEST(the_unit_limits_the_paths)
+TEST(the_unit_limits_the_paths)
 {
     static const struct {
         const char *name;
@@ -46,11 +46,10 @@ START_TEST(the_unit_limits_the_paths)
     FOR_EACH (row, cases)
         ck_row(disk_rules_is_writable(row->path, row->writable) == row->is_allowed);
 }
-END_TEST
 
 /* Each path is on the root file system. A mounted neighbor is another directory of the machine that
  * is on another file system. The service's own state directory is never suspected. */
-START_TEST(the_root_file_system_suggests_a_missing_mount)
+TEST(the_root_file_system_suggests_a_missing_mount)
 {
     static const struct {
         const char *name;
@@ -83,11 +82,10 @@ START_TEST(the_root_file_system_suggests_a_missing_mount)
         ck_row(disk_rules_seems_unmounted(row->path, row->has_mounted_neighbor) ==
                row->seems_unmounted);
 }
-END_TEST
 
 /* The census is the master's count of replicas. It may be incomplete (not `whole`), and the status
  * may lack a shard (`partial`). Neither casts doubt on a sign of missing replicas. */
-START_TEST(any_sign_of_missing_replicas_means_a_refill)
+TEST(any_sign_of_missing_replicas_means_a_refill)
 {
     static const struct {
         const char *name;
@@ -116,9 +114,8 @@ START_TEST(any_sign_of_missing_replicas_means_a_refill)
         ck_row(disk_rules_refill(&status, &volumes) == REFILL_NEEDED);
     }
 }
-END_TEST
 
-START_TEST(only_a_complete_census_of_every_shard_rules_out_a_refill)
+TEST(only_a_complete_census_of_every_shard_rules_out_a_refill)
 {
     struct listed_volume items[] = {{.unswept = false}, {.unswept = false}};
     const struct volume_list volumes = {.items = items, .count = 2};
@@ -130,9 +127,8 @@ START_TEST(only_a_complete_census_of_every_shard_rules_out_a_refill)
     ck_assert_int_eq(disk_rules_refill(&complete, &volumes), REFILL_NONE);
     ck_assert_int_eq(disk_rules_refill(&lacks_a_shard, &volumes), REFILL_UNKNOWN);
 }
-END_TEST
 
-START_TEST(absent_machines_limit_a_refill)
+TEST(absent_machines_limit_a_refill)
 {
     enum { NO_LIMIT = 0 };
     /* The refill is on the machine "a". */
@@ -206,11 +202,10 @@ START_TEST(absent_machines_limit_a_refill)
         ck_row(disk_rules_reachable_replicas(&volumes, row->replicas, "a") == row->reachable);
     }
 }
-END_TEST
 
 /* The disk needs the smaller of its used space and the size of all objects, plus a reserve of 5% of
  * its total size, but at most 1 GiB. */
-START_TEST(a_refill_needs_space_beside_the_old_files)
+TEST(a_refill_needs_space_beside_the_old_files)
 {
     static const struct {
         const char *name;
@@ -235,11 +230,10 @@ START_TEST(a_refill_needs_space_beside_the_old_files)
     FOR_EACH (row, rows)
         ck_row(disk_rules_refill_space(row->total, row->used, row->objects) == row->expected);
 }
-END_TEST
 
 /* The disks that are lost now, together with those that are being given up, must be fewer than the
  * replicas, and at most the code's parity. Some volume must remain, and no rebalance may be due. */
-START_TEST(the_layout_decides_without_an_index)
+TEST(the_layout_decides_without_an_index)
 {
     static const struct {
         const char *name;
@@ -333,11 +327,10 @@ START_TEST(the_layout_decides_without_an_index)
         ck_row(disk_rules_survives(&members, row->lost_now) == row->survives);
     }
 }
-END_TEST
 
 /* The status lists the first `machines` of the two machines below, and `address` is the one that
  * restarts. A machine is critical if the store would stop without it. */
-START_TEST(a_restart_interrupts_those_who_need_the_machine)
+TEST(a_restart_interrupts_those_who_need_the_machine)
 {
     static const struct {
         const char *name, *address;
@@ -385,20 +378,8 @@ START_TEST(a_restart_interrupts_those_who_need_the_machine)
         ck_row(disk_rules_restart_effect(&status, row->address) == row->expected);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_unit_limits_the_paths,
-                                  the_root_file_system_suggests_a_missing_mount,
-                                  any_sign_of_missing_replicas_means_a_refill,
-                                  only_a_complete_census_of_every_shard_rules_out_a_refill,
-                                  absent_machines_limit_a_refill,
-                                  a_refill_needs_space_beside_the_old_files,
-                                  the_layout_decides_without_an_index,
-                                  a_restart_interrupts_those_who_need_the_machine,
-                                  NULL};
-    Suite *suite = suite_create("tool_disk_rules");
-    (void)suite_case(suite, "disk_rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

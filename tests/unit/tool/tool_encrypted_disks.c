@@ -19,7 +19,7 @@ FAKE(void, output_error, const char *format UNUSED, ...)
     error_count++;
 }
 
-START_TEST(a_switch_has_many_spellings)
+TEST(a_switch_has_many_spellings)
 {
     static const struct {
         const char *name;
@@ -32,7 +32,6 @@ START_TEST(a_switch_has_many_spellings)
     FOR_EACH (row, rows)
         ck_row(variables_switch(row->name) == row->expected);
 }
-END_TEST
 
 /* Returns a list of settings in which encrypted-disks has this value, or an empty list for NULL. */
 static struct given *settings_with_encrypted_disks(const char *value)
@@ -44,7 +43,7 @@ static struct given *settings_with_encrypted_disks(const char *value)
     return list;
 }
 
-START_TEST(a_start_may_need_the_declaration)
+TEST(a_start_may_need_the_declaration)
 {
     /* The first disk is old. A row decides whether the second disk is new. */
     static struct membership members = {.disk_count = 2, .disks = {{.initialized = true}}};
@@ -146,13 +145,8 @@ START_TEST(a_start_may_need_the_declaration)
         given_free(machine.variables);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_switch_has_many_spellings, a_start_may_need_the_declaration,
-                                  NULL};
-    Suite *suite = suite_create("tool_encrypted_disks");
-    (void)suite_case(suite, "encrypted_disks", tests);
-    return suite_run(suite);
+    return run_tests();
 }

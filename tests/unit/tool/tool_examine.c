@@ -94,15 +94,14 @@ static void expect_one_finding(enum problem problem, const char *location)
     ck_assert(findings.list[0].detail[0] != 0);
 }
 
-START_TEST(a_healthy_key_has_no_findings)
+TEST(a_healthy_key_has_no_findings)
 {
     examine(&info.record);
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(an_unlinked_key_has_no_findings)
+TEST(an_unlinked_key_has_no_findings)
 {
     info.record.state = KEY_UNLINKED;
 
@@ -110,9 +109,8 @@ START_TEST(an_unlinked_key_has_no_findings)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(a_missing_replica_is_reported)
+TEST(a_missing_replica_is_reported)
 {
     group.files.count = 1; /* The file at LOCATION_B is not found. */
 
@@ -120,9 +118,8 @@ START_TEST(a_missing_replica_is_reported)
 
     expect_one_finding(PROBLEM_MISSING, names[LOCATION_B]);
 }
-END_TEST
 
-START_TEST(an_older_version_does_not_count_as_the_replica)
+TEST(an_older_version_does_not_count_as_the_replica)
 {
     group.files.items[LOCATION_B].generation = 4;
 
@@ -130,9 +127,8 @@ START_TEST(an_older_version_does_not_count_as_the_replica)
 
     ck_assert_uint_eq(findings.count, 2); /* The replica is missing, and the old file is extra. */
 }
-END_TEST
 
-START_TEST(a_file_that_the_record_lacks_is_extra)
+TEST(a_file_that_the_record_lacks_is_extra)
 {
     add_file(LOCATION_C, /*generation=*/5);
 
@@ -140,9 +136,8 @@ START_TEST(a_file_that_the_record_lacks_is_extra)
 
     expect_one_finding(PROBLEM_EXTRA, names[LOCATION_C]);
 }
-END_TEST
 
-START_TEST(an_old_version_is_extra)
+TEST(an_old_version_is_extra)
 {
     add_file(LOCATION_B, /*generation=*/3);
 
@@ -151,9 +146,8 @@ START_TEST(an_old_version_is_extra)
     expect_one_finding(PROBLEM_EXTRA, names[LOCATION_B]);
     ck_assert_uint_eq(findings.list[0].generation, 3);
 }
-END_TEST
 
-START_TEST(an_old_version_that_is_garbage_is_not_reported)
+TEST(an_old_version_that_is_garbage_is_not_reported)
 {
     add_file(LOCATION_B, /*generation=*/3);
     ck_assert_int_eq(record_add_garbage(&info.record, /*generation=*/3, NAMING_LARDER,
@@ -164,19 +158,17 @@ START_TEST(an_old_version_that_is_garbage_is_not_reported)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(without_a_record_every_file_is_extra)
+TEST(without_a_record_every_file_is_extra)
 {
     examine(/*record=*/NULL);
 
     ck_assert_uint_eq(findings.count, 2);
     ck_assert_int_eq(findings.list[0].problem, PROBLEM_EXTRA);
 }
-END_TEST
 
 /* Until a PUT is committed, its record lists the new files as garbage. */
-START_TEST(a_put_in_progress_is_no_problem)
+TEST(a_put_in_progress_is_no_problem)
 {
     info.record.state = KEY_PENDING;
     info.record.location_count = 0;
@@ -190,7 +182,6 @@ START_TEST(a_put_in_progress_is_no_problem)
     ck_assert_uint_eq(findings.count, 0);
     info.record.location_count = 2; /* teardown() needs this. */
 }
-END_TEST
 
 /* Gives the file an attribute that states the size that it should have. */
 static void set_size_attribute(struct scan_file *file, uint64_t size)
@@ -199,7 +190,7 @@ static void set_size_attribute(struct scan_file *file, uint64_t size)
     file->expected = size;
 }
 
-START_TEST(without_size_attributes_a_shorter_replica_is_reported)
+TEST(without_size_attributes_a_shorter_replica_is_reported)
 {
     group.files.items[LOCATION_B].size = 9;
 
@@ -207,9 +198,8 @@ START_TEST(without_size_attributes_a_shorter_replica_is_reported)
 
     expect_one_finding(PROBLEM_SIZE, names[LOCATION_B]);
 }
-END_TEST
 
-START_TEST(a_replica_that_differs_from_its_size_attribute_is_reported)
+TEST(a_replica_that_differs_from_its_size_attribute_is_reported)
 {
     set_size_attribute(&group.files.items[LOCATION_B], 11);
 
@@ -217,9 +207,8 @@ START_TEST(a_replica_that_differs_from_its_size_attribute_is_reported)
 
     expect_one_finding(PROBLEM_SIZE, names[LOCATION_B]);
 }
-END_TEST
 
-START_TEST(a_replica_that_matches_its_size_attribute_is_not_reported)
+TEST(a_replica_that_matches_its_size_attribute_is_not_reported)
 {
     set_size_attribute(&group.files.items[LOCATION_B], 10);
 
@@ -227,9 +216,8 @@ START_TEST(a_replica_that_matches_its_size_attribute_is_not_reported)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(an_empty_replica_beside_an_intact_one_is_reported)
+TEST(an_empty_replica_beside_an_intact_one_is_reported)
 {
     group.files.items[LOCATION_A].size = 0;
     set_size_attribute(&group.files.items[LOCATION_B], 10);
@@ -238,9 +226,8 @@ START_TEST(an_empty_replica_beside_an_intact_one_is_reported)
 
     expect_one_finding(PROBLEM_SIZE, names[LOCATION_A]);
 }
-END_TEST
 
-START_TEST(a_replica_with_another_md5_is_reported)
+TEST(a_replica_with_another_md5_is_reported)
 {
     memcpy(group.files.items[LOCATION_A].md5, MD5_B, sizeof MD5_B);
 
@@ -248,9 +235,8 @@ START_TEST(a_replica_with_another_md5_is_reported)
 
     expect_one_finding(PROBLEM_MD5, names[LOCATION_A]);
 }
-END_TEST
 
-START_TEST(a_replica_without_an_md5_is_not_reported)
+TEST(a_replica_without_an_md5_is_not_reported)
 {
     group.files.items[LOCATION_A].md5[0] = 0; /* A plain server reports no MD5. */
 
@@ -258,9 +244,8 @@ START_TEST(a_replica_without_an_md5_is_not_reported)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(without_an_md5_in_the_index_equal_replicas_are_not_reported)
+TEST(without_an_md5_in_the_index_equal_replicas_are_not_reported)
 {
     info.record.md5[0] = 0;
 
@@ -268,9 +253,8 @@ START_TEST(without_an_md5_in_the_index_equal_replicas_are_not_reported)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(without_an_md5_in_the_index_a_differing_replica_is_reported)
+TEST(without_an_md5_in_the_index_a_differing_replica_is_reported)
 {
     info.record.md5[0] = 0;
     memcpy(group.files.items[LOCATION_B].md5, MD5_B, sizeof MD5_B);
@@ -279,9 +263,8 @@ START_TEST(without_an_md5_in_the_index_a_differing_replica_is_reported)
 
     expect_one_finding(PROBLEM_MD5, names[LOCATION_B]);
 }
-END_TEST
 
-START_TEST(an_under_replicated_key_is_reported)
+TEST(an_under_replicated_key_is_reported)
 {
     info.record.under_replicated = true;
 
@@ -289,9 +272,8 @@ START_TEST(an_under_replicated_key_is_reported)
 
     expect_one_finding(PROBLEM_UNDER_REPLICATED, "");
 }
-END_TEST
 
-START_TEST(a_tombstone_that_covers_the_live_version_is_reported)
+TEST(a_tombstone_that_covers_the_live_version_is_reported)
 {
     add_tombstone(LOCATION_C, /*generation=*/4);
     add_tombstone(LOCATION_C, /*generation=*/5);
@@ -300,9 +282,8 @@ START_TEST(a_tombstone_that_covers_the_live_version_is_reported)
 
     expect_one_finding(PROBLEM_TOMBSTONE, names[LOCATION_C]);
 }
-END_TEST
 
-START_TEST(a_tombstone_of_an_older_version_is_not_reported)
+TEST(a_tombstone_of_an_older_version_is_not_reported)
 {
     add_tombstone(LOCATION_C, /*generation=*/4);
 
@@ -310,9 +291,8 @@ START_TEST(a_tombstone_of_an_older_version_is_not_reported)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(a_tombstone_of_a_deleted_key_is_not_reported)
+TEST(a_tombstone_of_a_deleted_key_is_not_reported)
 {
     group.files.count = 0;
     info.record.state = KEY_DELETED;
@@ -324,9 +304,8 @@ START_TEST(a_tombstone_of_a_deleted_key_is_not_reported)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(another_naming_scheme_is_ignored_if_the_file_names_are_equal)
+TEST(another_naming_scheme_is_ignored_if_the_file_names_are_equal)
 {
     teardown();
     setup_key("/key", /*generation=*/0);
@@ -336,9 +315,8 @@ START_TEST(another_naming_scheme_is_ignored_if_the_file_names_are_equal)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
-START_TEST(another_naming_scheme_is_reported_if_the_file_names_differ)
+TEST(another_naming_scheme_is_reported_if_the_file_names_differ)
 {
     teardown();
     setup_key("/k?k?k?", /*generation=*/0); /* For this key, the two namings differ. */
@@ -348,9 +326,8 @@ START_TEST(another_naming_scheme_is_reported_if_the_file_names_differ)
 
     ck_assert_uint_eq(findings.count, 4); /* Both replicas are missing, and both files are extra. */
 }
-END_TEST
 
-START_TEST(an_excluded_location_has_no_findings)
+TEST(an_excluded_location_has_no_findings)
 {
     unseen = names[LOCATION_B];
     group.files.count = 1; /* The file at LOCATION_B is not found. */
@@ -359,7 +336,6 @@ START_TEST(an_excluded_location_has_no_findings)
 
     ck_assert_uint_eq(findings.count, 0);
 }
-END_TEST
 
 /* The texts are in the notation of recovery_notation.h. A number is a generation. A and B are two
  * contents, E is the empty one, and a file without any of them has no attributes. "a" is a replica
@@ -439,7 +415,7 @@ static void describe_findings(struct buf *out, const struct record *record)
     describe_files(out, ", corrupt", record, findings.bad.corrupt);
 }
 
-START_TEST(files_give_their_findings)
+TEST(files_give_their_findings)
 {
     const struct option_list all = {.items = (char **)(void *)volume_names,
                                     .count = COUNT(volume_names)};
@@ -467,37 +443,8 @@ START_TEST(files_give_their_findings)
     inventory_free(inventory);
     ck_assert_uint_eq(wrong_rows, 0); /* compare_row() has printed and counted them. */
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_healthy_key_has_no_findings,
-                                  an_unlinked_key_has_no_findings,
-                                  a_missing_replica_is_reported,
-                                  an_older_version_does_not_count_as_the_replica,
-                                  a_file_that_the_record_lacks_is_extra,
-                                  an_old_version_is_extra,
-                                  an_old_version_that_is_garbage_is_not_reported,
-                                  without_a_record_every_file_is_extra,
-                                  a_put_in_progress_is_no_problem,
-                                  without_size_attributes_a_shorter_replica_is_reported,
-                                  a_replica_that_differs_from_its_size_attribute_is_reported,
-                                  a_replica_that_matches_its_size_attribute_is_not_reported,
-                                  an_empty_replica_beside_an_intact_one_is_reported,
-                                  a_replica_with_another_md5_is_reported,
-                                  a_replica_without_an_md5_is_not_reported,
-                                  without_an_md5_in_the_index_equal_replicas_are_not_reported,
-                                  without_an_md5_in_the_index_a_differing_replica_is_reported,
-                                  an_under_replicated_key_is_reported,
-                                  a_tombstone_that_covers_the_live_version_is_reported,
-                                  a_tombstone_of_an_older_version_is_not_reported,
-                                  a_tombstone_of_a_deleted_key_is_not_reported,
-                                  another_naming_scheme_is_ignored_if_the_file_names_are_equal,
-                                  another_naming_scheme_is_reported_if_the_file_names_differ,
-                                  an_excluded_location_has_no_findings,
-                                  files_give_their_findings,
-                                  NULL};
-    Suite *suite = suite_create("tool_examine");
-    tcase_add_checked_fixture(suite_case(suite, "examine", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

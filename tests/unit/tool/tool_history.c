@@ -116,7 +116,7 @@ static struct record decode_record(const char *text)
     return record;
 }
 
-START_TEST(the_newest_surviving_version_becomes_current)
+TEST(the_newest_surviving_version_becomes_current)
 {
     begin_history(SCAN_ALL_VOLUMES);
     add_scanned_file(/*generation=*/0, NAMING_LARDER);
@@ -135,9 +135,8 @@ START_TEST(the_newest_surviving_version_becomes_current)
     /* Version 7 is deleted, so version 6 moves to the object's key, ahead of the null version. */
     finish_and_expect("7v=,tombstone,garbage 5d=marker:5 null=larder:0+ key=version:6");
 }
-END_TEST
 
-START_TEST(the_tombstone_of_the_key_covers_only_null_versions)
+TEST(the_tombstone_of_the_key_covers_only_null_versions)
 {
     begin_history(SCAN_ALL_VOLUMES);
     add_scanned_file(/*generation=*/9, NAMING_LARDER);
@@ -149,9 +148,8 @@ START_TEST(the_tombstone_of_the_key_covers_only_null_versions)
 
     finish_and_expect("key=version:6,tombstone,garbage");
 }
-END_TEST
 
-START_TEST(a_newer_version_deletes_an_unlinked_object)
+TEST(a_newer_version_deletes_an_unlinked_object)
 {
     begin_history(SCAN_ALL_VOLUMES);
     struct scan_file *file = add_copy(VOLUME_A, /*generation=*/0, /*md5=*/"");
@@ -163,9 +161,8 @@ START_TEST(a_newer_version_deletes_an_unlinked_object)
 
     finish_and_expect("key=version:6,tombstone,garbage");
 }
-END_TEST
 
-START_TEST(a_null_marker_hides_older_versions)
+TEST(a_null_marker_hides_older_versions)
 {
     begin_history(SCAN_ALL_VOLUMES);
     add_scanned_file(/*generation=*/3, NAMING_LARDER);
@@ -178,9 +175,8 @@ START_TEST(a_null_marker_hides_older_versions)
     /* The newest version is a delete marker, so the object's key has no files. */
     finish_and_expect("6v=version:6 null=null-marker:9+ key=,garbage");
 }
-END_TEST
 
-START_TEST(an_unchanged_history_is_not_stored_again)
+TEST(an_unchanged_history_is_not_stored_again)
 {
     struct record null = decode_record("L1 live 3 larder - a:1");
     struct record current = decode_record("L1 live 6 version - a:1");
@@ -195,9 +191,8 @@ START_TEST(an_unchanged_history_is_not_stored_again)
     record_free(&null);
     record_free(&current);
 }
-END_TEST
 
-START_TEST(an_older_version_replaces_a_deleted_one_in_one_commit)
+TEST(an_older_version_replaces_a_deleted_one_in_one_commit)
 {
     struct record older = decode_record("L1 live 5 version - a:1");
     struct record current = decode_record("L1 live 6 version - a:1");
@@ -214,9 +209,8 @@ START_TEST(an_older_version_replaces_a_deleted_one_in_one_commit)
     record_free(&older);
     record_free(&current);
 }
-END_TEST
 
-START_TEST(versions_on_an_excluded_volume_are_kept_when_they_move)
+TEST(versions_on_an_excluded_volume_are_kept_when_they_move)
 {
     struct record null = decode_record("L1 live 3 larder - b:1");
     struct record current = decode_record("L1 live 6 version - b:1");
@@ -233,7 +227,6 @@ START_TEST(versions_on_an_excluded_volume_are_kept_when_they_move)
     record_free(&null);
     record_free(&current);
 }
-END_TEST
 
 /* The texts are in the notation of recovery_notation.h, for a store with one replica. A number is a
  * generation. A and B are two contents, E is the empty one, and a file without any of them has no
@@ -468,7 +461,7 @@ static void describe_uncertain(void *arg UNUSED, const struct key *key UNUSED)
     buf_adds(&stored, " uncertain;");
 }
 
-START_TEST(scans_give_their_entries)
+TEST(scans_give_their_entries)
 {
     FOR_EACH (row, rows) {
         begin_history(row->has_exclusions ? "b:1" : NULL);
@@ -500,20 +493,8 @@ START_TEST(scans_give_their_entries)
 
     ck_assert_uint_eq(wrong_rows, 0); /* compare_row() has printed and counted them. */
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_newest_surviving_version_becomes_current,
-                                  the_tombstone_of_the_key_covers_only_null_versions,
-                                  a_newer_version_deletes_an_unlinked_object,
-                                  a_null_marker_hides_older_versions,
-                                  an_unchanged_history_is_not_stored_again,
-                                  an_older_version_replaces_a_deleted_one_in_one_commit,
-                                  versions_on_an_excluded_volume_are_kept_when_they_move,
-                                  scans_give_their_entries,
-                                  NULL};
-    Suite *suite = suite_create("tool_history");
-    (void)suite_case(suite, "history", tests);
-    return suite_run(suite);
+    return run_tests();
 }

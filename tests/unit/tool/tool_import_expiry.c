@@ -126,7 +126,7 @@ static struct lifecycle *parse_rules(const char *rule)
     return rules;
 }
 
-START_TEST(larder_must_not_expire_what_the_source_keeps)
+LOOP_TEST(larder_must_not_expire_what_the_source_keeps, ROW_COUNT(verdicts))
 {
     const struct verdict_row *row = &verdicts[_i];
     const struct import_rules rules = {.source = parse_rules(row->source),
@@ -145,7 +145,6 @@ START_TEST(larder_must_not_expire_what_the_source_keeps)
     lifecycle_free(rules.source);
     lifecycle_free(rules.larder);
 }
-END_TEST
 
 static const struct selection_row {
     const char *name;
@@ -177,7 +176,7 @@ static const struct selection_row {
      .named = "rule 'f': "},
 };
 
-START_TEST(a_rule_is_imported_unchanged_or_reported_as_refused)
+LOOP_TEST(a_rule_is_imported_unchanged_or_reported_as_refused, ROW_COUNT(selections))
 {
     const struct selection_row *row = &selections[_i];
     SCOPED_XML *root = NULL;
@@ -193,16 +192,8 @@ START_TEST(a_rule_is_imported_unchanged_or_reported_as_refused)
     else
         ck_row(refused.len == 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {NULL};
-    Suite *suite = suite_create("tool_import_expiry");
-    TCase *rules = suite_case(suite, "rules", tests);
-    tcase_add_loop_test(rules, larder_must_not_expire_what_the_source_keeps, 0,
-                        ROW_COUNT(verdicts));
-    tcase_add_loop_test(rules, a_rule_is_imported_unchanged_or_reported_as_refused, 0,
-                        ROW_COUNT(selections));
-    return suite_run(suite);
+    return run_tests();
 }

@@ -39,7 +39,7 @@ static void check_random_key(unsigned *seed, size_t len, bool may_have_nul)
     import_page_free(&page);
 }
 
-START_TEST(a_key_is_read_exactly_or_marked_as_not_storable)
+TEST(a_key_is_read_exactly_or_marked_as_not_storable)
 {
     static const struct {
         size_t shortest; /* A key has up to 7 bytes more. */
@@ -60,9 +60,8 @@ START_TEST(a_key_is_read_exactly_or_marked_as_not_storable)
         }
     }
 }
-END_TEST
 
-START_TEST(a_page_must_end_the_listing_or_continue_it)
+TEST(a_page_must_end_the_listing_or_continue_it)
 {
     static const struct {
         const char *name, *text;
@@ -79,13 +78,8 @@ START_TEST(a_page_must_end_the_listing_or_continue_it)
         import_page_free(&page);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_key_is_read_exactly_or_marked_as_not_storable,
-                                  a_page_must_end_the_listing_or_continue_it, NULL};
-    Suite *suite = suite_create("tool_import_page");
-    (void)suite_case(suite, "page", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -20,7 +20,7 @@
 #define REBUILT UINT64_C(1700000000000000)
 enum { HOUR = 3600000 }; /* The margin for clock skew after a break, in milliseconds. */
 
-START_TEST(every_break_ends_the_proof)
+TEST(every_break_ends_the_proof)
 {
     static const struct {
         const char *name;
@@ -139,9 +139,8 @@ START_TEST(every_break_ends_the_proof)
         ck_row(known_files_since(lineage, &owner) == row->unbroken_since);
     }
 }
-END_TEST
 
-START_TEST(the_file_must_be_inside_the_span)
+TEST(the_file_must_be_inside_the_span)
 {
     static const struct {
         const char *name;
@@ -181,13 +180,8 @@ START_TEST(the_file_must_be_inside_the_span)
         ck_row(known_files_include(row->span, &file) == row->is_covered);
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tool_known_files");
-    (void)suite_case(
-        suite, "unbroken",
-        (const TTest *const[]){every_break_ends_the_proof, the_file_must_be_inside_the_span, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

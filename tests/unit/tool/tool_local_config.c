@@ -21,7 +21,7 @@ static bool equal_or_both_null(const char *found, const char *expected)
     return found && expected ? strcmp(found, expected) == 0 : found == expected;
 }
 
-START_TEST(a_search_replaces_the_earlier_results)
+TEST(a_search_replaces_the_earlier_results)
 {
     static const struct {
         const char *name, *file, *text;
@@ -65,12 +65,8 @@ START_TEST(a_search_replaces_the_earlier_results)
     }
     ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_search_replaces_the_earlier_results, NULL};
-    Suite *suite = suite_create("tool_local_config");
-    (void)suite_case(suite, "local_config", tests);
-    return suite_run(suite);
+    return run_tests();
 }

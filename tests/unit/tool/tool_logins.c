@@ -23,7 +23,7 @@ static bool is_valid(struct logins *logins, const struct login *login, uint64_t 
     return logins_find(logins, login->id, now_ms, &found);
 }
 
-START_TEST(a_login_expires)
+TEST(a_login_expires)
 {
     struct logins *logins = logins_new();
     struct login login = sign_in(logins, ALICE, START_MS);
@@ -33,11 +33,10 @@ START_TEST(a_login_expires)
     ck_assert(!is_valid(logins, &login, end));
     logins_free(logins);
 }
-END_TEST
 
 /* Alice signs in often enough to fill the table. Her first login ends when she exceeds
  * LOGINS_PER_KEY, but Bob's older login stays. */
-START_TEST(one_key_displaces_only_its_own_logins)
+TEST(one_key_displaces_only_its_own_logins)
 {
     struct logins *logins = logins_new();
     struct login bobs = sign_in(logins, BOB, START_MS);
@@ -53,9 +52,8 @@ START_TEST(one_key_displaces_only_its_own_logins)
     ck_assert(is_valid(logins, &bobs, START_MS));
     logins_free(logins);
 }
-END_TEST
 
-START_TEST(a_full_table_drops_the_oldest_login)
+TEST(a_full_table_drops_the_oldest_login)
 {
     struct logins *logins = logins_new();
     struct login oldest = sign_in(logins, ALICE, START_MS);
@@ -69,9 +67,8 @@ START_TEST(a_full_table_drops_the_oldest_login)
     ck_assert(is_valid(logins, &second, START_MS));
     logins_free(logins);
 }
-END_TEST
 
-START_TEST(a_login_ends_with_its_access_key_or_after_12_hours)
+TEST(a_login_ends_with_its_access_key_or_after_12_hours)
 {
     enum { NOW_MS = 5000, MINUTE_MS = 60 * 1000, HOUR_MS = 60 * MINUTE_MS };
     static const struct {
@@ -97,9 +94,8 @@ START_TEST(a_login_ends_with_its_access_key_or_after_12_hours)
     }
     logins_free(logins);
 }
-END_TEST
 
-START_TEST(only_the_complete_id_finds_a_login)
+TEST(only_the_complete_id_finds_a_login)
 {
     struct logins *logins = logins_new();
     struct login login = sign_in(logins, ALICE, START_MS);
@@ -111,9 +107,8 @@ START_TEST(only_the_complete_id_finds_a_login)
     ck_assert(!is_valid(logins, &guess, START_MS));
     logins_free(logins);
 }
-END_TEST
 
-START_TEST(the_csrf_token_differs_from_the_id_and_from_other_tokens)
+TEST(the_csrf_token_differs_from_the_id_and_from_other_tokens)
 {
     struct logins *logins = logins_new();
     struct login login = sign_in(logins, ALICE, START_MS);
@@ -123,9 +118,8 @@ START_TEST(the_csrf_token_differs_from_the_id_and_from_other_tokens)
     ck_assert_str_ne(login.token, other.token);
     logins_free(logins);
 }
-END_TEST
 
-START_TEST(signing_out_ends_only_that_login)
+TEST(signing_out_ends_only_that_login)
 {
     struct logins *logins = logins_new();
     struct login login = sign_in(logins, ALICE, START_MS);
@@ -137,19 +131,8 @@ START_TEST(signing_out_ends_only_that_login)
     ck_assert(is_valid(logins, &other, START_MS));
     logins_free(logins);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_login_expires,
-                                  one_key_displaces_only_its_own_logins,
-                                  a_full_table_drops_the_oldest_login,
-                                  a_login_ends_with_its_access_key_or_after_12_hours,
-                                  only_the_complete_id_finds_a_login,
-                                  the_csrf_token_differs_from_the_id_and_from_other_tokens,
-                                  signing_out_ends_only_that_login,
-                                  NULL};
-    Suite *suite = suite_create("tool_logins");
-    (void)suite_case(suite, "logins", tests);
-    return suite_run(suite);
+    return run_tests();
 }

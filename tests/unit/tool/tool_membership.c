@@ -89,6 +89,14 @@ static struct membership *random_record(void)
     record->disk_count = 1 + random_below(DISKS_MAX);
     for (size_t i = 0; i < SETTINGS; i++)
         random_text(record->settings[i]);
+    record->has_lines = random_bool();
+    record->ignores_root_key = random_bool();
+    for (size_t i = 0; i < SHARED_SETTINGS; i++) {
+        enum edit_kind kind = random_below(EDIT_COMMAND + 1);
+        const char *value = kind && random_bool() ? record->host : NULL;
+        ck_assert(own_setting_edit(&record->shared[i], kind, kind ? random_below(1000) : 0, value));
+        ck_assert(own_setting_set_line(&record->shared[i], random_bool() ? record->store : NULL));
+    }
     for (struct disk *disk = record->disks; disk < record->disks + record->disk_count; disk++) {
         *disk = (struct disk){.slot = random_below(1000),
                               .initialized = random_bool(),
@@ -126,6 +134,14 @@ static void assert_same_record(const struct membership *written, const struct me
     ck_assert(written->secrets_have_token == parsed->secrets_have_token);
     for (size_t i = 0; i < SETTINGS; i++)
         ck_assert_str_eq(written->settings[i], parsed->settings[i]);
+    ck_assert(written->has_lines == parsed->has_lines);
+    ck_assert(written->ignores_root_key == parsed->ignores_root_key);
+    for (size_t i = 0; i < SHARED_SETTINGS; i++) {
+        ck_assert_pstr_eq(written->shared[i].line, parsed->shared[i].line);
+        ck_assert_pstr_eq(written->shared[i].value, parsed->shared[i].value);
+        ck_assert(written->shared[i].edit.kind == parsed->shared[i].edit.kind);
+        ck_assert(written->shared[i].edit.time_ms == parsed->shared[i].edit.time_ms);
+    }
     for (size_t i = 0; i < written->disk_count; i++) {
         const struct disk *written_disk = &written->disks[i];
         const struct disk *parsed_disk = &parsed->disks[i];
@@ -148,7 +164,7 @@ static size_t random_truncated_len(const struct buf *text)
 }
 
 /* Each disk has a copy of the record, which also names that disk. */
-START_TEST(a_record_is_read_back_as_it_was_written)
+TEST(a_record_is_read_back_as_it_was_written)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct membership *record = random_record();
@@ -166,9 +182,8 @@ START_TEST(a_record_is_read_back_as_it_was_written)
         membership_free(parsed);
     }
 }
-END_TEST
 
-START_TEST(a_truncated_record_is_refused)
+TEST(a_truncated_record_is_refused)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct membership *record = random_record();
@@ -185,7 +200,6 @@ START_TEST(a_truncated_record_is_refused)
         membership_free(record);
     }
 }
-END_TEST
 
 static void random_token(struct token *token)
 {
@@ -208,7 +222,7 @@ static void random_token(struct token *token)
     buf_adds(&token->ca_key, text);
 }
 
-START_TEST(a_token_is_read_back_as_it_was_written)
+TEST(a_token_is_read_back_as_it_was_written)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct token token;
@@ -237,9 +251,8 @@ START_TEST(a_token_is_read_back_as_it_was_written)
         token_free(&token);
     }
 }
-END_TEST
 
-START_TEST(a_truncated_token_is_refused)
+TEST(a_truncated_token_is_refused)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct token token;
@@ -255,9 +268,8 @@ START_TEST(a_truncated_token_is_refused)
         token_free(&token);
     }
 }
-END_TEST
 
-START_TEST(a_token_is_found_between_other_lines_of_output)
+TEST(a_token_is_found_between_other_lines_of_output)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct token token;
@@ -278,11 +290,10 @@ START_TEST(a_token_is_found_between_other_lines_of_output)
         token_free(&token);
     }
 }
-END_TEST
 
 /* Each row replaces the first `from` in a valid token with `to`. Renaming a member to "x" removes
  * it. `cause` is a part of the expected error, or NULL if the token must be accepted. */
-START_TEST(incomplete_and_newer_tokens_are_refused)
+TEST(incomplete_and_newer_tokens_are_refused)
 {
     static const struct {
         const char *name, *from, *to, *cause;
@@ -328,18 +339,8 @@ START_TEST(incomplete_and_newer_tokens_are_refused)
         token_free(&token);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_record_is_read_back_as_it_was_written,
-                                  a_truncated_record_is_refused,
-                                  a_token_is_read_back_as_it_was_written,
-                                  a_truncated_token_is_refused,
-                                  a_token_is_found_between_other_lines_of_output,
-                                  incomplete_and_newer_tokens_are_refused,
-                                  NULL};
-    Suite *suite = suite_create("tool_membership");
-    suite_case(suite, "membership", tests);
-    return suite_run(suite);
+    return run_tests();
 }

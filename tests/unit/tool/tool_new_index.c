@@ -9,7 +9,7 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/commands/machine/new_index_plan.h"
 
-START_TEST(only_another_master_suggests_a_separate_store)
+TEST(only_another_master_suggests_a_separate_store)
 {
     static const struct {
         const char *name;
@@ -51,12 +51,8 @@ START_TEST(only_another_master_suggests_a_separate_store)
         ck_row(result == row->may_be_separate);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_another_master_suggests_a_separate_store, NULL};
-    Suite *suite = suite_create("tool_new_index");
-    (void)suite_case(suite, "new_index", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -20,7 +20,7 @@ static bool parse_and_check(struct new_settings *settings, const char *arguments
     return new_settings_parse(settings, words, count) && new_settings_check(settings);
 }
 
-START_TEST(each_spelling_gives_the_same_lines)
+TEST(each_spelling_gives_the_same_lines)
 {
     static const struct {
         const char *name, *arguments;
@@ -58,9 +58,8 @@ START_TEST(each_spelling_gives_the_same_lines)
         new_settings_free(&settings);
     }
 }
-END_TEST
 
-START_TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
+TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
 {
     static const struct {
         const char *name, *arguments;
@@ -80,7 +79,17 @@ START_TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
         {"a size without its unit", "reserve|5"},
         {"an empty switch", "failover|"},
         {"no replicas", "replicas|0"},
-        {"failover with another setting", "failover|on|relay|on"},
+        {"an origin without its scheme", "cors|https://a.example,app.example"},
+        {"a word for no origin", "cors|off"},
+        {"a proxy's name", "trusted-proxy|proxy.example"},
+        {"a URL with a path", "s3-url|https://s3.example/path"},
+        {"a URL of another scheme", "s3-url|ftp://s3.example"},
+        {"two domains", "s3-domain|a.example,b.example"},
+        {"a wrong code", "erasure|4"},
+        {"a wrong address", "fallback|a b"},
+        {"a tiny log", "access-log-size|1KiB"},
+        {"a wrong bucket", "buckets|photos:everyone"},
+        {"a host with a port", "advertise|store1:3000"},
         {"the disks", "dir|/mnt/a"},
         {"the cluster secret", "secret|/a"},
         {"an action", "setup-only|on"},
@@ -92,9 +101,8 @@ START_TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
         new_settings_free(&settings);
     }
 }
-END_TEST
 
-START_TEST(a_harmful_change_needs_confirmation)
+TEST(a_harmful_change_needs_confirmation)
 {
     enum { REPLICAS = 2 }; /* The store's number of replicas before the change. */
     static const struct {
@@ -144,14 +152,8 @@ START_TEST(a_harmful_change_needs_confirmation)
         new_settings_free(&settings);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_spelling_gives_the_same_lines,
-                                  mistakes_and_settings_that_it_cannot_change_are_refused,
-                                  a_harmful_change_needs_confirmation, NULL};
-    Suite *suite = suite_create("tool_new_settings");
-    (void)suite_case(suite, "new_settings", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -5,7 +5,9 @@
 #include "common/format/iso_time.h"
 #include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
-#include "tools/larder/offsite/nights/night_rules.h"
+#include "tools/larder/offsite/copy/night_rules.h"
+#include "tools/larder/offsite/folder.h"
+#include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/schedule.h"
 
 static time_t time_of(const char *text)
@@ -17,7 +19,7 @@ static time_t time_of(const char *text)
 
 /* A copy begins when the local clock next reaches 03:00. In 2027, the clock skips from 03:00 to
  * 04:00 on March 28, and repeats that hour on October 31. */
-START_TEST(summer_time_in_helsinki_skips_no_night)
+TEST(summer_time_in_helsinki_skips_no_night)
 {
     static const struct {
         const char *name;
@@ -45,9 +47,58 @@ START_TEST(summer_time_in_helsinki_skips_no_night)
     FOR_EACH (row, cases)
         ck_row(offsite_next_night(time_of(row->now)) == time_of(row->next_start));
 }
-END_TEST
 
-START_TEST(a_period_is_rounded_up_to_days)
+TEST(a_restarted_job_copies_only_what_is_due)
+{
+#define AT(time) "2027-05-" time ":00Z"
+    static const struct {
+        const char *name;
+        enum outcome_state state;
+        bool is_pending, is_continuous;
+        const char *ended, *due;
+    } cases[] = {
+        {"tonight's is done", OUTCOME_COMPLETE, .ended = AT("10T03:05"), .due = AT("11T03:00")},
+        {"a night was missed", OUTCOME_COMPLETE, .ended = AT("09T03:05"), .due = AT("10T03:00")},
+        {"a failure", OUTCOME_FAILED, .ended = AT("10T11:55"), .due = AT("10T12:00")},
+        {"setup is waiting", OUTCOME_AWAITED, .ended = AT("10T11:59"), .due = AT("10T12:00")},
+        {"an attempt was cut off", OUTCOME_COMPLETE, .is_pending = true, .ended = AT("10T03:05"),
+         .due = AT("10T12:00")},
+        {"the clock was ahead", OUTCOME_COMPLETE, .ended = AT("20T03:05"), .due = AT("10T12:00")},
+        {"a continuous copy", OUTCOME_COMPLETE, .is_continuous = true, .ended = AT("10T11:59"),
+         .due = AT("10T12:00")},
+        {"no outcome", OUTCOME_NONE, .ended = AT("01T00:00"), .due = "2027-05-10T12:00:10Z"},
+    };
+    const time_t now = time_of(AT("10T12:00"));
+    ck_assert(!setenv("TZ", "UTC0", 1));
+    tzset();
+
+    FOR_EACH (row, cases) {
+        const struct offsite_outcome last = {.state = row->state,
+                                             .is_pending = row->is_pending,
+                                             .time_ms = (uint64_t)time_of(row->ended) * 1000};
+        ck_row(offsite_first_attempt(&last, !row->is_continuous, now) == time_of(row->due));
+    }
+}
+
+TEST(the_server_runs_a_copy_only_if_nothing_else_does)
+{
+    static const struct {
+        const char *name;
+        struct folder_facts facts;
+        bool is_supervised;
+    } cases[] = {
+        {"a container", {.has_users_server = true}, true},
+        {"a machine without a store", {.has_users_server = false}, false},
+        {"the package's units", {.has_users_server = true, .has_units = true}, false},
+        {"a copy in ~/.config", {.has_users_server = true, .has_users_copy = true}, false},
+        {"LARDER_CONFIG_DIR", {.has_users_server = true, .is_named = true}, false},
+    };
+
+    FOR_EACH (row, cases)
+        ck_row(offsite_folder_choose_server(&row->facts) == row->is_supervised);
+}
+
+TEST(a_period_is_rounded_up_to_days)
 {
     static const struct {
         const char *text;
@@ -61,10 +112,9 @@ START_TEST(a_period_is_rounded_up_to_days)
         ck_assert_uint_eq(seconds, row->days * KEEP_DAY_SECONDS);
     }
 }
-END_TEST
 
 /* "30" and "6m" are less than a day, and their author probably meant days or months. */
-START_TEST(an_invalid_or_very_short_period_is_refused)
+TEST(an_invalid_or_very_short_period_is_refused)
 {
     static const char *const texts[] = {"30", "6m", "", "-1d", "999999d"};
 
@@ -74,10 +124,9 @@ START_TEST(an_invalid_or_very_short_period_is_refused)
         ck_assert_msg(refusal, "'%s' was accepted", *text);
     }
 }
-END_TEST
 
 /* Without --keep, the period is 30 days, or the age of the oldest night if that is more. */
-START_TEST(the_default_covers_the_nights_that_exist)
+TEST(the_default_covers_the_nights_that_exist)
 {
     enum { TODAY = 1000 };
     static const struct {
@@ -101,14 +150,8 @@ START_TEST(the_default_covers_the_nights_that_exist)
                           row->expected_days * KEEP_DAY_SECONDS);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        summer_time_in_helsinki_skips_no_night, a_period_is_rounded_up_to_days,
-        an_invalid_or_very_short_period_is_refused, the_default_covers_the_nights_that_exist, NULL};
-    Suite *suite = suite_create("tool_offsite_schedule");
-    (void)suite_case(suite, "offsite_schedule", tests);
-    return suite_run(suite);
+    return run_tests();
 }

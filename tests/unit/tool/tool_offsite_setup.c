@@ -1,12 +1,14 @@
-/* The token of `larder offsite`, and the rules by which `setup` accepts a TARGET. TARGET is the
- * directory or the rclone remote that receives the copy of the store. The token tells the copying
- * machine how to reach the store. */
+/* The token and the passphrase of `larder offsite`, and the rules by which `setup` accepts a
+ * TARGET. TARGET is the directory or the rclone remote that receives the copy of the store. The
+ * token tells the copying machine how to reach the store. */
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/text.h"
 #include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
+#include "tools/larder/offsite/passphrase.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/offsite/target_rules.h"
 #include "tools/larder/offsite/token.h"
@@ -21,7 +23,7 @@ static bool parses(const char *text, size_t len)
     return !why;
 }
 
-START_TEST(a_token_survives_pasting_but_not_truncation)
+TEST(a_token_survives_pasting_but_not_truncation)
 {
     for (unsigned seed = 1; seed <= 200; seed++) {
         unsigned state = seed;
@@ -58,9 +60,8 @@ START_TEST(a_token_survives_pasting_but_not_truncation)
         offsite_token_free(&parsed);
     }
 }
-END_TEST
 
-START_TEST(a_token_needs_valid_members)
+TEST(a_token_needs_valid_members)
 {
     static const struct {
         const char *name, *store, *masters, *access_key, *secret_key;
@@ -122,9 +123,8 @@ START_TEST(a_token_needs_valid_members)
         ck_row(parses(text.data, text.len) == row->is_valid);
     }
 }
-END_TEST
 
-START_TEST(a_target_has_one_spelling)
+TEST(a_target_has_one_spelling)
 {
     static const struct {
         const char *name;
@@ -150,13 +150,86 @@ START_TEST(a_target_has_one_spelling)
         ck_assert_str_eq(buf_text(&path), row->normalized);
     }
 }
-END_TEST
+
+TEST(a_target_has_parents_up_to_its_root)
+{
+    static const struct {
+        const char *name, *path;
+        const char *parents; /* Each one is followed by a space. */
+    } cases[] = {
+        {.name = "a directory", .path = "/mnt/a:b/copy", .parents = "/mnt/a:b /mnt / "},
+        {.name = "the root", .path = "/", .parents = ""},
+        {.name = "a remote", .path = "vault:", .parents = ""},
+        {.name = "a folder in a bucket", .path = "s3:copy/b", .parents = "s3:copy s3: "},
+        {.name = "a server's absolute path", .path = "nas:/a/b", .parents = "nas:/a nas:/ "},
+        {.name = "a URL in a remote's parameters",
+         .path = ":s3,endpoint='http://far:9000/':copy",
+         .parents = ":s3,endpoint='http://far:9000/': "},
+    };
+
+    FOR_EACH (row, cases) {
+        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF parents = BUF_INIT;
+        buf_adds(&path, row->path);
+
+        while (offsite_path_remove_last(&path))
+            buf_addf(&parents, "%s ", buf_text(&path));
+
+        ck_assert_str_eq(buf_text(&parents), row->parents);
+    }
+}
+
+#define CONTENT(text) .content = (text), .len = sizeof(text) - 1
+
+TEST(a_passphrase_file_may_come_from_any_editor)
+{
+    static const struct {
+        const char *name, *content;
+        size_t len;
+        const char *passphrase; /* "" if the file is refused. */
+    } cases[] = {
+        {.name = "no newline", CONTENT("a b"), .passphrase = "a b"},
+        {.name = "a final newline", CONTENT("a b\n"), .passphrase = "a b"},
+        {.name = "CRLF and a blank line", CONTENT("a b\r\n\r\n"), .passphrase = "a b"},
+        {.name = "spaces at the ends", CONTENT(" a b \n"), .passphrase = "a b"},
+        {.name = "a byte order mark",
+         CONTENT("\xef\xbb\xbfp\xc3\xa4\n"),
+         .passphrase = "p\xc3\xa4"},
+        {.name = "UTF-16", CONTENT("\xff\xfep\0\xe4\0\r\0\n\0"), .passphrase = "p\xc3\xa4"},
+        {.name = "an empty file", CONTENT(""), .passphrase = ""},
+        {.name = "only a byte order mark and a newline",
+         CONTENT("\xef\xbb\xbf\r\n"),
+         .passphrase = ""},
+        {.name = "two lines", CONTENT("a\nb\n"), .passphrase = ""},
+        {.name = "Latin-1", CONTENT("p\xe4\n"), .passphrase = ""},
+        {.name = "a NUL that would cut the passphrase", CONTENT("abc\0def"), .passphrase = ""},
+    };
+
+    FOR_EACH (row, cases) {
+        SCOPED_BUF passphrase = BUF_INIT;
+        const char *refusal = passphrase_parse(&passphrase, row->content, row->len);
+
+        ck_row(!refusal == (row->passphrase[0] != 0));
+        ck_assert_str_eq(buf_text(&passphrase), row->passphrase);
+    }
+}
+
+TEST(a_long_passphrase_is_refused_and_never_cut)
+{
+    char content[PASSPHRASE_MAX + 1];
+    memset(content, 'x', sizeof content);
+    SCOPED_BUF passphrase = BUF_INIT;
+
+    ck_assert_ptr_nonnull(passphrase_parse(&passphrase, content, PASSPHRASE_MAX + 1));
+    ck_assert_ptr_null(passphrase_parse(&passphrase, content, PASSPHRASE_MAX));
+    ck_assert_uint_eq(passphrase.len, PASSPHRASE_MAX);
+}
 
 /* A marker in TARGET says of which store it is a copy. `is_configured` means that an earlier setup
  * on this machine has written a marker there. A stray folder has the name of no bucket in the
  * store. If the store is empty, TARGET may be the copy of a lost store. `takes_over` is
  * --take-over. */
-START_TEST(a_target_is_empty_or_a_copy_of_the_store)
+TEST(a_target_is_empty_or_a_copy_of_the_store)
 {
     static const struct {
         const char *name;
@@ -197,9 +270,21 @@ START_TEST(a_target_is_empty_or_a_copy_of_the_store)
                    .has_folders = true,
                    .is_configured = true},
          .verdict = TARGET_USABLE},
-        {.name = "this store's copy with unrelated files",
-         .facts = {.marker = MARKER_OF_STORE, .has_files = true},
+        {.name = "this store's mirror with unrelated files",
+         .facts = {.marker = MARKER_OF_STORE, .is_mirror = true, .has_files = true},
          .verdict = TARGET_HAS_OTHER_FILES},
+        {.name = "this store's copy with objects outside buckets",
+         .facts = {.marker = MARKER_OF_STORE, .has_files = true},
+         .verdict = TARGET_USABLE},
+        {.name = "a copy that has lost its marker",
+         .facts = {.marker = MARKER_LOST, .is_configured = true, .has_files = true},
+         .verdict = TARGET_OF_UNKNOWN_STORE},
+        {.name = "taking over a copy that has lost its marker",
+         .facts = {.marker = MARKER_LOST, .has_files = true, .takes_over = true},
+         .verdict = TARGET_USABLE},
+        {.name = "an empty store must not take over a copy that has lost its marker",
+         .facts = {.marker = MARKER_LOST, .is_store_empty = true, .takes_over = true},
+         .verdict = TARGET_AWAITS_RESTORE},
         {.name = "another store's empty copy",
          .facts = {.marker = MARKER_OF_OTHER_STORE},
          .verdict = TARGET_OF_OTHER_STORE},
@@ -209,8 +294,16 @@ START_TEST(a_target_is_empty_or_a_copy_of_the_store)
         {.name = "an empty store must not take over another's copy",
          .facts = {.marker = MARKER_OF_OTHER_STORE, .is_store_empty = true, .takes_over = true},
          .verdict = TARGET_AWAITS_RESTORE},
-        {.name = "taking over a copy of other buckets",
+        {.name = "taking over a copy whose hold will keep other buckets and objects",
          .facts = {.marker = MARKER_OF_OTHER_STORE,
+                   .has_files = true,
+                   .has_stray_folders = true,
+                   .has_folders = true,
+                   .takes_over = true},
+         .verdict = TARGET_USABLE},
+        {.name = "taking over a mirror of other buckets",
+         .facts = {.marker = MARKER_OF_OTHER_STORE,
+                   .is_mirror = true,
                    .has_stray_folders = true,
                    .has_folders = true,
                    .takes_over = true},
@@ -227,14 +320,27 @@ START_TEST(a_target_is_empty_or_a_copy_of_the_store)
         ck_row(target_rules_judge(&row->facts) == row->verdict);
     }
 }
-END_TEST
+
+TEST(only_the_job_in_the_marker_may_write)
+{
+    static const struct {
+        const char *name, *marked, *job;
+        bool is_admitted;
+    } cases[] = {
+        {.name = "the same job", .marked = STORE, .job = STORE, .is_admitted = true},
+        {.name = "an earlier release's marker", .marked = "", .job = STORE, .is_admitted = true},
+        {.name = "a job that is known by its name", .marked = STORE, .job = "store1"},
+        {.name = "a longer name", .marked = "store1", .job = "store1-2"},
+        {.name = "a shorter name", .marked = "store1-2", .job = "store1"},
+        {.name = "a job without an ID", .marked = STORE, .job = ""},
+    };
+
+    FOR_EACH (row, cases) {
+        ck_row(target_rules_admit(row->marked, row->job) == row->is_admitted);
+    }
+}
 
 int main(void)
 {
-    const TTest *const tests[] = {a_token_survives_pasting_but_not_truncation,
-                                  a_token_needs_valid_members, a_target_has_one_spelling,
-                                  a_target_is_empty_or_a_copy_of_the_store, NULL};
-    Suite *suite = suite_create("tool_offsite_setup");
-    (void)suite_case(suite, "offsite_setup", tests);
-    return suite_run(suite);
+    return run_tests();
 }

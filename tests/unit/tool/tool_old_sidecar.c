@@ -9,7 +9,7 @@
 #define TAGS(text) PROPERTY_TAGS ": " text "\n"
 #define ACL(text)  PROPERTY_ACL ": " text "\n"
 
-START_TEST(missing_tags_or_another_acl_keep_the_disk)
+TEST(missing_tags_or_another_acl_keep_the_disk)
 {
     static const struct row {
         const char *name;
@@ -55,12 +55,8 @@ START_TEST(missing_tags_or_another_acl_keep_the_disk)
     FOR_EACH (row, rows)
         ck_row(old_sidecar_lacks_access(row->in_store, row->on_old_disk) == row->keeps_disk);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {missing_tags_or_another_acl_keep_the_disk, NULL};
-    Suite *suite = suite_create("tool_old_sidecar");
-    (void)suite_case(suite, "rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -27,10 +27,11 @@
     PROBLEM("master-sick", "writes", ",'subject':'10.0.0.2:3000','cause':'it hangs'")
 
 /* The next steps that several tests expect. */
-#define START_STORE2                                                                               \
-    "Start store2, or run 'larder join' on a replacement; see "                                    \
-    "'Replace a machine' in larder-disks(7)."
-#define MOUNT_IT "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)."
+#define OR_REPLACE                                                                                 \
+    "or see 'Replace a machine' in larder-disks(7) (without systemd: 'The jobs' in "               \
+    "larder-by-hand(7))"
+#define START_STORE2 "Start store2, " OR_REPLACE "."
+#define MOUNT_IT     "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)."
 #define MOUNT_THEM                                                                                 \
     "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7)."
 
@@ -202,7 +203,7 @@ static void expect_no_text(const struct store *store)
     outage_text_free(&text);
 }
 
-START_TEST(a_dead_machine_is_named_instead_of_its_disks)
+TEST(a_dead_machine_is_named_instead_of_its_disks)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
@@ -218,9 +219,8 @@ START_TEST(a_dead_machine_is_named_instead_of_its_disks)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_machine_that_was_never_seen_may_have_been_down_for_longer)
+TEST(a_machine_that_was_never_seen_may_have_been_down_for_longer)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
@@ -236,10 +236,9 @@ START_TEST(a_machine_that_was_never_seen_may_have_been_down_for_longer)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
 /* If the zones are not the machines' names, only the address of store2 is known. */
-START_TEST(a_machine_that_was_never_seen_is_named_by_its_address)
+TEST(a_machine_that_was_never_seen_is_named_by_its_address)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
@@ -252,15 +251,13 @@ START_TEST(a_machine_that_was_never_seen_is_named_by_its_address)
         .cause = "10.0.0.2 has been down since 10:41 UTC or earlier.",
         .consequences =
             "Your data is safe, and the store is serving, but it cannot lose another machine.",
-        .step = "Start 10.0.0.2, or run 'larder join' on a replacement; see 'Replace a machine' in "
-                "larder-disks(7).",
+        .step = "Start 10.0.0.2, " OR_REPLACE ".",
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
 /* The index was restored from a backup, and has not been compared with the disks yet. */
-START_TEST(after_a_restore_the_state_of_the_data_is_unknown)
+TEST(after_a_restore_the_state_of_the_data_is_unknown)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
@@ -279,9 +276,8 @@ START_TEST(after_a_restore_the_state_of_the_data_is_unknown)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(during_a_takeover_the_step_warns_of_snapshots)
+TEST(during_a_takeover_the_step_warns_of_snapshots)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
@@ -302,9 +298,8 @@ START_TEST(during_a_takeover_the_step_warns_of_snapshots)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(two_dead_machines_of_a_sole_master_are_named_together)
+TEST(two_dead_machines_of_a_sole_master_are_named_together)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -320,15 +315,14 @@ START_TEST(two_dead_machines_of_a_sole_master_are_named_together)
         .cause = "store2 and store3 have been down since 10:41 UTC.",
         .consequences =
             "Your data is safe, and the store is serving, but it stops if store1 fails.",
-        .step = "Start store2 and store3, or run 'larder join' on a replacement; see 'Replace a "
-                "machine' in larder-disks(7). To do without them for good, see 'Give up a dead "
+        .step = "Start store2 and store3, " OR_REPLACE
+                ". To do without them for good, see 'Give up a dead "
                 "machine' there.",
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(disks_that_the_master_holds_back_are_not_blamed)
+TEST(disks_that_the_master_holds_back_are_not_blamed)
 {
     const struct store store = {
         .problems = PROBLEM("volumes-silent", "writes", "") "," VOLUMES_UNAVAILABLE,
@@ -346,15 +340,14 @@ START_TEST(disks_that_the_master_holds_back_are_not_blamed)
         .cause = "store2 and store3 have been down since 10:41 UTC.",
         .consequences =
             "Your data is safe, but the store refuses writes. No data is lost if a disk fails now.",
-        .step = "Start store2 and store3, or run 'larder join' on a replacement; see 'Replace a "
-                "machine' in larder-disks(7). To do without them for good, see 'Give up a dead "
+        .step = "Start store2 and store3, " OR_REPLACE
+                ". To do without them for good, see 'Give up a dead "
                 "machine' there.",
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_machine_with_an_unknown_master_and_no_disks_is_dead)
+TEST(a_machine_with_an_unknown_master_and_no_disks_is_dead)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -371,10 +364,9 @@ START_TEST(a_machine_with_an_unknown_master_and_no_disks_is_dead)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
 /* This release does not know the state "resting", so it blames only the disks. */
-START_TEST(a_newer_master_state_does_not_mean_a_dead_machine)
+TEST(a_newer_master_state_does_not_mean_a_dead_machine)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -393,9 +385,8 @@ START_TEST(a_newer_master_state_does_not_mean_a_dead_machine)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_dead_disk_explains_a_missing_index)
+TEST(a_dead_disk_explains_a_missing_index)
 {
     const struct store store = {
         .problems = PROBLEM("index-missing", "all", "") "," VOLUMES_UNAVAILABLE,
@@ -412,9 +403,8 @@ START_TEST(a_dead_disk_explains_a_missing_index)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_dead_disk_is_named_by_its_directory_and_machine)
+TEST(a_dead_disk_is_named_by_its_directory_and_machine)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," REPLICAS_MISSING,
@@ -429,9 +419,8 @@ START_TEST(a_dead_disk_is_named_by_its_directory_and_machine)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_dead_disk_explains_an_absent_master_on_its_machine)
+TEST(a_dead_disk_explains_an_absent_master_on_its_machine)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2),
@@ -448,9 +437,8 @@ START_TEST(a_dead_disk_explains_an_absent_master_on_its_machine)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(dead_disks_explain_a_sick_master)
+TEST(dead_disks_explain_a_sick_master)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE
@@ -468,9 +456,8 @@ START_TEST(dead_disks_explain_a_sick_master)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(dead_disks_explain_a_lost_quorum)
+TEST(dead_disks_explain_a_lost_quorum)
 {
     const struct store store = {
         .problems = PROBLEM("no-quorum", "all", "") "," VOLUMES_UNAVAILABLE,
@@ -487,9 +474,8 @@ START_TEST(dead_disks_explain_a_lost_quorum)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_full_disk_explains_a_full_index)
+TEST(a_full_disk_explains_a_full_index)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," PROBLEM("index-disk-full", "nothing", ""),
@@ -505,9 +491,8 @@ START_TEST(a_full_disk_explains_a_full_index)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_sick_leader_is_named_with_its_cause)
+TEST(a_sick_leader_is_named_with_its_cause)
 {
     const struct store store = {
         .problems = STORE2_MASTER_SICK,
@@ -522,9 +507,8 @@ START_TEST(a_sick_leader_is_named_with_its_cause)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(two_dead_machines_explain_a_lost_quorum)
+TEST(two_dead_machines_explain_a_lost_quorum)
 {
     const struct store store = {
         .problems = PROBLEM("no-quorum", "all", "") "," VOLUMES_UNAVAILABLE "," PROBLEM(
@@ -545,9 +529,8 @@ START_TEST(two_dead_machines_explain_a_lost_quorum)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(an_unexplained_loss_of_the_quorum_refers_to_the_logs)
+TEST(an_unexplained_loss_of_the_quorum_refers_to_the_logs)
 {
     const struct store store = {
         .problems = PROBLEM("no-quorum", "writes", ""),
@@ -562,9 +545,8 @@ START_TEST(an_unexplained_loss_of_the_quorum_refers_to_the_logs)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_draining_disk_keeps_the_problem_of_unavailable_volumes_listed)
+TEST(a_draining_disk_keeps_the_problem_of_unavailable_volumes_listed)
 {
     const struct store store = {
         .problems = PROBLEM("volumes-unavailable", "writes", ""),
@@ -580,9 +562,8 @@ START_TEST(a_draining_disk_keeps_the_problem_of_unavailable_volumes_listed)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(problems_that_a_dead_machine_does_not_explain_are_listed)
+TEST(problems_that_a_dead_machine_does_not_explain_are_listed)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," ETCD_DOWN(
@@ -607,9 +588,8 @@ START_TEST(problems_that_a_dead_machine_does_not_explain_are_listed)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_refused_master_on_another_machine_needs_the_availability_report)
+TEST(a_refused_master_on_another_machine_needs_the_availability_report)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -626,9 +606,8 @@ START_TEST(a_refused_master_on_another_machine_needs_the_availability_report)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(no_disk_may_be_erased_while_coded_objects_may_be_unreadable)
+TEST(no_disk_may_be_erased_while_coded_objects_may_be_unreadable)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -645,9 +624,8 @@ START_TEST(no_disk_may_be_erased_while_coded_objects_may_be_unreadable)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(coded_objects_may_need_the_old_disks)
+TEST(coded_objects_may_need_the_old_disks)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -666,9 +644,8 @@ START_TEST(coded_objects_may_need_the_old_disks)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(data_is_not_called_safe_if_another_failure_could_lose_it)
+TEST(data_is_not_called_safe_if_another_failure_could_lose_it)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -684,9 +661,8 @@ START_TEST(data_is_not_called_safe_if_another_failure_could_lose_it)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(data_is_not_called_safe_if_the_master_does_not_know)
+TEST(data_is_not_called_safe_if_the_master_does_not_know)
 {
     const struct store store = {
         .problems = VOLUMES_UNAVAILABLE,
@@ -701,9 +677,8 @@ START_TEST(data_is_not_called_safe_if_the_master_does_not_know)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(objects_without_an_available_replica_are_counted)
+TEST(objects_without_an_available_replica_are_counted)
 {
     const struct store store = {
         .problems = PROBLEM("objects-unavailable", "some reads", "") "," VOLUMES_UNAVAILABLE,
@@ -719,9 +694,8 @@ START_TEST(objects_without_an_available_replica_are_counted)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(data_is_not_called_safe_if_another_problem_refuses_reads)
+TEST(data_is_not_called_safe_if_another_problem_refuses_reads)
 {
     const struct store store = {
         .problems = "{'problem':'corrupt','refuses':'some reads'}," VOLUMES_UNAVAILABLE,
@@ -737,9 +711,8 @@ START_TEST(data_is_not_called_safe_if_another_problem_refuses_reads)
     };
     expect_text(&store, &expected);
 }
-END_TEST
 
-START_TEST(a_healthy_store_gives_no_text)
+TEST(a_healthy_store_gives_no_text)
 {
     const struct store store = {
         .problems = "",
@@ -747,10 +720,8 @@ START_TEST(a_healthy_store_gives_no_text)
 
     expect_no_text(&store);
 }
-END_TEST
 
-/* The problem of an older master has no code. */
-START_TEST(an_older_master_gives_no_text)
+TEST(a_problem_without_a_code_gives_no_text)
 {
     const struct store store = {
         .problems = "{'problem':'1 volume is down','refuses':'nothing'}",
@@ -759,43 +730,10 @@ START_TEST(an_older_master_gives_no_text)
 
     expect_no_text(&store);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_dead_machine_is_named_instead_of_its_disks,
-                                  a_machine_that_was_never_seen_may_have_been_down_for_longer,
-                                  a_machine_that_was_never_seen_is_named_by_its_address,
-                                  after_a_restore_the_state_of_the_data_is_unknown,
-                                  during_a_takeover_the_step_warns_of_snapshots,
-                                  two_dead_machines_of_a_sole_master_are_named_together,
-                                  disks_that_the_master_holds_back_are_not_blamed,
-                                  a_machine_with_an_unknown_master_and_no_disks_is_dead,
-                                  a_newer_master_state_does_not_mean_a_dead_machine,
-                                  a_dead_disk_explains_a_missing_index,
-                                  a_dead_disk_is_named_by_its_directory_and_machine,
-                                  a_dead_disk_explains_an_absent_master_on_its_machine,
-                                  dead_disks_explain_a_sick_master,
-                                  dead_disks_explain_a_lost_quorum,
-                                  a_full_disk_explains_a_full_index,
-                                  a_sick_leader_is_named_with_its_cause,
-                                  two_dead_machines_explain_a_lost_quorum,
-                                  an_unexplained_loss_of_the_quorum_refers_to_the_logs,
-                                  a_draining_disk_keeps_the_problem_of_unavailable_volumes_listed,
-                                  problems_that_a_dead_machine_does_not_explain_are_listed,
-                                  a_refused_master_on_another_machine_needs_the_availability_report,
-                                  no_disk_may_be_erased_while_coded_objects_may_be_unreadable,
-                                  coded_objects_may_need_the_old_disks,
-                                  data_is_not_called_safe_if_another_failure_could_lose_it,
-                                  data_is_not_called_safe_if_the_master_does_not_know,
-                                  objects_without_an_available_replica_are_counted,
-                                  data_is_not_called_safe_if_another_problem_refuses_reads,
-                                  a_healthy_store_gives_no_text,
-                                  an_older_master_gives_no_text,
-                                  NULL};
     if (setenv("TZ", "UTC", 1))
         return 1;
-    Suite *suite = suite_create("tool_outage_text");
-    (void)suite_case(suite, "outage_text", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -103,7 +103,7 @@ static struct json *random_status(void)
     return status;
 }
 
-START_TEST(any_readable_roster_leads_to_a_readable_one)
+TEST(any_readable_roster_leads_to_a_readable_one)
 {
     static struct membership members;
     static struct machine machine = {.members = &members};
@@ -146,12 +146,8 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
     ck_assert(seen[ROSTER_CLUSTER][ROSTER_DISSOLVING]);
     ck_assert(has_moved_seat);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {any_readable_roster_leads_to_a_readable_one, NULL};
-    Suite *suite = suite_create("tool_planner");
-    suite_case(suite, "planner", tests);
-    return suite_run(suite);
+    return run_tests();
 }

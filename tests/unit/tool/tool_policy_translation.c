@@ -68,7 +68,7 @@ static void expect_translation(const struct row *row)
 /* MinIO checks most requests for a version as if they were for the object, and lacks some actions,
  * such as those for ACLs. Each row puts its actions into an Allow and a Deny. `allowed` and
  * `denied` are the translated actions, or NULL if the statement is dropped. */
-START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
+TEST(a_deny_gains_actions_and_an_allow_loses_them)
 {
     static const struct {
         const char *name;
@@ -147,11 +147,10 @@ START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
             &(struct row){.name = row->name, .from = from.data, .to = buf_text(&to)});
     }
 }
-END_TEST
 
 /* "s3:*" becomes a list of DeleteBucketPolicy, the `names`, and a Get and a Put for each
  * setting. */
-START_TEST(a_wildcard_allows_only_what_minio_has)
+TEST(a_wildcard_allows_only_what_minio_has)
 {
     static const char *const names[] = {"GetObject",
                                         "GetObjectVersion",
@@ -197,12 +196,11 @@ START_TEST(a_wildcard_allows_only_what_minio_has)
     expect_translation(
         &(struct row){.name = "s3:*", .from = ALLOW(ANYONE TO("*") OBJECTS), .to = to.data});
 }
-END_TEST
 
 /* If a request lacks the key, a condition may hold on MinIO and not on AWS, and then gains
  * "IfExists". In the opposite case, it gains a test that the request has the key. `to` is NULL if
  * the condition stays as it is. */
-START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
+TEST(a_condition_keeps_minios_result_for_an_absent_key)
 {
     static const struct {
         const char *name;
@@ -263,9 +261,8 @@ START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
             .name = row->name, .from = from.data, .to = to.data, .trusts_source_ip = true});
     }
 }
-END_TEST
 
-START_TEST(a_condition_on_the_senders_identity_is_limited_to_anonymous_clients)
+TEST(a_condition_on_the_senders_identity_is_limited_to_anonymous_clients)
 {
     static const char *const about_sender[] = {"aws:username",      "aws:userid",
                                                "aws:principaltype", "s3:signatureversion",
@@ -285,9 +282,8 @@ START_TEST(a_condition_on_the_senders_identity_is_limited_to_anonymous_clients)
         expect_translation(&(struct row){.name = *key, .from = from.data, .to = to.data});
     }
 }
-END_TEST
 
-START_TEST(a_statement_never_allows_more_than_on_minio)
+TEST(a_statement_never_allows_more_than_on_minio)
 {
     static const struct row rows[] = {
         {.name = "a plain statement", .from = ALLOW(",'Sid':'Public'" ANYONE_GETS OBJECTS)},
@@ -367,7 +363,6 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
     FOR_EACH (row, rows)
         expect_translation(row);
 }
-END_TEST
 
 #define ANYONE_GETS_OR_DELETES_TAGS                                                                \
     ANYONE TO("GetObjectTagging" AND "GetObjectVersionTagging" AND "DeleteObjectTagging" AND       \
@@ -376,7 +371,7 @@ END_TEST
 /* Whichever key a condition names, MinIO tests the stored tags for downloads and for reading or
  * deleting tags, and otherwise the request's tags. It does not see the tags of a copy's source, so
  * those never allow a copy (AND_NO_COPY). */
-START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
+TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
 {
     static const struct row rows[] = {
         {.name = "a download",
@@ -411,14 +406,13 @@ START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
     FOR_EACH (row, rows)
         expect_translation(row);
 }
-END_TEST
 
 #define LOCAL_DENY(on)            DENY(ANYONE_PUTS on WHEN(FROM_LOCAL_IP))
 #define TRANSLATED_LOCAL_DENY(on) DENY(ANYONE_PUTS on WHEN(FROM_LOCAL_IP "," IS_UNSIGNED))
 
 /* Unless aws:SourceIp is trusted, an Allow is left out if it tests the address, or if a Deny that
  * may limit it does. A number in a note is the position of the statement. */
-START_TEST(an_allow_that_depends_on_addresses_is_withheld)
+TEST(an_allow_that_depends_on_addresses_is_withheld)
 {
     static const struct row rows[] = {
         {.name = "its own condition",
@@ -466,9 +460,8 @@ START_TEST(an_allow_that_depends_on_addresses_is_withheld)
     FOR_EACH (row, rows)
         expect_translation(row);
 }
-END_TEST
 
-START_TEST(patterns_overlap_unless_their_starts_differ)
+TEST(patterns_overlap_unless_their_starts_differ)
 {
     static const struct {
         const char *first, *second;
@@ -489,7 +482,6 @@ START_TEST(patterns_overlap_unless_their_starts_differ)
         ck_assert_msg(backward == row->overlap, "%s %s", row->second, row->first);
     }
 }
-END_TEST
 
 /* The translation has space for this many conditions in a statement, apart from two that it adds
  * itself. */
@@ -506,7 +498,7 @@ static void add_allow_with_conditions(struct buf *statement, int count)
     buf_addf(statement, ALLOW(ANYONE_PUTS OBJECTS WHEN("'StringLike':{%s}")), buf_text(&keys));
 }
 
-START_TEST(an_allow_with_up_to_the_most_conditions_is_unchanged)
+TEST(an_allow_with_up_to_the_most_conditions_is_unchanged)
 {
     for (int count = 1; count <= MOST_CONDITIONS; count++) {
         SCOPED_BUF from = BUF_INIT;
@@ -514,9 +506,8 @@ START_TEST(an_allow_with_up_to_the_most_conditions_is_unchanged)
         expect_translation(&(struct row){.name = "many tags", .from = from.data});
     }
 }
-END_TEST
 
-START_TEST(an_allow_with_too_many_conditions_is_left_out)
+TEST(an_allow_with_too_many_conditions_is_left_out)
 {
     SCOPED_BUF from = BUF_INIT;
     add_allow_with_conditions(&from, MOST_CONDITIONS + 1);
@@ -524,7 +515,6 @@ START_TEST(an_allow_with_too_many_conditions_is_left_out)
     expect_translation(
         &(struct row){.name = "too many tags", .from = from.data, .to = "", .note = "left out"});
 }
-END_TEST
 
 /* --- Warnings --- */
 
@@ -575,7 +565,7 @@ static void expect_warnings(const struct warnings *row, enum policy_owner owner)
     ck_assert_msg(!strcmp(buf_text(&found), row->topics), "%s: %s", row->name, buf_text(&found));
 }
 
-START_TEST(the_refusals_of_anonymous_requests_are_named)
+TEST(the_refusals_of_anonymous_requests_are_named)
 {
 #define ANYONE_LISTS   ANYONE TO("List*")
 #define ALLOW_ALL_GETS ALLOW(ANYONE TO("GetObject*") OBJECTS)
@@ -646,9 +636,8 @@ START_TEST(the_refusals_of_anonymous_requests_are_named)
     FOR_EACH (row, rows)
         expect_warnings(row, OF_BUCKET);
 }
-END_TEST
 
-START_TEST(the_refusals_of_a_users_requests_are_named)
+TEST(the_refusals_of_a_users_requests_are_named)
 {
 #define EVERYTHING               TO("*") ON("*")
 #define ALLOW_ALL_EXCEPT(action) ALLOW(EVERYTHING) DENY(TO(action) ON("*"))
@@ -753,25 +742,8 @@ START_TEST(the_refusals_of_a_users_requests_are_named)
     FOR_EACH (row, rows)
         expect_warnings(row, OF_USER);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_deny_gains_actions_and_an_allow_loses_them,
-        a_wildcard_allows_only_what_minio_has,
-        a_condition_keeps_minios_result_for_an_absent_key,
-        a_condition_on_the_senders_identity_is_limited_to_anonymous_clients,
-        a_statement_never_allows_more_than_on_minio,
-        both_keys_for_tags_test_the_tags_that_minio_tests,
-        an_allow_that_depends_on_addresses_is_withheld,
-        patterns_overlap_unless_their_starts_differ,
-        an_allow_with_up_to_the_most_conditions_is_unchanged,
-        an_allow_with_too_many_conditions_is_left_out,
-        the_refusals_of_anonymous_requests_are_named,
-        the_refusals_of_a_users_requests_are_named,
-        NULL};
-    Suite *suite = suite_create("tool_policy_translation");
-    suite_case(suite, "policy_translation", tests);
-    return suite_run(suite);
+    return run_tests();
 }

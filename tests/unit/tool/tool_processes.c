@@ -5,7 +5,7 @@
 
 #include "tests/unit/suite.h"
 
-START_TEST(a_start_after_the_signal_to_stop_leaves_no_process_behind)
+TEST(a_start_after_the_signal_to_stop_leaves_no_process_behind)
 {
     struct processes *processes = processes_new();
     ck_assert_ptr_nonnull(processes);
@@ -27,12 +27,8 @@ START_TEST(a_start_after_the_signal_to_stop_leaves_no_process_behind)
     ck_assert_int_eq(kill(first_child, 0), -1); /* The first child no longer exists. */
     processes_free(processes);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_start_after_the_signal_to_stop_leaves_no_process_behind, NULL};
-    Suite *suite = suite_create("tool_processes");
-    (void)suite_case(suite, "processes", tests);
-    return suite_run(suite);
+    return run_tests();
 }

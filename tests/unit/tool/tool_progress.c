@@ -13,7 +13,7 @@ static void check_number(uint64_t number, const char *expected)
     buf_free(&out);
 }
 
-START_TEST(numbers_have_commas)
+TEST(numbers_have_commas)
 {
     check_number(0, "0");
     check_number(999, "999");
@@ -21,7 +21,6 @@ START_TEST(numbers_have_commas)
     check_number(1002003, "1,002,003");
     check_number(UINT64_MAX, "18,446,744,073,709,551,615");
 }
-END_TEST
 
 static void check_duration(uint64_t ms, const char *expected)
 {
@@ -31,7 +30,7 @@ static void check_duration(uint64_t ms, const char *expected)
     buf_free(&out);
 }
 
-START_TEST(durations)
+TEST(durations)
 {
     check_duration(0, "0:00");
     check_duration(499, "0:00");
@@ -42,11 +41,10 @@ START_TEST(durations)
     check_duration(47ULL * 3600000 + 61000, "47:01:01");
     check_duration(50ULL * 3600000 + 120000, "2d 02:02");
 }
-END_TEST
 
 /* A line may have a total, a fraction, or neither. Exceeding the total gives no negative time, and
  * an elapsed time of 0 causes no division by zero. */
-START_TEST(lines_of_progress)
+TEST(lines_of_progress)
 {
     static const struct {
         struct progress_figures figures;
@@ -71,17 +69,15 @@ START_TEST(lines_of_progress)
         buf_free(&out);
     }
 }
-END_TEST
 
-START_TEST(a_throttle_without_a_rate_never_waits)
+TEST(a_throttle_without_a_rate_never_waits)
 {
     struct throttle *throttle = throttle_new(0);
     ck_assert_uint_eq(throttle_wait_ms(throttle, UINT64_MAX, 1), 0);
     throttle_free(throttle);
 }
-END_TEST
 
-START_TEST(a_throttle_lets_bytes_take_their_time)
+TEST(a_throttle_lets_bytes_take_their_time)
 {
     struct throttle *throttle = throttle_new(1000);
     ck_assert_uint_eq(throttle_wait_ms(throttle, 500, 10000), 500);
@@ -91,18 +87,16 @@ START_TEST(a_throttle_lets_bytes_take_their_time)
     ck_assert_uint_eq(throttle_wait_ms(throttle, 500, 11000), 500);
     throttle_free(throttle);
 }
-END_TEST
 
-START_TEST(a_throttle_saves_no_idle_time_up)
+TEST(a_throttle_saves_no_idle_time_up)
 {
     struct throttle *throttle = throttle_new(1000);
     ck_assert_uint_eq(throttle_wait_ms(throttle, 1000, 10000), 1000);
     ck_assert_uint_eq(throttle_wait_ms(throttle, 1000, 99000), 1000);
     throttle_free(throttle);
 }
-END_TEST
 
-START_TEST(small_pieces_add_up)
+TEST(small_pieces_add_up)
 {
     struct throttle *throttle = throttle_new(1000000);
     uint64_t wait = 0;
@@ -112,19 +106,8 @@ START_TEST(small_pieces_add_up)
     ck_assert_uint_le(wait, 100);
     throttle_free(throttle);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {numbers_have_commas,
-                                  durations,
-                                  lines_of_progress,
-                                  a_throttle_without_a_rate_never_waits,
-                                  a_throttle_lets_bytes_take_their_time,
-                                  a_throttle_saves_no_idle_time_up,
-                                  small_pieces_add_up,
-                                  NULL};
-    Suite *suite = suite_create("tool/progress");
-    (void)suite_case(suite, "progress", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -47,7 +47,7 @@ static void expect_change(const char *name, const struct json *policy, enum chan
                   buf_text(&written));
 }
 
-START_TEST(public_downloads_are_recognized_and_closed)
+TEST(public_downloads_are_recognized_and_closed)
 {
     static const struct {
         const char *name, *statements;
@@ -153,25 +153,22 @@ START_TEST(public_downloads_are_recognized_and_closed)
         expect_change(row->name, policy, OPEN, after_opening.data);
     }
 }
-END_TEST
 
-START_TEST(the_new_statement_gets_no_sid_if_another_statement_has_larders)
+TEST(the_new_statement_gets_no_sid_if_another_statement_has_larders)
 {
     SCOPED_JSON *policy = parse(DENY(LARDERS_SID USER("ann") DOWNLOADS));
 
     expect_change("a taken Sid", policy, OPEN,
                   DENY(LARDERS_SID USER("ann") DOWNLOADS) ALLOW(",'Principal':'*'" DOWNLOADS));
 }
-END_TEST
 
-START_TEST(a_bucket_without_a_policy_can_be_opened_and_closed)
+TEST(a_bucket_without_a_policy_can_be_opened_and_closed)
 {
     expect_change("no policy", /*policy=*/NULL, OPEN, LARDERS_STATEMENT);
     expect_change("no policy", /*policy=*/NULL, CLOSE, "");
 }
-END_TEST
 
-START_TEST(a_deny_survives_closing_and_may_block_public_downloads)
+TEST(a_deny_survives_closing_and_may_block_public_downloads)
 {
     static const struct {
         const char *name;
@@ -211,12 +208,11 @@ START_TEST(a_deny_survives_closing_and_may_block_public_downloads)
         expect_change(row->name, policy, CLOSE, row->deny);
     }
 }
-END_TEST
 
 /* `wants_public` is the wanted value of --public. RULES_BESIDE selects the statements that this
  * value does not express, RULES_IN_THE_WAY those that would keep it from taking effect, and
  * RULES_REPLACED those of other clients that it changes. */
-START_TEST(the_statements_that_matter_are_described)
+TEST(the_statements_that_matter_are_described)
 {
 #define SECOND_STATEMENT "The policy statement at position 2 "
     static const struct {
@@ -274,17 +270,8 @@ START_TEST(the_statements_that_matter_are_described)
         ck_assert_str_eq(buf_text(&text), row->text);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {public_downloads_are_recognized_and_closed,
-                                  the_new_statement_gets_no_sid_if_another_statement_has_larders,
-                                  a_bucket_without_a_policy_can_be_opened_and_closed,
-                                  a_deny_survives_closing_and_may_block_public_downloads,
-                                  the_statements_that_matter_are_described,
-                                  NULL};
-    Suite *suite = suite_create("tool_public_policy");
-    suite_case(suite, "public_policy", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -80,10 +80,11 @@ static struct setting_row row_of(const struct state *state)
                                 .origin = state->origin,
                                 .place = state->place ? state->place : "",
                                 .file = state->file ? state->file : "",
+                                .edit = "",
                                 .obstacle = ""};
 }
 
-START_TEST(only_the_value_of_a_deleted_line_is_left_over)
+LOOP_TEST(only_the_value_of_a_deleted_line_is_left_over, ROW_COUNT(cases))
 {
     const struct row *row = &cases[_i];
 
@@ -99,12 +100,8 @@ START_TEST(only_the_value_of_a_deleted_line_is_left_over)
 
     ck_row(setting_is_left_over(&now) == row->is_left_over);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tool_report");
-    TCase *tcase = suite_case(suite, "report", (const TTest *const[]){NULL});
-    tcase_add_loop_test(tcase, only_the_value_of_a_deleted_line_is_left_over, 0, ROW_COUNT(cases));
-    return suite_run(suite);
+    return run_tests();
 }

@@ -90,7 +90,7 @@ static bool has_garbage(enum rank rank, uint64_t generation)
     return false;
 }
 
-START_TEST(three_replicas_are_listed_in_placement_order)
+TEST(three_replicas_are_listed_in_placement_order)
 {
     ADD_REPLICA(.rank = THIRD, .generation = 0, .md5 = MD5_A);
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
@@ -106,9 +106,8 @@ START_TEST(three_replicas_are_listed_in_placement_order)
     ck_assert(!got.conflict);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
-END_TEST
 
-START_TEST(two_replicas_are_kept_anywhere_and_are_under_replicated)
+TEST(two_replicas_are_kept_anywhere_and_are_under_replicated)
 {
     ADD_REPLICA(.rank = FOURTH, .generation = 0, .md5 = MD5_A);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_A);
@@ -118,9 +117,8 @@ START_TEST(two_replicas_are_kept_anywhere_and_are_under_replicated)
     EXPECT_LOCATIONS(SECOND, FOURTH);
     ck_assert(got.record.under_replicated);
 }
-END_TEST
 
-START_TEST(the_newest_version_wins_and_older_ones_are_garbage)
+TEST(the_newest_version_wins_and_older_ones_are_garbage)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_A);
@@ -140,9 +138,8 @@ START_TEST(the_newest_version_wins_and_older_ones_are_garbage)
     ck_assert(has_garbage(THIRD, /*generation=*/0));
     ck_assert(!got.conflict);
 }
-END_TEST
 
-START_TEST(replicas_without_an_md5_make_a_record_without_one)
+TEST(replicas_without_an_md5_make_a_record_without_one)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = NO_MD5);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = NO_MD5);
@@ -153,9 +150,8 @@ START_TEST(replicas_without_an_md5_make_a_record_without_one)
     EXPECT_LOCATIONS(FIRST, SECOND, THIRD);
     ck_assert_str_eq(got.record.md5, "");
 }
-END_TEST
 
-START_TEST(one_replica_with_an_md5_gives_it_to_the_record)
+TEST(one_replica_with_an_md5_gives_it_to_the_record)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = NO_MD5);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_A);
@@ -167,7 +163,6 @@ START_TEST(one_replica_with_an_md5_gives_it_to_the_record)
     ck_assert_str_eq(got.record.md5, MD5_A);
     ck_assert(!got.conflict);
 }
-END_TEST
 
 enum { MINUTE_MS = 60 * 1000, EARLIER_MS = 1 * MINUTE_MS, LATER_MS = 2 * MINUTE_MS };
 
@@ -184,7 +179,7 @@ static struct scan_file *add_multipart_replica(enum rank rank, const char *md5, 
     return file;
 }
 
-START_TEST(a_pending_md5_does_not_lose_to_a_stale_file)
+TEST(a_pending_md5_does_not_lose_to_a_stale_file)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
     add_multipart_replica(SECOND, NO_MD5, LATER_MS);
@@ -197,9 +192,8 @@ START_TEST(a_pending_md5_does_not_lose_to_a_stale_file)
     ck_assert(got.record.md5_pending);
     ck_assert(got.conflict);
 }
-END_TEST
 
-START_TEST(a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size)
+TEST(a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size)
 {
     add_multipart_replica(FIRST, MD5_A, EARLIER_MS);
     add_multipart_replica(SECOND, NO_MD5, LATER_MS);
@@ -210,9 +204,8 @@ START_TEST(a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size)
     ck_assert_str_eq(got.record.md5, NO_MD5);
     ck_assert(got.conflict);
 }
-END_TEST
 
-START_TEST(the_etags_tell_two_pending_uploads_apart)
+TEST(the_etags_tell_two_pending_uploads_apart)
 {
     struct scan_file *earlier = add_multipart_replica(FIRST, NO_MD5, EARLIER_MS);
     earlier->etag = 1;
@@ -225,9 +218,8 @@ START_TEST(the_etags_tell_two_pending_uploads_apart)
     ck_assert(got.record.md5_pending);
     ck_assert(got.conflict);
 }
-END_TEST
 
-START_TEST(the_replicas_of_one_upload_share_the_first_md5)
+TEST(the_replicas_of_one_upload_share_the_first_md5)
 {
     struct scan_file *copied = add_multipart_replica(FIRST, NO_MD5, EARLIER_MS);
     copied->created = LATER_MS; /* The copy has kept the modification time. */
@@ -241,9 +233,8 @@ START_TEST(the_replicas_of_one_upload_share_the_first_md5)
     ck_assert_str_eq(got.record.md5, MD5_A);
     ck_assert(!got.conflict);
 }
-END_TEST
 
-START_TEST(a_short_replica_is_corrupt)
+TEST(a_short_replica_is_corrupt)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_A, .expected_size = 11);
@@ -257,9 +248,8 @@ START_TEST(a_short_replica_is_corrupt)
     ck_assert_uint_eq(got.corrupt, 1);
     ck_assert(!got.conflict);
 }
-END_TEST
 
-START_TEST(an_empty_replica_without_attributes_is_corrupt)
+TEST(an_empty_replica_without_attributes_is_corrupt)
 {
     struct scan_file *empty = ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = NO_MD5);
     empty->size = 0;
@@ -270,9 +260,8 @@ START_TEST(an_empty_replica_without_attributes_is_corrupt)
     EXPECT_LOCATIONS(SECOND);
     ck_assert(has_garbage(FIRST, /*generation=*/0));
 }
-END_TEST
 
-START_TEST(the_majority_of_md5s_decides)
+TEST(the_majority_of_md5s_decides)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_B);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_A);
@@ -286,9 +275,8 @@ START_TEST(the_majority_of_md5s_decides)
     ck_assert(got.conflict);
     ck_assert_uint_eq(got.corrupt, 1);
 }
-END_TEST
 
-START_TEST(the_newer_replica_wins_a_tie)
+TEST(the_newer_replica_wins_a_tie)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A, .created = 1000);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_B, .created = 2000);
@@ -299,9 +287,8 @@ START_TEST(the_newer_replica_wins_a_tie)
     ck_assert_str_eq(got.record.md5, MD5_B);
     ck_assert(got.conflict);
 }
-END_TEST
 
-START_TEST(the_better_placed_replica_wins_at_equal_age)
+TEST(the_better_placed_replica_wins_at_equal_age)
 {
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_B);
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
@@ -311,9 +298,8 @@ START_TEST(the_better_placed_replica_wins_at_equal_age)
     EXPECT_LOCATIONS(FIRST);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
-END_TEST
 
-START_TEST(without_md5_the_majority_of_sizes_decides)
+TEST(without_md5_the_majority_of_sizes_decides)
 {
     struct scan_file *shorter = ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = NO_MD5);
     shorter->size = 4;
@@ -325,9 +311,8 @@ START_TEST(without_md5_the_majority_of_sizes_decides)
     EXPECT_LOCATIONS(SECOND, THIRD);
     ck_assert(got.conflict);
 }
-END_TEST
 
-START_TEST(a_replica_without_an_md5_must_have_the_winners_size)
+TEST(a_replica_without_an_md5_must_have_the_winners_size)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
     ADD_REPLICA(.rank = SECOND, .generation = 0, .md5 = MD5_A);
@@ -340,9 +325,8 @@ START_TEST(a_replica_without_an_md5_must_have_the_winners_size)
     EXPECT_LOCATIONS(FIRST, SECOND, FOURTH);
     ck_assert(has_garbage(THIRD, /*generation=*/0));
 }
-END_TEST
 
-START_TEST(an_older_version_wins_if_the_newer_is_corrupt)
+TEST(an_older_version_wins_if_the_newer_is_corrupt)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 9, .md5 = MD5_B, .expected_size = 99);
     ADD_REPLICA(.rank = FIRST, .generation = 3, .md5 = MD5_A);
@@ -356,9 +340,8 @@ START_TEST(an_older_version_wins_if_the_newer_is_corrupt)
     ck_assert(got.fell_back);
     ck_assert(has_garbage(FIRST, /*generation=*/9));
 }
-END_TEST
 
-START_TEST(if_all_replicas_are_corrupt_nothing_is_removed)
+TEST(if_all_replicas_are_corrupt_nothing_is_removed)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 3, .md5 = MD5_A, .expected_size = 99);
     ADD_REPLICA(.rank = SECOND, .generation = 9, .md5 = MD5_A, .expected_size = 99);
@@ -372,9 +355,8 @@ START_TEST(if_all_replicas_are_corrupt_nothing_is_removed)
     ck_assert(got.record.under_replicated);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
-END_TEST
 
-START_TEST(one_unlinked_replica_makes_the_object_unlinked)
+TEST(one_unlinked_replica_makes_the_object_unlinked)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 5, .md5 = MD5_A);
     ADD_REPLICA(.rank = SECOND, .generation = 5, .md5 = MD5_A, .unlinked = true);
@@ -385,9 +367,8 @@ START_TEST(one_unlinked_replica_makes_the_object_unlinked)
     EXPECT_LOCATIONS(FIRST, SECOND, THIRD);
     ck_assert_int_eq(got.record.state, KEY_UNLINKED);
 }
-END_TEST
 
-START_TEST(an_older_unlinked_version_does_not_hide_a_newer)
+TEST(an_older_unlinked_version_does_not_hide_a_newer)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 5, .md5 = MD5_A, .unlinked = true);
     ADD_REPLICA(.rank = FIRST, .generation = 6, .md5 = MD5_B);
@@ -397,9 +378,8 @@ START_TEST(an_older_unlinked_version_does_not_hide_a_newer)
     ck_assert_int_eq(got.record.state, KEY_LIVE);
     ck_assert(has_garbage(FIRST, /*generation=*/5));
 }
-END_TEST
 
-START_TEST(a_tombstone_covers_its_generation_and_older_ones)
+TEST(a_tombstone_covers_its_generation_and_older_ones)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 5, .md5 = MD5_A);
     ADD_REPLICA(.rank = SECOND, .generation = 4, .md5 = MD5_B);
@@ -417,9 +397,8 @@ START_TEST(a_tombstone_covers_its_generation_and_older_ones)
     ck_assert_str_eq(got.record.holders[0], volumes[order[THIRD]]);
     ck_assert(!got.record.under_replicated);
 }
-END_TEST
 
-START_TEST(a_tombstone_of_generation_0_deletes_that_generation)
+TEST(a_tombstone_of_generation_0_deletes_that_generation)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A);
     add_tombstone(SECOND, /*generation=*/0);
@@ -429,9 +408,8 @@ START_TEST(a_tombstone_of_generation_0_deletes_that_generation)
     ck_assert_int_eq(got.record.state, KEY_DELETED);
     ck_assert(has_garbage(FIRST, /*generation=*/0));
 }
-END_TEST
 
-START_TEST(a_version_newer_than_the_tombstone_is_live)
+TEST(a_version_newer_than_the_tombstone_is_live)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 5, .md5 = MD5_A);
     ADD_REPLICA(.rank = FIRST, .generation = 6, .md5 = MD5_B);
@@ -451,10 +429,9 @@ START_TEST(a_version_newer_than_the_tombstone_is_live)
     ck_assert_uint_eq(got.record.garbage.count, 1);
     ck_assert(has_garbage(FIRST, /*generation=*/5));
 }
-END_TEST
 
 /* The holders are the volumes that have a tombstone file, which the master must remove later. */
-START_TEST(a_tombstone_alone_is_kept_for_its_holders)
+TEST(a_tombstone_alone_is_kept_for_its_holders)
 {
     add_tombstone(FIRST, /*generation=*/5);
     add_tombstone(SECOND, /*generation=*/5);
@@ -465,10 +442,9 @@ START_TEST(a_tombstone_alone_is_kept_for_its_holders)
     ck_assert_uint_eq(got.record.holder_count, 2);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
-END_TEST
 
 /* A corrupt replica that is newer than the tombstone must not revive an older, deleted version. */
-START_TEST(falling_back_stops_at_the_tombstone)
+TEST(falling_back_stops_at_the_tombstone)
 {
     ADD_REPLICA(.rank = FIRST, .generation = 9, .md5 = MD5_B, .expected_size = 99);
     ADD_REPLICA(.rank = SECOND, .generation = 3, .md5 = MD5_A);
@@ -482,9 +458,8 @@ START_TEST(falling_back_stops_at_the_tombstone)
     ck_assert(has_garbage(SECOND, /*generation=*/3));
     ck_assert(!has_garbage(FIRST, /*generation=*/9));
 }
-END_TEST
 
-START_TEST(a_deleted_key_gets_garbage_on_a_skipped_volume)
+TEST(a_deleted_key_gets_garbage_on_a_skipped_volume)
 {
     /* The scan skips this volume, so the tombstone must be on another. */
     unseen = "c:1";
@@ -500,7 +475,6 @@ START_TEST(a_deleted_key_gets_garbage_on_a_skipped_volume)
     ck_assert_str_eq(got.record.garbage.list[0].location, "c:1");
     ck_assert_uint_eq(got.record.garbage.list[0].generation, 5);
 }
-END_TEST
 
 /* A naming is the scheme of the files' names, which is larder's or minikeyvalue's (MKV). The two
  * give different names to this key. */
@@ -512,7 +486,7 @@ static void switch_to_key(const char *text)
     setup_key(text);
 }
 
-START_TEST(the_naming_of_most_replicas_wins)
+TEST(the_naming_of_most_replicas_wins)
 {
     switch_to_key(KEY_WITH_TWO_NAMINGS);
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A, .naming = NAMING_LARDER);
@@ -526,9 +500,8 @@ START_TEST(the_naming_of_most_replicas_wins)
     ck_assert(has_garbage(FIRST, /*generation=*/0));
     ck_assert_uint_eq(got.corrupt, 0);
 }
-END_TEST
 
-START_TEST(larders_naming_wins_a_tie)
+TEST(larders_naming_wins_a_tie)
 {
     switch_to_key(KEY_WITH_TWO_NAMINGS);
     ADD_REPLICA(.rank = FIRST, .generation = 0, .md5 = MD5_A, .naming = NAMING_MKV);
@@ -539,10 +512,9 @@ START_TEST(larders_naming_wins_a_tie)
     EXPECT_LOCATIONS(SECOND);
     ck_assert_int_eq(got.record.naming, NAMING_LARDER);
 }
-END_TEST
 
 /* Two disks of one volume are lost together. */
-START_TEST(disks_of_one_volume_count_as_one_replica)
+TEST(disks_of_one_volume_count_as_one_replica)
 {
     char name[32];
     (void)snprintf(name, sizeof name, "%s/sv00", volumes[order[FIRST]]);
@@ -558,51 +530,16 @@ START_TEST(disks_of_one_volume_count_as_one_replica)
     ck_assert_str_eq(got.record.locations[1], name);
     ck_assert(got.record.under_replicated);
 }
-END_TEST
 
-START_TEST(a_key_without_files_is_absent)
+TEST(a_key_without_files_is_absent)
 {
     rebuild();
 
     ck_assert_int_eq(got.record.state, KEY_ABSENT);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {three_replicas_are_listed_in_placement_order,
-                                  two_replicas_are_kept_anywhere_and_are_under_replicated,
-                                  the_newest_version_wins_and_older_ones_are_garbage,
-                                  replicas_without_an_md5_make_a_record_without_one,
-                                  one_replica_with_an_md5_gives_it_to_the_record,
-                                  a_short_replica_is_corrupt,
-                                  an_empty_replica_without_attributes_is_corrupt,
-                                  a_pending_md5_does_not_lose_to_a_stale_file,
-                                  a_later_upload_does_not_get_the_md5_of_a_stale_file_of_its_size,
-                                  the_etags_tell_two_pending_uploads_apart,
-                                  the_replicas_of_one_upload_share_the_first_md5,
-                                  the_majority_of_md5s_decides,
-                                  the_newer_replica_wins_a_tie,
-                                  the_better_placed_replica_wins_at_equal_age,
-                                  without_md5_the_majority_of_sizes_decides,
-                                  a_replica_without_an_md5_must_have_the_winners_size,
-                                  an_older_version_wins_if_the_newer_is_corrupt,
-                                  if_all_replicas_are_corrupt_nothing_is_removed,
-                                  one_unlinked_replica_makes_the_object_unlinked,
-                                  an_older_unlinked_version_does_not_hide_a_newer,
-                                  a_tombstone_covers_its_generation_and_older_ones,
-                                  a_tombstone_of_generation_0_deletes_that_generation,
-                                  a_version_newer_than_the_tombstone_is_live,
-                                  a_tombstone_alone_is_kept_for_its_holders,
-                                  falling_back_stops_at_the_tombstone,
-                                  a_deleted_key_gets_garbage_on_a_skipped_volume,
-                                  the_naming_of_most_replicas_wins,
-                                  larders_naming_wins_a_tie,
-                                  disks_of_one_volume_count_as_one_replica,
-                                  a_key_without_files_is_absent,
-                                  NULL};
-    Suite *suite = suite_create("tool_resolve");
-    tcase_add_checked_fixture(suite_case(suite, "choose", tests), setup, end_key);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, end_key);
 }

@@ -114,7 +114,7 @@ static void resolve_and_validate(void)
     ck_assert_uint_eq(record_violations(&got.record, &group.key), 0);
 }
 
-START_TEST(a_complete_form_needs_no_work)
+TEST(a_complete_form_needs_no_work)
 {
     (void)add_complete_form(/*generation=*/0);
 
@@ -130,9 +130,8 @@ START_TEST(a_complete_form_needs_no_work)
      * with this key and generation 0 would have, which is minikeyvalue's. */
     ck_assert_int_eq(got.record.naming, NAMING_MKV);
 }
-END_TEST
 
-START_TEST(two_fragments_on_one_volume_are_not_complete)
+TEST(two_fragments_on_one_volume_are_not_complete)
 {
     struct scan_file *first = add_complete_form(/*generation=*/5);
     first->volume = VOLUME_B;
@@ -146,9 +145,8 @@ START_TEST(two_fragments_on_one_volume_are_not_complete)
     ck_assert(got.record.under_replicated);
     ck_assert(!got.lacks_fragments);
 }
-END_TEST
 
-START_TEST(fragments_of_two_codes_do_not_add_up)
+TEST(fragments_of_two_codes_do_not_add_up)
 {
     (void)add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A);
     (void)add_fragment(code_3_1, /*number=*/2, /*generation=*/5, MD5_A);
@@ -164,9 +162,8 @@ START_TEST(fragments_of_two_codes_do_not_add_up)
     ck_assert(got.record.suspect);
     ck_assert(!got.fell_back);
 }
-END_TEST
 
-START_TEST(drafts_are_garbage_and_do_not_displace_an_older_version)
+TEST(drafts_are_garbage_and_do_not_displace_an_older_version)
 {
     (void)add_complete_form(/*generation=*/5);
     for (size_t i = 0; i < group.files.count; i++) {
@@ -181,9 +178,8 @@ START_TEST(drafts_are_garbage_and_do_not_displace_an_older_version)
     ck_assert_uint_eq(got.record.location_count, 1);
     ck_assert_uint_eq(got.record.garbage.count, 3);
 }
-END_TEST
 
-START_TEST(a_draft_stays_beside_a_fragment_that_lost_its_manifest)
+TEST(a_draft_stays_beside_a_fragment_that_lost_its_manifest)
 {
     unseal(add_fragment(code_3_1, /*number=*/1, /*generation=*/5, MD5_A));
     struct scan_file *draft = add_fragment(code_3_1, /*number=*/2, /*generation=*/5, MD5_A);
@@ -199,9 +195,8 @@ START_TEST(a_draft_stays_beside_a_fragment_that_lost_its_manifest)
     ck_assert(got.lacks_fragments);
     ck_assert(!got.fell_back);
 }
-END_TEST
 
-START_TEST(unsealed_fragments_are_garbage_if_their_version_has_a_replica)
+TEST(unsealed_fragments_are_garbage_if_their_version_has_a_replica)
 {
     unseal(add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A));
     unseal(add_fragment(code_2_1, /*number=*/3, /*generation=*/5, MD5_A));
@@ -214,9 +209,8 @@ START_TEST(unsealed_fragments_are_garbage_if_their_version_has_a_replica)
     ck_assert_uint_eq(got.record.garbage.count, 2);
     ck_assert(!got.lacks_fragments);
 }
-END_TEST
 
-START_TEST(unsealed_fragments_are_garbage_if_their_version_was_deleted)
+TEST(unsealed_fragments_are_garbage_if_their_version_was_deleted)
 {
     unseal(add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A));
     unseal(add_fragment(code_2_1, /*number=*/3, /*generation=*/5, MD5_A));
@@ -230,9 +224,8 @@ START_TEST(unsealed_fragments_are_garbage_if_their_version_was_deleted)
     ck_assert_uint_eq(got.record.garbage.count, 3);
     ck_assert(!got.lacks_fragments);
 }
-END_TEST
 
-START_TEST(unsealed_fragments_stay_if_their_version_has_no_other_files)
+TEST(unsealed_fragments_stay_if_their_version_has_no_other_files)
 {
     unseal(add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A));
     unseal(add_fragment(code_2_1, /*number=*/3, /*generation=*/5, MD5_A));
@@ -245,9 +238,8 @@ START_TEST(unsealed_fragments_stay_if_their_version_has_no_other_files)
     ck_assert_uint_eq(got.record.garbage.count, 0);
     ck_assert(got.lacks_fragments);
 }
-END_TEST
 
-START_TEST(a_skipped_volume_may_complete_an_unsealed_fragment)
+TEST(a_skipped_volume_may_complete_an_unsealed_fragment)
 {
     struct scan_file *file = add_fragment(code_2_1, /*number=*/1, /*generation=*/0, MD5_A);
     unseal(file);
@@ -263,9 +255,8 @@ START_TEST(a_skipped_volume_may_complete_an_unsealed_fragment)
     ck_assert_uint_eq(got.record.garbage.count, 0);
     ck_assert(got.lacks_fragments);
 }
-END_TEST
 
-START_TEST(one_seal_vouches_for_the_fragments_that_match_it)
+TEST(one_seal_vouches_for_the_fragments_that_match_it)
 {
     struct scan_file *form = add_complete_form(/*generation=*/5);
     unseal(&form[1]);
@@ -281,9 +272,8 @@ START_TEST(one_seal_vouches_for_the_fragments_that_match_it)
     ck_assert(got.unproven == 1);
     ck_assert(got.corrupt == 1);
 }
-END_TEST
 
-START_TEST(committed_fragments_stay_without_their_seals)
+TEST(committed_fragments_stay_without_their_seals)
 {
     struct scan_file *form = add_complete_form(/*generation=*/5);
     for (int i = 0; i < 3; i++)
@@ -299,9 +289,8 @@ START_TEST(committed_fragments_stay_without_their_seals)
     ck_assert(got.record.suspect);
     ck_assert(!got.presumed_deleted);
 }
-END_TEST
 
-START_TEST(a_readable_object_wins_but_a_newer_one_is_spared)
+TEST(a_readable_object_wins_but_a_newer_one_is_spared)
 {
     ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_B);
     struct scan_file *first = add_fragment(code_3_1, /*number=*/1, /*generation=*/0, MD5_A);
@@ -317,9 +306,8 @@ START_TEST(a_readable_object_wins_but_a_newer_one_is_spared)
     ck_assert(got.conflict);
     ck_assert(got.may_hide_newer);
 }
-END_TEST
 
-START_TEST(a_fragment_of_an_unlinked_predecessor_hides_nothing)
+TEST(a_fragment_of_an_unlinked_predecessor_hides_nothing)
 {
     ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_B, .modified = BACKUP_MS + 1);
     struct scan_file *fragment = add_fragment(code_2_1, /*number=*/1, /*generation=*/0, MD5_A);
@@ -334,9 +322,8 @@ START_TEST(a_fragment_of_an_unlinked_predecessor_hides_nothing)
     ck_assert_uint_eq(got.record.garbage.count, 1);
     ck_assert_int_eq(got.record.state, KEY_LIVE);
 }
-END_TEST
 
-START_TEST(a_skipped_volume_does_not_let_a_stale_replica_win)
+TEST(a_skipped_volume_does_not_let_a_stale_replica_win)
 {
     ADD_REPLICA(.volume = VOLUME_D, .generation = 0, .md5 = MD5_B);
     (void)add_fragment(code_2_1, /*number=*/1, /*generation=*/0, MD5_A);
@@ -350,9 +337,8 @@ START_TEST(a_skipped_volume_does_not_let_a_stale_replica_win)
     ck_assert_uint_eq(got.record.garbage.count, 1);
     ck_assert(record_has_file(&got.record, record_file(&known, 1)));
 }
-END_TEST
 
-START_TEST(a_truncated_replica_does_not_outvote_a_manifest)
+TEST(a_truncated_replica_does_not_outvote_a_manifest)
 {
     struct scan_file *truncated = ADD_REPLICA(.volume = VOLUME_D, .generation = 5, .md5 = "");
     truncated->size--;
@@ -366,7 +352,6 @@ START_TEST(a_truncated_replica_does_not_outvote_a_manifest)
     ck_assert(got.lacks_fragments);
     ck_assert(record_is_lost(&got.record));
 }
-END_TEST
 
 /* In each row, one file's manifest has a wrong MD5 for another fragment. */
 static const struct manifest_row {
@@ -377,7 +362,7 @@ static const struct manifest_row {
     {.file = 2, .fragment = 0},
 };
 
-START_TEST(a_corrupt_manifest_is_outvoted)
+LOOP_TEST(a_corrupt_manifest_is_outvoted, ROW_COUNT(manifest_rows))
 {
     const struct manifest_row *row = &manifest_rows[_i];
     const struct manifest right = manifest_of(code_2_1, MD5_A);
@@ -392,9 +377,8 @@ START_TEST(a_corrupt_manifest_is_outvoted)
     ck_assert(manifest_equal(record_manifest(&got.record, code_2_1), &right));
     ck_assert(!got.corrupt);
 }
-END_TEST
 
-START_TEST(fragments_supply_a_pending_md5)
+TEST(fragments_supply_a_pending_md5)
 {
     (void)add_complete_form(/*generation=*/5);
     set_earlier_record(NO_CODE, /*generation=*/5);
@@ -408,7 +392,6 @@ START_TEST(fragments_supply_a_pending_md5)
     ck_assert_uint_eq(got.record.garbage.count, 0);
     ck_assert_uint_eq(got.record.md5_pending, 0);
 }
-END_TEST
 
 static bool one_in(int chances, unsigned *seed)
 {
@@ -474,7 +457,7 @@ static void add_random_files(unsigned *seed, uint64_t generation)
     }
 }
 
-START_TEST(no_mixture_loses_a_sealed_fragment)
+TEST(no_mixture_loses_a_sealed_fragment)
 {
     static const struct {
         const char *name;
@@ -532,31 +515,8 @@ START_TEST(no_mixture_loses_a_sealed_fragment)
         setup();
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_complete_form_needs_no_work,
-                                  two_fragments_on_one_volume_are_not_complete,
-                                  fragments_of_two_codes_do_not_add_up,
-                                  drafts_are_garbage_and_do_not_displace_an_older_version,
-                                  unsealed_fragments_are_garbage_if_their_version_has_a_replica,
-                                  unsealed_fragments_are_garbage_if_their_version_was_deleted,
-                                  unsealed_fragments_stay_if_their_version_has_no_other_files,
-                                  a_draft_stays_beside_a_fragment_that_lost_its_manifest,
-                                  a_skipped_volume_may_complete_an_unsealed_fragment,
-                                  one_seal_vouches_for_the_fragments_that_match_it,
-                                  committed_fragments_stay_without_their_seals,
-                                  a_readable_object_wins_but_a_newer_one_is_spared,
-                                  a_fragment_of_an_unlinked_predecessor_hides_nothing,
-                                  a_skipped_volume_does_not_let_a_stale_replica_win,
-                                  a_truncated_replica_does_not_outvote_a_manifest,
-                                  fragments_supply_a_pending_md5,
-                                  no_mixture_loses_a_sealed_fragment,
-                                  NULL};
-    Suite *suite = suite_create("tool_resolve_forms");
-    TCase *tcase = suite_case(suite, "forms", tests);
-    tcase_add_loop_test(tcase, a_corrupt_manifest_is_outvoted, 0, ROW_COUNT(manifest_rows));
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

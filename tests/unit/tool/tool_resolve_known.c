@@ -76,7 +76,7 @@ static void expect_record(struct expected_record expected)
 }
 #define EXPECT_RECORD(...) expect_record((struct expected_record){__VA_ARGS__})
 
-START_TEST(an_unchanged_key_stays_the_same)
+TEST(an_unchanged_key_stays_the_same)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
@@ -87,10 +87,9 @@ START_TEST(an_unchanged_key_stays_the_same)
     ck_assert_int_eq(got.change, RESOLVE_SAME);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 0);
 }
-END_TEST
 
 /* A record in minikeyvalue's format implies its naming, which gives the same paths here. */
-START_TEST(an_unchanged_record_of_minikeyvalue_stays_the_same)
+TEST(an_unchanged_record_of_minikeyvalue_stays_the_same)
 {
     SET_INDEX_RECORD(.value = "HASH" MD5_A "a:1,b:1");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_A);
@@ -101,9 +100,8 @@ START_TEST(an_unchanged_record_of_minikeyvalue_stays_the_same)
     ck_assert_int_eq(got.change, RESOLVE_SAME);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
 }
-END_TEST
 
-START_TEST(a_key_that_the_index_lacks_is_new)
+TEST(a_key_that_the_index_lacks_is_new)
 {
     ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_A);
     ADD_REPLICA(.volume = VOLUME_C, .generation = 7, .md5 = MD5_A);
@@ -114,9 +112,8 @@ START_TEST(a_key_that_the_index_lacks_is_new)
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
-END_TEST
 
-START_TEST(a_higher_generation_overwrites_the_key)
+TEST(a_higher_generation_overwrites_the_key)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     /* This file has not been removed yet. */
@@ -130,9 +127,8 @@ START_TEST(a_higher_generation_overwrites_the_key)
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 2, .garbage = 1);
     ck_assert_str_eq(got.record.md5, MD5_B);
 }
-END_TEST
 
-START_TEST(a_key_without_files_was_deleted)
+TEST(a_key_without_files_was_deleted)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
 
@@ -142,7 +138,6 @@ START_TEST(a_key_without_files_was_deleted)
     EXPECT_RECORD(.state = KEY_ABSENT, .locations = 0, .garbage = 0);
     ck_assert(!got.record.has_tombstone);
 }
-END_TEST
 
 static const struct last_replicas_row {
     const char *name;
@@ -159,7 +154,7 @@ static const struct last_replicas_row {
 };
 
 /* The key's last replicas were quarantined, which is not a deletion. */
-START_TEST(quarantined_last_replicas_are_reported)
+LOOP_TEST(quarantined_last_replicas_are_reported, ROW_COUNT(last_replicas_rows))
 {
     const struct last_replicas_row *row = &last_replicas_rows[_i];
     if (row->is_in_index)
@@ -172,7 +167,6 @@ START_TEST(quarantined_last_replicas_are_reported)
     ck_row(got.quarantined);
     ck_row(got.change == row->change);
 }
-END_TEST
 
 static const struct quarantine_row {
     const char *name;
@@ -191,7 +185,7 @@ static const struct quarantine_row {
      .change = RESOLVE_OVERWRITTEN},
 };
 
-START_TEST(other_evidence_outweighs_a_quarantined_file)
+LOOP_TEST(other_evidence_outweighs_a_quarantined_file, ROW_COUNT(quarantine_rows))
 {
     const struct quarantine_row *row = &quarantine_rows[_i];
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
@@ -206,10 +200,9 @@ START_TEST(other_evidence_outweighs_a_quarantined_file)
     ck_row(!got.quarantined);
     ck_row(got.change == row->change);
 }
-END_TEST
 
 /* A volume that was offline still has its replica, and another volume has the tombstone. */
-START_TEST(a_tombstone_makes_a_remaining_replica_garbage)
+TEST(a_tombstone_makes_a_remaining_replica_garbage)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
@@ -222,10 +215,9 @@ START_TEST(a_tombstone_makes_a_remaining_replica_garbage)
     ck_assert_uint_eq(got.record.tombstone, 5);
     ck_assert_uint_eq(got.record.holder_count, 1);
 }
-END_TEST
 
 /* The index knows that this version was replaced. */
-START_TEST(an_older_version_does_not_come_back)
+TEST(an_older_version_does_not_come_back)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1",
                      .work = "W1\ngarbage 3 larder a:1\n");
@@ -237,9 +229,8 @@ START_TEST(an_older_version_does_not_come_back)
     EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
     ck_assert_uint_eq(got.record.tombstone, 5);
 }
-END_TEST
 
-START_TEST(a_deleted_version_does_not_come_back)
+TEST(a_deleted_version_does_not_come_back)
 {
     SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder a:1\n");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
@@ -249,9 +240,8 @@ START_TEST(a_deleted_version_does_not_come_back)
     ck_assert_int_eq(got.change, RESOLVE_WORK);
     EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
 }
-END_TEST
 
-START_TEST(a_version_newer_than_the_deleted_one_is_new)
+TEST(a_version_newer_than_the_deleted_one_is_new)
 {
     SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder a:1\n");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
@@ -262,10 +252,9 @@ START_TEST(a_version_newer_than_the_deleted_one_is_new)
     ck_assert_int_eq(got.change, RESOLVE_NEW);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 6, .locations = 1, .garbage = 1);
 }
-END_TEST
 
 /* A write or a move was in progress when the backup was taken. */
-START_TEST(earlier_garbage_may_be_a_replica_now)
+TEST(earlier_garbage_may_be_a_replica_now)
 {
     SET_INDEX_RECORD(.work = "W1\ngarbage 5 larder a:1\ngarbage 5 larder b:1\n");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
@@ -276,9 +265,8 @@ START_TEST(earlier_garbage_may_be_a_replica_now)
     ck_assert_int_eq(got.change, RESOLVE_NEW);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 0);
 }
-END_TEST
 
-START_TEST(a_moved_replica_is_listed_at_its_new_volume)
+TEST(a_moved_replica_is_listed_at_its_new_volume)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1",
                      .work = "W1\ngarbage 5 larder c:1\n");
@@ -291,9 +279,8 @@ START_TEST(a_moved_replica_is_listed_at_its_new_volume)
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 0);
     ck_assert(record_has_file(&got.record, replica_at("c:1")));
 }
-END_TEST
 
-START_TEST(one_unlinked_replica_unlinks_the_key)
+TEST(one_unlinked_replica_unlinks_the_key)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A, .unlinked = true);
@@ -304,10 +291,9 @@ START_TEST(one_unlinked_replica_unlinks_the_key)
     ck_assert_int_eq(got.change, RESOLVE_UNLINKED);
     EXPECT_RECORD(.state = KEY_UNLINKED, .generation = 5, .locations = 2, .garbage = 0);
 }
-END_TEST
 
 /* Plain servers store neither the MD5 nor the unlinked state, but the index does. */
-START_TEST(the_index_supplies_the_md5_and_the_unlinked_state)
+TEST(the_index_supplies_the_md5_and_the_unlinked_state)
 {
     SET_INDEX_RECORD(.value = "L1 unlinked 5 larder " MD5_A " a:1,b:1");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = "");
@@ -319,9 +305,8 @@ START_TEST(the_index_supplies_the_md5_and_the_unlinked_state)
     EXPECT_RECORD(.state = KEY_UNLINKED, .generation = 5, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
-END_TEST
 
-START_TEST(the_md5_in_the_index_outweighs_the_majority)
+TEST(the_md5_in_the_index_outweighs_the_majority)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1,c:1");
     ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_B);
@@ -335,9 +320,8 @@ START_TEST(the_md5_in_the_index_outweighs_the_majority)
     ck_assert_str_eq(got.record.md5, MD5_A);
     ck_assert(record_has_file(&got.record, replica_at("c:1")));
 }
-END_TEST
 
-START_TEST(garbage_without_a_file_is_dropped)
+TEST(garbage_without_a_file_is_dropped)
 {
     SET_INDEX_RECORD(.work = "W1\ngarbage 5 larder a:1\n");
 
@@ -346,7 +330,6 @@ START_TEST(garbage_without_a_file_is_dropped)
     ck_assert_int_eq(got.change, RESOLVE_WORK);
     EXPECT_RECORD(.state = KEY_ABSENT, .locations = 0, .garbage = 0);
 }
-END_TEST
 
 /* --- Generation 0 is used again --- */
 
@@ -361,7 +344,7 @@ static void add_generation_0_at(uint64_t created)
     ADD_REPLICA(.volume = VOLUME_B, .generation = 0, .md5 = MD5_B, .created = created);
 }
 
-START_TEST(generation_0_after_the_backup_overwrites_the_key)
+TEST(generation_0_after_the_backup_overwrites_the_key)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -373,9 +356,8 @@ START_TEST(generation_0_after_the_backup_overwrites_the_key)
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_B);
 }
-END_TEST
 
-START_TEST(generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown)
+TEST(generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     backup_ms = 0;
@@ -386,9 +368,8 @@ START_TEST(generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown)
     ck_assert_int_eq(got.change, RESOLVE_DELETED);
     EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
 }
-END_TEST
 
-START_TEST(generation_0_after_the_backup_ends_a_deletion)
+TEST(generation_0_after_the_backup_ends_a_deletion)
 {
     SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder a:1\n");
     backup_ms = BACKUP_MS;
@@ -400,9 +381,8 @@ START_TEST(generation_0_after_the_backup_ends_a_deletion)
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
     ck_assert(!got.record.has_tombstone);
 }
-END_TEST
 
-START_TEST(generation_0_after_the_backup_is_not_unlinked)
+TEST(generation_0_after_the_backup_is_not_unlinked)
 {
     SET_INDEX_RECORD(.value = "L1 unlinked 0 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -413,9 +393,8 @@ START_TEST(generation_0_after_the_backup_is_not_unlinked)
     ck_assert_int_eq(got.change, RESOLVE_MOVED);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
 }
-END_TEST
 
-START_TEST(generation_0_after_the_backup_inherits_no_md5)
+TEST(generation_0_after_the_backup_inherits_no_md5)
 {
     SET_INDEX_RECORD(.value = "L1 live 0 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -427,10 +406,9 @@ START_TEST(generation_0_after_the_backup_inherits_no_md5)
     ck_assert_int_eq(got.record.state, KEY_LIVE);
     ck_assert_str_eq(got.record.md5, "");
 }
-END_TEST
 
 /* One replica is newer than the backup, but an older replica shows that the object is the same. */
-START_TEST(one_replica_from_before_the_backup_keeps_the_record)
+TEST(one_replica_from_before_the_backup_keeps_the_record)
 {
     SET_INDEX_RECORD(.value = "L1 unlinked 0 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -443,9 +421,8 @@ START_TEST(one_replica_from_before_the_backup_keeps_the_record)
     EXPECT_RECORD(.state = KEY_UNLINKED, .generation = 0, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
-END_TEST
 
-START_TEST(generation_0_from_before_the_backup_stays_deleted)
+TEST(generation_0_from_before_the_backup_stays_deleted)
 {
     SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 0 larder a:1\n");
     backup_ms = BACKUP_MS;
@@ -456,9 +433,8 @@ START_TEST(generation_0_from_before_the_backup_stays_deleted)
     ck_assert_int_eq(got.change, RESOLVE_WORK);
     EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
 }
-END_TEST
 
-START_TEST(a_tombstone_on_a_volume_deletes_even_a_new_generation_0)
+TEST(a_tombstone_on_a_volume_deletes_even_a_new_generation_0)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -470,10 +446,9 @@ START_TEST(a_tombstone_on_a_volume_deletes_even_a_new_generation_0)
     ck_assert_int_eq(got.change, RESOLVE_DELETED);
     EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
 }
-END_TEST
 
 /* The older version is on a volume that has returned. */
-START_TEST(a_deleted_version_beside_a_new_generation_0_is_garbage)
+TEST(a_deleted_version_beside_a_new_generation_0_is_garbage)
 {
     SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder c:1\n");
     backup_ms = BACKUP_MS;
@@ -485,10 +460,9 @@ START_TEST(a_deleted_version_beside_a_new_generation_0_is_garbage)
     ck_assert_int_eq(got.change, RESOLVE_NEW);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 1);
 }
-END_TEST
 
 /* Generations after 0 come from a clock. In the following tests, it was ahead when it gave 900. */
-START_TEST(a_lower_generation_after_the_backup_ends_a_deletion)
+TEST(a_lower_generation_after_the_backup_ends_a_deletion)
 {
     SET_INDEX_RECORD(.work = "W1\ntombstone 900\ngarbage 900 larder c:1\n");
     backup_ms = BACKUP_MS;
@@ -502,9 +476,8 @@ START_TEST(a_lower_generation_after_the_backup_ends_a_deletion)
     ck_assert_uint_eq(got.record.tombstone, 3);
     ck_assert(!got.may_be_old);
 }
-END_TEST
 
-START_TEST(a_lower_generation_after_the_backup_overwrites_the_key)
+TEST(a_lower_generation_after_the_backup_overwrites_the_key)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -518,9 +491,8 @@ START_TEST(a_lower_generation_after_the_backup_overwrites_the_key)
     ck_assert_uint_eq(got.record.tombstone, 3);
     ck_assert(!got.may_be_old);
 }
-END_TEST
 
-START_TEST(a_lower_generation_that_may_be_an_orphan_is_reported)
+TEST(a_lower_generation_that_may_be_an_orphan_is_reported)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
@@ -532,9 +504,8 @@ START_TEST(a_lower_generation_that_may_be_an_orphan_is_reported)
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 1, .garbage = 0);
     ck_assert(got.may_be_old);
 }
-END_TEST
 
-START_TEST(a_file_from_before_the_backup_leaves_a_quarantined_version)
+TEST(a_file_from_before_the_backup_leaves_a_quarantined_version)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
     backup_ms = BACKUP_MS;
@@ -545,9 +516,8 @@ START_TEST(a_file_from_before_the_backup_leaves_a_quarantined_version)
 
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
 }
-END_TEST
 
-START_TEST(a_file_from_after_the_backup_replaces_a_quarantined_version)
+TEST(a_file_from_after_the_backup_replaces_a_quarantined_version)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
     backup_ms = BACKUP_MS;
@@ -559,9 +529,8 @@ START_TEST(a_file_from_after_the_backup_replaces_a_quarantined_version)
     ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
     ck_assert_uint_eq(got.record.generation, 7);
 }
-END_TEST
 
-START_TEST(a_file_from_before_the_backup_leaves_a_version_on_a_skipped_volume)
+TEST(a_file_from_before_the_backup_leaves_a_version_on_a_skipped_volume)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
     backup_ms = BACKUP_MS;
@@ -572,9 +541,8 @@ START_TEST(a_file_from_before_the_backup_leaves_a_version_on_a_skipped_volume)
 
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
 }
-END_TEST
 
-START_TEST(a_file_from_after_the_backup_replaces_a_version_on_a_skipped_volume)
+TEST(a_file_from_after_the_backup_replaces_a_version_on_a_skipped_volume)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
     backup_ms = BACKUP_MS;
@@ -586,9 +554,8 @@ START_TEST(a_file_from_after_the_backup_replaces_a_version_on_a_skipped_volume)
     ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
     ck_assert_uint_eq(got.record.generation, 7);
 }
-END_TEST
 
-START_TEST(a_generation_that_the_index_lists_as_garbage_stays_obsolete)
+TEST(a_generation_that_the_index_lists_as_garbage_stays_obsolete)
 {
     SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " a:1,b:1",
                      .work = "W1\ngarbage 7 larder a:1\n");
@@ -600,11 +567,10 @@ START_TEST(a_generation_that_the_index_lists_as_garbage_stays_obsolete)
     ck_assert_int_eq(got.change, RESOLVE_DELETED);
     EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
 }
-END_TEST
 
 /* --- The scan skips a volume --- */
 
-START_TEST(a_key_without_files_is_kept_if_a_volume_is_skipped)
+TEST(a_key_without_files_is_kept_if_a_volume_is_skipped)
 {
     unseen = "c:1";
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
@@ -614,9 +580,8 @@ START_TEST(a_key_without_files_is_kept_if_a_volume_is_skipped)
     /* The object may have been moved to the skipped volume. */
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
 }
-END_TEST
 
-START_TEST(a_tombstone_deletes_the_key_although_a_volume_is_skipped)
+TEST(a_tombstone_deletes_the_key_although_a_volume_is_skipped)
 {
     unseen = "c:1";
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,c:1");
@@ -628,9 +593,8 @@ START_TEST(a_tombstone_deletes_the_key_although_a_volume_is_skipped)
     ck_assert_int_eq(got.record.state, KEY_DELETED);
     ck_assert_uint_ge(got.record.garbage.count, 1); /* c:1 may still have a file. */
 }
-END_TEST
 
-START_TEST(a_replica_on_a_skipped_volume_stays_listed)
+TEST(a_replica_on_a_skipped_volume_stays_listed)
 {
     unseen = "c:1";
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,c:1",
@@ -642,9 +606,8 @@ START_TEST(a_replica_on_a_skipped_volume_stays_listed)
     ck_assert_int_eq(got.change, RESOLVE_WORK);
     EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 1);
 }
-END_TEST
 
-START_TEST(an_overwritten_replica_on_a_skipped_volume_becomes_garbage)
+TEST(an_overwritten_replica_on_a_skipped_volume_becomes_garbage)
 {
     unseen = "c:1";
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,c:1",
@@ -659,10 +622,9 @@ START_TEST(an_overwritten_replica_on_a_skipped_volume_becomes_garbage)
     ck_assert_uint_eq(got.record.garbage.list[1].generation, 5);
     ck_assert_str_eq(got.record.garbage.list[1].location, "c:1");
 }
-END_TEST
 
 /* The index lists a write in progress as garbage, here generation 7 on "c:1". */
-START_TEST(a_write_to_a_skipped_volume_may_be_the_object)
+TEST(a_write_to_a_skipped_volume_may_be_the_object)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1",
                      .work = "W1\ngarbage 7 larder c:1\n");
@@ -673,9 +635,8 @@ START_TEST(a_write_to_a_skipped_volume_may_be_the_object)
     ck_assert(got.may_hide_newer);
     ck_assert_uint_eq(got.record.garbage.count, 0);
 }
-END_TEST
 
-START_TEST(a_write_to_a_skipped_volume_is_garbage_if_a_tombstone_covers_it)
+TEST(a_write_to_a_skipped_volume_is_garbage_if_a_tombstone_covers_it)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1",
                      .work = "W1\ngarbage 7 larder c:1\n");
@@ -687,9 +648,8 @@ START_TEST(a_write_to_a_skipped_volume_is_garbage_if_a_tombstone_covers_it)
     ck_assert(!got.may_hide_newer);
     ck_assert_uint_gt(got.record.garbage.count, 0);
 }
-END_TEST
 
-START_TEST(a_write_to_a_skipped_volume_is_garbage_after_a_later_write)
+TEST(a_write_to_a_skipped_volume_is_garbage_after_a_later_write)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1",
                      .work = "W1\ngarbage 7 larder c:1\n");
@@ -701,57 +661,8 @@ START_TEST(a_write_to_a_skipped_volume_is_garbage_after_a_later_write)
     ck_assert(!got.may_hide_newer);
     ck_assert_uint_gt(got.record.garbage.count, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_unchanged_key_stays_the_same,
-        an_unchanged_record_of_minikeyvalue_stays_the_same,
-        a_key_that_the_index_lacks_is_new,
-        a_higher_generation_overwrites_the_key,
-        a_key_without_files_was_deleted,
-        a_tombstone_makes_a_remaining_replica_garbage,
-        an_older_version_does_not_come_back,
-        a_deleted_version_does_not_come_back,
-        a_version_newer_than_the_deleted_one_is_new,
-        earlier_garbage_may_be_a_replica_now,
-        a_moved_replica_is_listed_at_its_new_volume,
-        one_unlinked_replica_unlinks_the_key,
-        the_index_supplies_the_md5_and_the_unlinked_state,
-        the_md5_in_the_index_outweighs_the_majority,
-        garbage_without_a_file_is_dropped,
-        generation_0_after_the_backup_overwrites_the_key,
-        generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown,
-        generation_0_after_the_backup_ends_a_deletion,
-        generation_0_after_the_backup_is_not_unlinked,
-        generation_0_after_the_backup_inherits_no_md5,
-        one_replica_from_before_the_backup_keeps_the_record,
-        generation_0_from_before_the_backup_stays_deleted,
-        a_tombstone_on_a_volume_deletes_even_a_new_generation_0,
-        a_deleted_version_beside_a_new_generation_0_is_garbage,
-        a_generation_that_the_index_lists_as_garbage_stays_obsolete,
-        a_lower_generation_that_may_be_an_orphan_is_reported,
-        a_key_without_files_is_kept_if_a_volume_is_skipped,
-        a_tombstone_deletes_the_key_although_a_volume_is_skipped,
-        a_lower_generation_after_the_backup_ends_a_deletion,
-        a_lower_generation_after_the_backup_overwrites_the_key,
-        a_file_from_before_the_backup_leaves_a_quarantined_version,
-        a_file_from_after_the_backup_replaces_a_quarantined_version,
-        a_file_from_before_the_backup_leaves_a_version_on_a_skipped_volume,
-        a_file_from_after_the_backup_replaces_a_version_on_a_skipped_volume,
-        a_write_to_a_skipped_volume_may_be_the_object,
-        a_write_to_a_skipped_volume_is_garbage_if_a_tombstone_covers_it,
-        a_write_to_a_skipped_volume_is_garbage_after_a_later_write,
-        a_replica_on_a_skipped_volume_stays_listed,
-        an_overwritten_replica_on_a_skipped_volume_becomes_garbage,
-        NULL};
-    Suite *suite = suite_create("tool_resolve_known");
-    TCase *tcase = suite_case(suite, "reconcile", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, quarantined_last_replicas_are_reported, 0,
-                        ROW_COUNT(last_replicas_rows));
-    tcase_add_loop_test(tcase, other_evidence_outweighs_a_quarantined_file, 0,
-                        ROW_COUNT(quarantine_rows));
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

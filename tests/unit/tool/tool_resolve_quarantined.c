@@ -108,7 +108,7 @@ static const struct row {
      .expected = {.is_live = false, .garbage = 1, .is_explained = true}},
 };
 
-START_TEST(only_a_needed_file_in_quarantine_makes_a_record)
+LOOP_TEST(only_a_needed_file_in_quarantine_makes_a_record, ROW_COUNT(rows))
 {
     const struct row *row = &rows[_i];
     add_mark(&group.quarantined, QUARANTINING_VOLUME, 500);
@@ -139,14 +139,8 @@ START_TEST(only_a_needed_file_in_quarantine_makes_a_record)
     const struct version_records records = {record, NULL};
     ck_row(uncertain_is_explained(&group.key, records, quarantined) == row->expected.is_explained);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {NULL};
-    Suite *suite = suite_create("tool_resolve_quarantined");
-    TCase *tcase = suite_case(suite, "quarantined", tests);
-    tcase_add_checked_fixture(tcase, setup, end_key);
-    tcase_add_loop_test(tcase, only_a_needed_file_in_quarantine_makes_a_record, 0, ROW_COUNT(rows));
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, end_key);
 }

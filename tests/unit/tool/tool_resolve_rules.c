@@ -592,17 +592,14 @@ static void check_row(const struct row *row)
     scan_group_free(&group);
 }
 
-START_TEST(files_give_their_records)
+TEST(files_give_their_records)
 {
     for (size_t i = 0; i < COUNT(rows); i++)
         check_row(&rows[i]);
     ck_assert_uint_eq(wrong_rows, 0);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tool_resolve_rules");
-    (void)suite_case(suite, "rules", (const TTest *const[]){files_give_their_records, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

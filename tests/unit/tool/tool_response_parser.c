@@ -52,7 +52,7 @@ static void parse_and_end_connection(const char *text)
     response_parser_end(&parser);
 }
 
-START_TEST(complete_responses_are_parsed_in_pieces_of_every_size)
+TEST(complete_responses_are_parsed_in_pieces_of_every_size)
 {
     static const struct {
         const char *name;
@@ -121,9 +121,8 @@ START_TEST(complete_responses_are_parsed_in_pieces_of_every_size)
         }
     }
 }
-END_TEST
 
-START_TEST(malformed_responses_are_refused)
+TEST(malformed_responses_are_refused)
 {
     static const struct {
         const char *name, *text;
@@ -148,9 +147,8 @@ START_TEST(malformed_responses_are_refused)
         }
     }
 }
-END_TEST
 
-START_TEST(a_response_that_ends_within_its_body_is_truncated)
+TEST(a_response_that_ends_within_its_body_is_truncated)
 {
     parse_and_end_connection("HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab");
 
@@ -159,9 +157,8 @@ START_TEST(a_response_that_ends_within_its_body_is_truncated)
     ck_assert(parser.begun);
     ck_assert(!parser.reusable);
 }
-END_TEST
 
-START_TEST(a_response_that_ends_within_its_headers_is_truncated)
+TEST(a_response_that_ends_within_its_headers_is_truncated)
 {
     parse_and_end_connection("HTTP/1.1 200 OK\r\nContent-Le");
 
@@ -169,9 +166,8 @@ START_TEST(a_response_that_ends_within_its_headers_is_truncated)
     ck_assert(parser.truncated);
     ck_assert(parser.begun);
 }
-END_TEST
 
-START_TEST(an_empty_response_is_truncated_and_has_not_begun)
+TEST(an_empty_response_is_truncated_and_has_not_begun)
 {
     parse_and_end_connection("HTTP/1.1 200 OK\r\nContent-Le"); /* This must leave no trace. */
 
@@ -181,9 +177,8 @@ START_TEST(an_empty_response_is_truncated_and_has_not_begun)
     ck_assert(parser.truncated);
     ck_assert(!parser.begun);
 }
-END_TEST
 
-START_TEST(a_malformed_response_is_not_truncated)
+TEST(a_malformed_response_is_not_truncated)
 {
     parse_and_end_connection(""); /* This truncated response must leave no trace. */
 
@@ -192,9 +187,8 @@ START_TEST(a_malformed_response_is_not_truncated)
     ck_assert_int_eq(parser.state, RESPONSE_BAD);
     ck_assert(!parser.truncated);
 }
-END_TEST
 
-START_TEST(a_body_without_a_length_is_complete_when_the_connection_ends)
+TEST(a_body_without_a_length_is_complete_when_the_connection_ends)
 {
     parse_and_end_connection("SSH-2.0-x\r\n\r\n"); /* This failure must leave no trace. */
 
@@ -204,9 +198,8 @@ START_TEST(a_body_without_a_length_is_complete_when_the_connection_ends)
     ck_assert(!parser.truncated);
     ck_assert(!parser.reusable);
 }
-END_TEST
 
-START_TEST(bytes_after_a_complete_response_make_it_malformed)
+TEST(bytes_after_a_complete_response_make_it_malformed)
 {
     parse(AFTER_GET, "HTTP/1.1 204 No Content\r\n\r\n", SMALL_PIECES);
     ck_assert_int_eq(parser.state, RESPONSE_DONE);
@@ -218,9 +211,8 @@ START_TEST(bytes_after_a_complete_response_make_it_malformed)
     ck_assert(!parser.truncated);
     ck_assert(!parser.reusable);
 }
-END_TEST
 
-START_TEST(headers_beyond_the_size_limit_are_refused)
+TEST(headers_beyond_the_size_limit_are_refused)
 {
     enum { LIMIT = 16 * 1024 };
     char piece[1024];
@@ -232,9 +224,8 @@ START_TEST(headers_beyond_the_size_limit_are_refused)
 
     ck_assert_int_eq(parser.state, RESPONSE_BAD);
 }
-END_TEST
 
-START_TEST(headers_are_found_in_any_case_until_the_next_response)
+TEST(headers_are_found_in_any_case_until_the_next_response)
 {
     parse(AFTER_GET,
           "HTTP/1.1 302 Found\r\nLocation: http://a:1/b\r\nCONTENT-MD5:\t0123 \r\n"
@@ -253,9 +244,8 @@ START_TEST(headers_are_found_in_any_case_until_the_next_response)
     ck_assert_uint_eq(parser.length, 12); /* The response to a HEAD has a length too. */
     ck_assert_uint_eq(parser.received, 0);
 }
-END_TEST
 
-START_TEST(the_rest_of_a_body_with_a_length_can_be_skipped)
+TEST(the_rest_of_a_body_with_a_length_can_be_skipped)
 {
     parse(AFTER_GET, "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc", ONE_PIECE);
     ck_assert_uint_eq(response_parser_left(&parser), 10 - strlen("abc"));
@@ -268,34 +258,17 @@ START_TEST(the_rest_of_a_body_with_a_length_can_be_skipped)
     ck_assert_uint_eq(response_parser_left(&parser), 0);
     ck_assert_uint_eq(parser.received, 10);
 }
-END_TEST
 
 /* The parser must see the sizes between the chunks. */
-START_TEST(a_chunked_body_cannot_be_skipped)
+TEST(a_chunked_body_cannot_be_skipped)
 {
     parse(AFTER_GET, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\na\r\nab", ONE_PIECE);
 
     ck_assert_int_eq(parser.state, RESPONSE_BODY);
     ck_assert_uint_eq(response_parser_left(&parser), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {complete_responses_are_parsed_in_pieces_of_every_size,
-                                  malformed_responses_are_refused,
-                                  a_response_that_ends_within_its_body_is_truncated,
-                                  a_response_that_ends_within_its_headers_is_truncated,
-                                  an_empty_response_is_truncated_and_has_not_begun,
-                                  a_malformed_response_is_not_truncated,
-                                  a_body_without_a_length_is_complete_when_the_connection_ends,
-                                  bytes_after_a_complete_response_make_it_malformed,
-                                  headers_beyond_the_size_limit_are_refused,
-                                  headers_are_found_in_any_case_until_the_next_response,
-                                  the_rest_of_a_body_with_a_length_can_be_skipped,
-                                  a_chunked_body_cannot_be_skipped,
-                                  NULL};
-    Suite *suite = suite_create("tool_response_parser");
-    tcase_add_checked_fixture(suite_case(suite, "responses", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -32,7 +32,7 @@ static struct json *bucket_with(const char *name, const char *document)
     return json_parse(text.data, text.len, NULL);
 }
 
-START_TEST(only_what_has_an_effect_is_saved)
+TEST(only_what_has_an_effect_is_saved)
 {
     static const struct {
         const char *name, *setting, *document, *saved;
@@ -50,11 +50,10 @@ START_TEST(only_what_has_an_effect_is_saved)
         ck_row(!strcmp(string_member(saved, row->setting), row->saved));
     }
 }
-END_TEST
 
 /* The restored policy must allow no more than the saved one, whichever tags an object has had. An
  * Allow that tests stored tags is therefore dropped, and a Deny loses that condition. */
-START_TEST(a_policy_that_is_restored_without_tags_allows_nothing_more)
+TEST(a_policy_that_is_restored_without_tags_allows_nothing_more)
 {
     static const struct {
         const char *name, *saved, *restored;
@@ -79,17 +78,15 @@ START_TEST(a_policy_that_is_restored_without_tags_allows_nothing_more)
         ck_row(restore_depends_on_tags(saved) == has_changed);
     }
 }
-END_TEST
 
-START_TEST(a_lifecycle_rule_with_a_tag_filter_depends_on_tags)
+TEST(a_lifecycle_rule_with_a_tag_filter_depends_on_tags)
 {
     SCOPED_JSON *expiring = bucket_with("lifecycle", "<L><Filter><Tag ></Tag></Filter></L>");
     ck_assert(restore_depends_on_tags(expiring));
 }
-END_TEST
 
 /* `saved` is the document in the copy, and `present` is the one that the store has now. */
-START_TEST(missing_protection_is_found)
+TEST(missing_protection_is_found)
 {
     static const struct {
         const char *name, *setting, *saved, *present;
@@ -123,45 +120,8 @@ START_TEST(missing_protection_is_found)
         ck_row((missing.len > 0) == row->is_missing);
     }
 }
-END_TEST
 
-/* The present document replaces the saved one only if it has gained protection, and has lost
- * none. */
-START_TEST(an_incomplete_copy_saves_only_gains_in_protection)
-{
-    static const struct {
-        const char *name, *setting, *saved, *present;
-        bool is_replaced;
-    } rows[] = {
-        {"a first Deny", .setting = "policy", .saved = "", .present = POLICY(DENY_ALL),
-         .is_replaced = true},
-        {"an added Deny", .setting = "policy", .saved = POLICY(ALLOW_ALL),
-         .present = POLICY(ALLOW_ALL "," DENY_ALL), .is_replaced = true},
-        {"a lost Deny", .setting = "policy", .saved = POLICY(DENY_ALL), .present = "",
-         .is_replaced = false},
-        {"another Deny", .setting = "policy", .saved = POLICY(DENY_WITH(IF_STORED_TAG)),
-         .present = POLICY(DENY_WITH(IF_MISSING("a"))), .is_replaced = false},
-        {"an added Allow", .setting = "policy", .saved = "", .present = POLICY(ALLOW_ALL),
-         .is_replaced = false},
-        {"an added block", .setting = "publicAccessBlock", .saved = IGNORE_PUBLIC_ACLS("false"),
-         .present = IGNORE_PUBLIC_ACLS("true"), .is_replaced = true},
-        {"a lost rule", .setting = "lifecycle", .saved = "<L><Rule>a</Rule></L>", .present = "",
-         .is_replaced = false},
-    };
-    FOR_EACH (row, rows) {
-        SCOPED_JSON *saved = bucket_with(row->setting, row->saved);
-        SCOPED_JSON *present = bucket_with(row->setting, row->present);
-        SCOPED_BUF text = BUF_INIT;
-        restore_add_with_new_protection(&text, saved, present);
-
-        SCOPED_JSON *result = json_parse(text.data, text.len, NULL);
-        const char *expected = row->is_replaced ? row->present : row->saved;
-        ck_row(!strcmp(string_member(result, row->setting), expected));
-    }
-}
-END_TEST
-
-START_TEST(a_file_is_understood_completely_or_refused)
+TEST(a_file_is_understood_completely_or_refused)
 {
     static const struct {
         const char *name, *file;
@@ -185,12 +145,11 @@ START_TEST(a_file_is_understood_completely_or_refused)
         ck_row((list != NULL) == row->is_valid);
     }
 }
-END_TEST
 
 /* Each round changes one byte of a valid file. If the file is still accepted, the bucket's name
  * must be one component of a path, the restored policy must test no stored tags, and the policy
  * must not seem to lack its own Deny statements. */
-START_TEST(altered_files_keep_the_properties)
+TEST(altered_files_keep_the_properties)
 {
     SCOPED_JSON *saved =
         bucket_with("policy", POLICY(ALLOW_WITH(IF_STORED_TAG) "," DENY_WITH(IF_STORED_TAG)));
@@ -209,19 +168,8 @@ START_TEST(altered_files_keep_the_properties)
         ck_assert_pstr_eq(saved_settings_violation(text.data, text.len), NULL);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_what_has_an_effect_is_saved,
-                                  a_policy_that_is_restored_without_tags_allows_nothing_more,
-                                  a_lifecycle_rule_with_a_tag_filter_depends_on_tags,
-                                  missing_protection_is_found,
-                                  an_incomplete_copy_saves_only_gains_in_protection,
-                                  a_file_is_understood_completely_or_refused,
-                                  altered_files_keep_the_properties,
-                                  NULL};
-    Suite *suite = suite_create("tool_restore_rules");
-    (void)suite_case(suite, "rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

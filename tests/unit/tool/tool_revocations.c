@@ -17,7 +17,7 @@
 #define HEX_32       HEX_16 HEX_16
 #define BUF_OF(text) ((struct buf){.data = (char *)(text), .len = strlen(text)})
 
-START_TEST(the_prefix_and_32_more_characters_ask_for_a_new_ca)
+TEST(the_prefix_and_32_more_characters_ask_for_a_new_ca)
 {
     static const struct {
         const char *name, *secret;
@@ -36,9 +36,8 @@ START_TEST(the_prefix_and_32_more_characters_ask_for_a_new_ca)
     FOR_EACH (row, rows)
         ck_row(revocations_find_request(&BUF_OF(row->secret)) == row->request);
 }
-END_TEST
 
-START_TEST(a_token_is_revoked_with_its_secret_or_its_ca)
+TEST(a_token_is_revoked_with_its_secret_or_its_ca)
 {
     SCOPED_BUF old_ca = BUF_INIT;
     SCOPED_BUF new_ca = BUF_INIT;
@@ -74,7 +73,6 @@ START_TEST(a_token_is_revoked_with_its_secret_or_its_ca)
         ck_row(token_is_revoked(&token, &list) == row->is_revoked);
     }
 }
-END_TEST
 
 /* Revokes the secret that consists of this number, by merging a list with only that secret. The
  * second merge must add nothing. */
@@ -90,7 +88,7 @@ static void revoke_by_merging_twice(struct revocations *list, int number)
     ck_assert(revocations_have(list, &secret));
 }
 
-START_TEST(a_full_list_forgets_the_oldest_secret)
+TEST(a_full_list_forgets_the_oldest_secret)
 {
     struct revocations list = {0};
     for (int number = 0; number < REVOCATIONS_MAX; number++) {
@@ -103,10 +101,9 @@ START_TEST(a_full_list_forgets_the_oldest_secret)
     ck_assert(!revocations_have(&list, &BUF_OF("0")));
     ck_assert(revocations_have(&list, &BUF_OF("1")));
 }
-END_TEST
 
 /* b076fe048aa220c9 is the fingerprint of the secret "old". */
-START_TEST(a_stored_list_must_consist_of_complete_fingerprints)
+TEST(a_stored_list_must_consist_of_complete_fingerprints)
 {
     static const struct {
         const char *name, *json;
@@ -131,15 +128,8 @@ START_TEST(a_stored_list_must_consist_of_complete_fingerprints)
             ck_row(revocations_have(&list, &BUF_OF("old")) == row->revokes_old);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_prefix_and_32_more_characters_ask_for_a_new_ca,
-                                  a_token_is_revoked_with_its_secret_or_its_ca,
-                                  a_full_list_forgets_the_oldest_secret,
-                                  a_stored_list_must_consist_of_complete_fingerprints, NULL};
-    Suite *suite = suite_create("tool_revocations");
-    suite_case(suite, "revocations", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -64,7 +64,7 @@ static void expect(struct scan_reader *reader, struct scan_group *group, const c
     ck_assert_uint_eq(group->tombstones.count, tombstones);
 }
 
-START_TEST(keys_come_in_bytewise_order_with_all_that_is_theirs)
+TEST(keys_come_in_bytewise_order_with_all_that_is_theirs)
 {
     put("/b", 0, 1);
     put("/a/b", 0, 0);
@@ -98,9 +98,8 @@ START_TEST(keys_come_in_bytewise_order_with_all_that_is_theirs)
     scan_group_free(&group);
     scan_reader_free(reader);
 }
-END_TEST
 
-START_TEST(everything_of_a_file_comes_back)
+TEST(everything_of_a_file_comes_back)
 {
     struct key key = make_key("/k", 2);
     const struct scan_file file = {.generation = UINT64_MAX - 1,
@@ -133,10 +132,9 @@ START_TEST(everything_of_a_file_comes_back)
     scan_group_free(&group);
     scan_reader_free(reader);
 }
-END_TEST
 
 /* Quarantined entries do not count as files, and the newest comes last. */
-START_TEST(what_is_in_quarantine)
+TEST(what_is_in_quarantine)
 {
     struct scan_group group = {0};
     mark(SCAN_QUARANTINED, "/q", 7, 2);
@@ -157,9 +155,8 @@ START_TEST(what_is_in_quarantine)
     scan_reader_free(reader);
     scan_group_free(&group);
 }
-END_TEST
 
-START_TEST(a_lookup_finds_just_its_key)
+TEST(a_lookup_finds_just_its_key)
 {
     put("/a", 0, 0);
     put("/ab", 0, 0);
@@ -181,10 +178,9 @@ START_TEST(a_lookup_finds_just_its_key)
     scan_group_free(&group);
     scan_reader_free(reader);
 }
-END_TEST
 
 /* The keys have every length and every byte, and fill more than one batch. */
-START_TEST(many_keys)
+TEST(many_keys)
 {
     enum { COUNT = 3000 };
     char bytes[KEY_MAX];
@@ -212,9 +208,8 @@ START_TEST(many_keys)
     scan_group_free(&group);
     scan_reader_free(reader);
 }
-END_TEST
 
-START_TEST(suspects_are_a_list_of_their_own)
+TEST(suspects_are_a_list_of_their_own)
 {
     struct key a = make_key("/a", 2);
     struct key b = make_key("/b", 2);
@@ -241,9 +236,8 @@ START_TEST(suspects_are_a_list_of_their_own)
     scan_group_free(&group);
     scan_reader_free(reader);
 }
-END_TEST
 
-START_TEST(a_second_run_at_the_same_time_is_refused)
+TEST(a_second_run_at_the_same_time_is_refused)
 {
     struct scan *second;
     ck_assert_int_eq(scan_open(&second, path, locations, LOCATIONS), ST_LOCKED);
@@ -252,9 +246,8 @@ START_TEST(a_second_run_at_the_same_time_is_refused)
     put("/a", 0, 0);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
 }
-END_TEST
 
-START_TEST(an_interrupted_run_is_begun_anew)
+TEST(an_interrupted_run_is_begun_anew)
 {
     put("/old", 0, 0);
     ck_assert_int_eq(scan_flush(scan), ST_OK);
@@ -284,20 +277,8 @@ START_TEST(an_interrupted_run_is_begun_anew)
     scan_reader_free(reader);
     scan_discard(again);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {keys_come_in_bytewise_order_with_all_that_is_theirs,
-                                  everything_of_a_file_comes_back,
-                                  what_is_in_quarantine,
-                                  a_lookup_finds_just_its_key,
-                                  many_keys,
-                                  suspects_are_a_list_of_their_own,
-                                  a_second_run_at_the_same_time_is_refused,
-                                  an_interrupted_run_is_begun_anew,
-                                  NULL};
-    Suite *suite = suite_create("tool/scan");
-    tcase_add_checked_fixture(suite_case(suite, "scan", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -22,7 +22,7 @@ static bool search_finds(const char *text, const char *name)
     return name_filter_matches(&filter, name);
 }
 
-START_TEST(names_match_in_any_spelling)
+TEST(names_match_in_any_spelling)
 {
     static const struct row {
         const char *name, *text, *key;
@@ -60,9 +60,8 @@ START_TEST(names_match_in_any_spelling)
     FOR_EACH (row, rows)
         ck_row(search_finds(row->text, row->key) == row->is_found);
 }
-END_TEST
 
-START_TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
+TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
 {
     static const struct row {
         const char *name, *text, *key;
@@ -83,7 +82,6 @@ START_TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
         ck_row(name_hint_admit(&hint, row->key) == row->is_kept);
     }
 }
-END_TEST
 
 enum { PAGE_NAMES = 1000 };
 
@@ -101,7 +99,7 @@ static unsigned count_left_out(const char *text, const char *key)
 
 /* The text is a '*', then `filler` repeatedly, and then `last`. The key consists of the letter 'a',
  * and never matches, so it is kept only if the comparison costs too much or exceeds a limit. */
-START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
+TEST(a_costly_hint_filters_only_a_part_of_a_page)
 {
     static const struct row {
         const char *name;
@@ -137,10 +135,9 @@ START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
         ck_row(left_out <= row->max_left_out);
     }
 }
-END_TEST
 
 /* The key matches neither text, so it is kept only after the hint has used up its work. */
-START_TEST(a_long_plain_text_costs_less_than_a_short_text_with_many_brackets)
+TEST(a_long_plain_text_costs_less_than_a_short_text_with_many_brackets)
 {
     static const struct row {
         const char *name, *text;
@@ -161,9 +158,8 @@ START_TEST(a_long_plain_text_costs_less_than_a_short_text_with_many_brackets)
         ck_row(left_out <= row->max_left_out);
     }
 }
-END_TEST
 
-START_TEST(a_glob_matches_the_last_components)
+TEST(a_glob_matches_the_last_components)
 {
     static const struct row {
         const char *name, *glob, *path;
@@ -200,11 +196,10 @@ START_TEST(a_glob_matches_the_last_components)
         ck_row(name_filter_matches_glob(&filter, row->path) == row->is_found);
     }
 }
-END_TEST
 
 /* Normalization turns U+FB2C into three characters, and U+0344 into two. The pattern with many
  * stars must fail without trying every way to split the name. */
-START_TEST(the_longest_names_fit)
+TEST(the_longest_names_fit)
 {
     static const char *const pieces[] = {"\ufb2c", "\u0344", "\xff", "a"};
     FOR_EACH (piece, pieces) {
@@ -216,7 +211,6 @@ START_TEST(the_longest_names_fit)
         ck_assert(!search_finds("*?*?*?*?*?*?*?*?*?*?*?*?*b", name));
     }
 }
-END_TEST
 
 static void make_random_pattern(unsigned *seed, char pattern[64])
 {
@@ -237,7 +231,7 @@ static void make_random_name(unsigned *seed, char name[8])
         name[i] = letters[(size_t)rand_r(seed) % strlen(letters)];
 }
 
-START_TEST(ascii_patterns_agree_with_fnmatch)
+TEST(ascii_patterns_agree_with_fnmatch)
 {
     unsigned seed = 1;
     for (int round = 0; round < 20000; round++) {
@@ -253,7 +247,6 @@ START_TEST(ascii_patterns_agree_with_fnmatch)
         ck_assert_msg(search_finds(pattern, name) == expected, "'%s' and '%s'", pattern, name);
     }
 }
-END_TEST
 
 static bool is_less(const void *a, const void *b, const void *arg UNUSED)
 {
@@ -261,7 +254,7 @@ static bool is_less(const void *a, const void *b, const void *arg UNUSED)
 }
 
 /* COUNT is prime, so each step gives another order of the numbers from 0 to COUNT - 1. */
-START_TEST(a_ranking_keeps_the_smallest_items_up_to_its_limit)
+TEST(a_ranking_keeps_the_smallest_items_up_to_its_limit)
 {
     enum { COUNT = 23 };
     for (size_t step = 1; step < COUNT; step++)
@@ -280,20 +273,8 @@ START_TEST(a_ranking_keeps_the_smallest_items_up_to_its_limit)
             ranking_free(&ranking);
         }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {names_match_in_any_spelling,
-                                  a_hint_keeps_the_matches_of_a_name_and_of_a_glob,
-                                  a_costly_hint_filters_only_a_part_of_a_page,
-                                  a_long_plain_text_costs_less_than_a_short_text_with_many_brackets,
-                                  a_glob_matches_the_last_components,
-                                  the_longest_names_fit,
-                                  ascii_patterns_agree_with_fnmatch,
-                                  a_ranking_keeps_the_smallest_items_up_to_its_limit,
-                                  NULL};
-    Suite *suite = suite_create("tool_search");
-    suite_case(suite, "search", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -9,7 +9,7 @@
 #define SECRET       "the cluster secret\n"
 #define PASSWORD     "the root password"
 
-START_TEST(only_a_change_by_the_operator_begins_a_copy)
+TEST(only_a_change_by_the_operator_begins_a_copy)
 {
     static const struct {
         const char *name;
@@ -46,9 +46,8 @@ START_TEST(only_a_change_by_the_operator_begins_a_copy)
     FOR_EACH (row, rows)
         ck_row(copy_keeper_is_wanted(&row->facts) == row->is_wanted);
 }
-END_TEST
 
-START_TEST(the_content_keeps_a_previous_secret_that_is_not_text)
+TEST(the_content_keeps_a_previous_secret_that_is_not_text)
 {
     const struct secrets_copy written = {.token = {.store = "0123456789abcdef0123456789abcdef",
                                                    .master = "store1:3000",
@@ -67,9 +66,8 @@ START_TEST(the_content_keeps_a_previous_secret_that_is_not_text)
     ck_assert(buf_equal(&parsed.root_user, &written.root_user));
     secrets_copy_free(&parsed);
 }
-END_TEST
 
-START_TEST(a_file_opens_only_intact_and_with_its_password)
+TEST(a_file_opens_only_intact_and_with_its_password)
 {
     SCOPED_BUF file = BUF_INIT, content = BUF_INIT, ignored = BUF_INIT;
     ck_assert(secrets_copy_encrypt(&BUF_OF(SECRET), &BUF_OF("content"), PASSWORD, &file));
@@ -85,14 +83,8 @@ START_TEST(a_file_opens_only_intact_and_with_its_password)
     buf_truncate(&file, strlen("larder-secrets 1 "));
     ck_assert(!secrets_copy_decrypt(&file, PASSWORD, &ignored));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_a_change_by_the_operator_begins_a_copy,
-                                  the_content_keeps_a_previous_secret_that_is_not_text,
-                                  a_file_opens_only_intact_and_with_its_password, NULL};
-    Suite *suite = suite_create("tool_secrets_copy");
-    suite_case(suite, "secrets_copy", tests);
-    return suite_run(suite);
+    return run_tests();
 }

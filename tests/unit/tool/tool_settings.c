@@ -12,18 +12,10 @@
 #include "common/base/text.h"
 #include "tests/unit/rows.h"
 #include "tools/larder/server/options/given.h"
-#include "tools/larder/server/options/shared_options.h"
+#include "tools/larder/server/settings/shared.h"
 #include "tools/larder/server/settings/value.h"
 
 #define SELF "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
-
-enum store {
-    NO_ROSTER,
-    ONE_MASTER, /* No other machine has ever run a master. */
-    STARTING,   /* A cluster has yet to receive this start's choices. */
-    RUNNING,    /* It has received them. */
-    NO_MASTER   /* This machine runs only volume servers. */
-};
 
 /* Which source is reported as having no effect. */
 enum ignored { IGNORES_NOTHING, IGNORES_OPTION, IGNORES_OWN_LINE };
@@ -35,15 +27,15 @@ static const struct row {
     const char *own_line;   /* The value in the recipient's own file. */
     const char *variable;   /* The value in the environment. */
     const char *remembered; /* The value in the membership record or the roster. */
-    enum store store;
-    enum recipient to;  /* The recipient, if it is not the setting's usual one. */
-    bool is_dropped;    /* `larder config unset` has dropped the setting. */
-    bool is_from_minio; /* The record has the flag `minio_openid_full`. */
+    const char *pending;    /* The value of an edit that the roster has yet to receive. */
+    enum recipient to;      /* The recipient, if it is not the setting's usual one. */
+    bool is_from_minio;     /* The record has the flag `minio_openid_full`. */
     struct {
         const char *text; /* The value, or NULL for the default. */
         enum setting_origin origin;
         enum ignored ignored;
-        bool is_omitted; /* The recipient must get no argument, although there is a text. */
+        bool is_omitted;      /* The recipient must get no argument, although there is a text. */
+        const char *argument; /* The recipient must get this, although there is no text. */
     } expected;
 } rows[] = {
     {"no source", .setting = "cache", .expected = {.text = NULL, .origin = FROM_DEFAULT}},
@@ -58,7 +50,7 @@ static const struct row {
      .expected = {.text = "1M", .origin = FROM_FILE, .is_omitted = true}},
     {"one of two recipients", .setting = "threads", .own_line = "1", .to = TO_VOLUMES,
      .expected = {.text = "1", .origin = FROM_FILE, .is_omitted = true}},
-    {"a list", .setting = "cors", .line = " a, 'b',",
+    {"a list", .setting = "cors", .line = " a, 'b',", .remembered = "a,b",
      .expected = {.text = "a,b", .origin = FROM_FILE}},
     {"an option and a line", .setting = "log-level", .option = "info", .line = "error",
      .expected = {.text = "info", .origin = FROM_COMMAND_LINE}},
@@ -103,34 +95,33 @@ static const struct row {
      .expected = {.text = "", .origin = FROM_COMMAND_LINE, .is_omitted = true}},
 
     {"the own file is shared", .setting = "cors", .own_line = "a", .variable = "b",
-     .expected = {.text = "a", .origin = FROM_FILE}},
-    {"a variable is shared", .setting = "cors", .variable = "b",
+     .remembered = "a", .expected = {.text = "a", .origin = FROM_FILE}},
+    {"a variable is shared", .setting = "cors", .variable = "b", .remembered = "b",
      .expected = {.text = "b", .origin = FROM_VARIABLE}},
-    {"one master forgets", .setting = "cors", .remembered = "a", .store = ONE_MASTER,
-     .expected = {.text = NULL, .origin = FROM_DEFAULT}},
-    {"a cluster remembers", .setting = "cors", .remembered = "a", .store = STARTING,
+    {"the store's value", .setting = "cors", .remembered = "a",
      .expected = {.text = "a", .origin = FROM_STORE}},
-    {"a new choice", .setting = "cors", .line = "b", .remembered = "a", .store = STARTING,
+    {"an edited line", .setting = "cors", .line = "b", .pending = "b", .remembered = "a",
      .expected = {.text = "b", .origin = FROM_FILE}},
-    {"an overridden choice", .setting = "cors", .line = "b", .remembered = "a", .store = RUNNING,
+    {"an overridden line", .setting = "cors", .line = "b", .remembered = "a",
      .expected = {.text = "a", .origin = FROM_STORE}},
-    {"dropped by another machine", .setting = "cors", .own_line = "b", .store = RUNNING,
-     .expected = {.text = "b", .origin = FROM_FILE, .is_omitted = true}},
-    {"dropped here", .setting = "cors", .remembered = "a", .store = STARTING, .is_dropped = true,
-     .expected = {.text = NULL, .origin = FROM_DEFAULT}},
-    {"a remembered default", .setting = "md5sum", .remembered = "true", .store = RUNNING,
+    {"a remembered default", .setting = "md5sum", .remembered = "true",
      .expected = {.text = "true", .origin = FROM_DEFAULT}},
-    {"a machine without a master", .setting = "cors", .line = "b", .remembered = "a",
-     .store = NO_MASTER, .expected = {.text = "a", .origin = FROM_STORE}},
-    {"its file for the master", .setting = "cors", .own_line = "b", .store = NO_MASTER,
-     .expected = {.text = NULL, .origin = FROM_STORE}},
+    {"more than the replicas", .setting = "min-replicas", .remembered = "3",
+     .expected = {.text = "2", .origin = FROM_STORE}},
+
+    {"a default list overrides the own file", .setting = "cors", .own_line = "b",
+     .expected = {.text = NULL, .origin = FROM_STORE, .argument = ""}},
+    {"a default flag does", .setting = "protect", .own_line = "true",
+     .expected = {.text = NULL, .origin = FROM_STORE, .argument = "off"}},
+    {"a default without a number does", .setting = "max-value", .own_line = "1M",
+     .expected = {.text = NULL, .origin = FROM_STORE, .argument = "0"}},
 
     {"an older store", .setting = "client-keys",
      .expected = {.text = "false", .origin = FROM_STORE, .is_omitted = true}},
-    {"one master remembers", .setting = "client-keys", .remembered = "false", .store = ONE_MASTER,
+    {"turned off", .setting = "client-keys", .remembered = "false",
      .expected = {.text = "false", .origin = FROM_STORE}},
-    {"reset", .setting = "client-keys", .remembered = "false", .store = ONE_MASTER,
-     .is_dropped = true, .expected = {.text = "true", .origin = FROM_DEFAULT}},
+    {"turned on", .setting = "client-keys", .remembered = "false", .pending = "true",
+     .expected = {.text = "true", .origin = FROM_DEFAULT}},
 };
 
 /* Adds the value to a source, unless it is NULL. `file` is NULL for an option or a variable. */
@@ -143,28 +134,25 @@ static void add_source(struct given **list, const char *name, enum option_kind k
     ck_assert(given_add(list, &spec, value, file, /* line */ 1));
 }
 
-/* Fills in the membership record and the roster for the row's kind of store, with the value that
- * they remember. */
+/* Fills in the membership record and the roster with the row's values. */
 static void describe_store(struct membership *members, struct roster *roster, const struct row *row)
 {
     static struct roster_machine self = {.id = SELF};
-    *roster = (struct roster){.founder = SELF, .machines = &self, .count = row->store != NO_MASTER};
-    if (row->store == STARTING || row->store == RUNNING || row->store == NO_MASTER) {
-        roster->mode = ROSTER_CLUSTER;
-        roster->remembers_options = true;
-    }
-    *members = (struct membership){.machine = SELF,
-                                   .minio_openid_full = row->is_from_minio,
-                                   .roster = row->store == NO_ROSTER ? NULL : roster};
+    *roster = (struct roster){.founder = SELF, .machines = &self, .count = 1};
+    *members = (struct membership){
+        .machine = SELF, .replicas = 2, .minio_openid_full = row->is_from_minio, .roster = roster};
 
-    enum roster_option option = shared_options_find(row->setting);
-    if (option != ROSTER_OPTIONS)
+    enum roster_option option = shared_find(row->setting);
+    if (row->pending)
+        members->shared[option] =
+            (struct own_setting){.edit.kind = EDIT_LINE, .value = (char *)row->pending};
+    if (option < ROSTER_OPTIONS)
         roster->options[option] = (char *)row->remembered;
     else if (row->remembered)
         memcpy(members->settings[SETTING_ZONE], row->remembered, strlen(row->remembered));
 }
 
-START_TEST(each_source_has_its_rank)
+TEST(each_source_has_its_rank)
 {
     static struct membership members;
     static struct roster roster;
@@ -172,11 +160,7 @@ START_TEST(each_source_has_its_rank)
         const struct setting_spec *setting = settings_find(row->setting);
         enum recipient to = row->to ? row->to : setting->to;
         struct server_options options = {0};
-        struct machine machine = {.options = &options,
-                                  .members = &members,
-                                  .host_name = "host",
-                                  .has_new_options = row->store != RUNNING,
-                                  .dropped = row->is_dropped ? setting : NULL};
+        struct machine machine = {.options = &options, .members = &members, .host_name = "host"};
         struct given **own_lines = to == TO_VOLUMES ? &machine.volume_lines : &machine.master_lines;
         add_source(&options.given, row->setting, setting->kind, row->line, "/server.conf");
         add_source(&options.given, row->setting, setting->kind, row->option, NULL);
@@ -195,6 +179,10 @@ START_TEST(each_source_has_its_rank)
         }
         ck_row(value.origin == row->expected.origin);
         ck_row(value.is_omitted == row->expected.is_omitted);
+        if (row->expected.argument)
+            ck_row(value.argument && strcmp(value.argument, row->expected.argument) == 0);
+        else
+            ck_row(value.argument == (value.is_omitted ? NULL : value.text));
         const struct given *const sources[] = {[IGNORES_NOTHING] = NULL,
                                                [IGNORES_OPTION] = options.given,
                                                [IGNORES_OWN_LINE] = *own_lines};
@@ -205,48 +193,42 @@ START_TEST(each_source_has_its_rank)
         given_free(machine.variables);
     }
 }
-END_TEST
 
-START_TEST(every_setting_in_the_membership_record_is_remembered_by_the_disks)
+TEST(every_setting_in_the_membership_record_is_remembered_by_the_disks)
 {
     for (enum setting i = 0; i < SETTINGS; i++)
         ck_assert_int_eq(settings_find(setting_names[i])->memory, BY_DISKS);
 }
-END_TEST
 
-START_TEST(every_option_in_the_roster_belongs_to_the_store)
+TEST(every_option_in_the_roster_belongs_to_the_store)
 {
-    for (enum roster_option i = 0; i < ROSTER_OPTIONS; i++)
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
         ck_assert(setting_belongs_to_store(settings_find(roster_option_names[i])));
 }
-END_TEST
 
 static bool has_place_in_record_or_roster(const char *name)
 {
     for (enum setting i = 0; i < SETTINGS; i++)
         if (strcmp(setting_names[i], name) == 0)
             return true;
-    bool is_shared_option = shared_options_find(name) != ROSTER_OPTIONS;
-    return is_shared_option || text_is_one_of("replicas|failover|tls", name);
+    return shared_find(name) != SHARED_SETTINGS || strcmp(name, "tls") == 0;
 }
 
-START_TEST(a_setting_is_remembered_exactly_if_it_has_a_place_in_the_record_or_the_roster)
+TEST(a_setting_is_remembered_exactly_if_it_has_a_place_in_the_record_or_the_roster)
 {
     for (const struct setting_spec *row = settings_table(); row->name; row++) {
         bool is_remembered = row->memory != BY_NOTHING;
         ck_row(is_remembered == has_place_in_record_or_roster(row->name));
     }
 }
-END_TEST
 
-START_TEST(the_names_of_the_settings_are_unique)
+TEST(the_names_of_the_settings_are_unique)
 {
     for (const struct setting_spec *row = settings_table(); row->name; row++)
         ck_row(settings_find(row->name) == row);
 }
-END_TEST
 
-START_TEST(the_settings_that_only_files_accept_come_last)
+TEST(the_settings_that_only_files_accept_come_last)
 {
     const struct setting_spec *row = settings_table();
     while (row->name && row->scope < SCOPE_FILES)
@@ -255,9 +237,8 @@ START_TEST(the_settings_that_only_files_accept_come_last)
     for (; row->name; row++)
         ck_row(row->scope >= SCOPE_FILES);
 }
-END_TEST
 
-START_TEST(the_disks_remember_only_files_and_directories_as_paths)
+TEST(the_disks_remember_only_files_and_directories_as_paths)
 {
     for (enum setting setting = 0; setting < SETTINGS; setting++) {
         const struct setting_spec *spec = settings_find(setting_names[setting]);
@@ -266,20 +247,8 @@ START_TEST(the_disks_remember_only_files_and_directories_as_paths)
                       spec->name);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        each_source_has_its_rank,
-        every_setting_in_the_membership_record_is_remembered_by_the_disks,
-        every_option_in_the_roster_belongs_to_the_store,
-        a_setting_is_remembered_exactly_if_it_has_a_place_in_the_record_or_the_roster,
-        the_names_of_the_settings_are_unique,
-        the_settings_that_only_files_accept_come_last,
-        the_disks_remember_only_files_and_directories_as_paths,
-        NULL};
-    Suite *suite = suite_create("tool_settings");
-    (void)suite_case(suite, "settings", tests);
-    return suite_run(suite);
+    return run_tests();
 }

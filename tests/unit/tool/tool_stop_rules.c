@@ -88,7 +88,7 @@ static const struct {
      .expected = STOP_TOO_FEW_VOLUMES},
 };
 
-START_TEST(each_obstacle_is_found)
+TEST(each_obstacle_is_found)
 {
     FOR_EACH (row, obstacles) {
         struct status_machine critical = {.address = row->critical, .critical = true};
@@ -108,9 +108,8 @@ START_TEST(each_obstacle_is_found)
         ck_row(stop_rules_obstacle(&store, &machine_a, &last) == row->expected);
     }
 }
-END_TEST
 
-START_TEST(the_other_members_of_etcd_must_form_a_quorum)
+TEST(the_other_members_of_etcd_must_form_a_quorum)
 {
     static const struct {
         const char *name;
@@ -141,9 +140,8 @@ START_TEST(the_other_members_of_etcd_must_form_a_quorum)
         ck_row(stop_rules_obstacle(&store, &machine_a, &last) == row->expected);
     }
 }
-END_TEST
 
-START_TEST(masters_that_have_crashed_do_not_count)
+TEST(masters_that_have_crashed_do_not_count)
 {
     /* Nothing can listen on port 0. */
     struct status_machine machines[] = {
@@ -161,12 +159,11 @@ START_TEST(masters_that_have_crashed_do_not_count)
     departure_check_masters(&store);
     ck_assert(stop_rules_obstacle(&store, &machine_a, &last) == STOP_CRITICAL);
 }
-END_TEST
 
 /* A scrub checks the stored data for corruption. It is needed if a coded object could not survive
  * the loss of the machine and of one more volume, because a corrupt block could then not be
  * repaired. */
-START_TEST(a_scrub_is_needed_without_a_spare_fragment)
+TEST(a_scrub_is_needed_without_a_spare_fragment)
 {
     static const struct {
         const char *name, *layout, *code;
@@ -193,12 +190,11 @@ START_TEST(a_scrub_is_needed_without_a_spare_fragment)
         ck_row(stop_rules_needs_scrub(&store, &machine_a) == row->expected);
     }
 }
-END_TEST
 
 /* Without "a", two volumes remain for objects with the three fragments of 2+1. The advice is to
  * turn erasure coding off. If the roster, which has the shared settings, shows that this has been
  * done, the advice is to wait. */
-START_TEST(turning_erasure_coding_off_is_advised_only_while_it_is_on)
+TEST(turning_erasure_coding_off_is_advised_only_while_it_is_on)
 {
     static char old[] = "2+1";
     static char off[] = "off";
@@ -216,17 +212,8 @@ START_TEST(turning_erasure_coding_off_is_advised_only_while_it_is_on)
     ck_assert_ptr_null(strstr(last_error, "use --erasure off"));
     ck_assert_ptr_nonnull(strstr(last_error, "Wait until"));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_obstacle_is_found,
-                                  the_other_members_of_etcd_must_form_a_quorum,
-                                  masters_that_have_crashed_do_not_count,
-                                  a_scrub_is_needed_without_a_spare_fragment,
-                                  turning_erasure_coding_off_is_advised_only_while_it_is_on,
-                                  NULL};
-    Suite *suite = suite_create("tool_stop_rules");
-    (void)suite_case(suite, "rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -62,7 +62,7 @@ static const struct row {
     {"this machine would complete a quorum", {DOWN, UP_WITHOUT_QUORUM, DOWN}, SURVIVORS_NEED_START},
 };
 
-START_TEST(a_takeover_is_needed_only_if_the_survivors_cannot_serve)
+TEST(a_takeover_is_needed_only_if_the_survivors_cannot_serve)
 {
     FOR_EACH (row, rows) {
         struct survivor machines[MACHINES_MAX];
@@ -79,12 +79,8 @@ START_TEST(a_takeover_is_needed_only_if_the_survivors_cannot_serve)
             ck_row(witness != NULL);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_takeover_is_needed_only_if_the_survivors_cannot_serve, NULL};
-    Suite *suite = suite_create("tool_survivors");
-    (void)suite_case(suite, "survivors", tests);
-    return suite_run(suite);
+    return run_tests();
 }

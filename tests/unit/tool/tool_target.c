@@ -36,7 +36,7 @@ static void enter_root_directory(void)
     ck_assert_int_eq(chdir("/"), 0);
 }
 
-START_TEST(every_command_accepts_an_ordinary_destination)
+TEST(every_command_accepts_an_ordinary_destination)
 {
     static const char *const destinations[] = {
         "docs/b",          "/", "/-", "docs/12:30", "sha256:abc", "/host:3000/a", "/not-local/",
@@ -45,16 +45,14 @@ START_TEST(every_command_accepts_an_ordinary_destination)
     FOR_EACH (typed, destinations)
         expect_in_every_command("docs/a", *typed, TARGET_FINE);
 }
-END_TEST
 
-START_TEST(a_destination_that_resembles_its_source_is_not_mistaken_for_a_local_path)
+TEST(a_destination_that_resembles_its_source_is_not_mistaken_for_a_local_path)
 {
     expect_in_every_command("/usr/lib", "/usr/lib/", TARGET_FINE);
     expect_in_every_command("a.txt", "b.txt", TARGET_FINE);
 }
-END_TEST
 
-START_TEST(every_command_finds_these_faults)
+TEST(every_command_finds_these_faults)
 {
     static const struct {
         const char *typed;
@@ -73,9 +71,8 @@ START_TEST(every_command_finds_these_faults)
     FOR_EACH (row, rows)
         expect_in_every_command("docs/a", row->typed, row->fault);
 }
-END_TEST
 
-START_TEST(a_put_to_one_key_only_warns_of_what_the_other_commands_refuse)
+TEST(a_put_to_one_key_only_warns_of_what_the_other_commands_refuse)
 {
     static const struct {
         const char *typed;
@@ -93,10 +90,9 @@ START_TEST(a_put_to_one_key_only_warns_of_what_the_other_commands_refuse)
         expect_fault(TARGET_COPY, "docs/a", row->typed, row->refusal);
     }
 }
-END_TEST
 
 /* Users of rsync and cp may expect `sync` and `cp` to write local files. */
-START_TEST(only_sync_and_cp_warn_of_a_path_that_looks_local)
+TEST(only_sync_and_cp_warn_of_a_path_that_looks_local)
 {
     static const struct {
         const char *typed;
@@ -115,18 +111,8 @@ START_TEST(only_sync_and_cp_warn_of_a_path_that_looks_local)
         expect_fault(TARGET_COPY, "docs/a", row->typed, row->in_cp);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        every_command_accepts_an_ordinary_destination,
-        a_destination_that_resembles_its_source_is_not_mistaken_for_a_local_path,
-        every_command_finds_these_faults,
-        a_put_to_one_key_only_warns_of_what_the_other_commands_refuse,
-        only_sync_and_cp_warn_of_a_path_that_looks_local,
-        NULL};
-    Suite *suite = suite_create("tool_target");
-    tcase_add_checked_fixture(suite_case(suite, "target", tests), enter_root_directory, NULL);
-    return suite_run(suite);
+    return run_tests_with_fixture(enter_root_directory, NULL);
 }

@@ -56,7 +56,7 @@ static void *send_first_piece(void *result)
     return NULL;
 }
 
-START_TEST(an_abandoned_upload_is_aborted)
+TEST(an_abandoned_upload_is_aborted)
 {
     struct upload *upload = begin_upload("id", TWO_PIECES);
 
@@ -76,9 +76,8 @@ START_TEST(an_abandoned_upload_is_aborted)
 
     end_with_http_status(upload, 502);
 }
-END_TEST
 
-START_TEST(a_result_that_nobody_collects_frees_its_slot)
+TEST(a_result_that_nobody_collects_frees_its_slot)
 {
     char ids[UPLOADS_MAX][2] = {{0}}; /* "a", "b", and so on. */
     struct upload *last = NULL;
@@ -93,9 +92,8 @@ START_TEST(a_result_that_nobody_collects_frees_its_slot)
 
     ck_assert_ptr_nonnull(upload_begin(uploads, "id", TWO_PIECES));
 }
-END_TEST
 
-START_TEST(the_id_of_an_upload_in_progress_is_taken)
+TEST(the_id_of_an_upload_in_progress_is_taken)
 {
     struct upload *upload = begin_upload("id", EMPTY);
 
@@ -104,9 +102,8 @@ START_TEST(the_id_of_an_upload_in_progress_is_taken)
 
     end_with_http_status(upload, 503);
 }
-END_TEST
 
-START_TEST(only_a_stored_upload_is_remembered)
+TEST(only_a_stored_upload_is_remembered)
 {
     /* A failed upload is forgotten, so its ID can be used again. */
     struct upload *failed = begin_upload("id", EMPTY);
@@ -120,14 +117,8 @@ START_TEST(only_a_stored_upload_is_remembered)
     ck_assert_int_eq(uploads_state(uploads, ""), UPLOAD_UNKNOWN);
     ck_assert_ptr_null(upload_begin(uploads, "id", EMPTY));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_abandoned_upload_is_aborted, a_result_that_nobody_collects_frees_its_slot,
-        the_id_of_an_upload_in_progress_is_taken, only_a_stored_upload_is_remembered, NULL};
-    Suite *suite = suite_create("tool_uploads");
-    tcase_add_checked_fixture(suite_case(suite, "uploads", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

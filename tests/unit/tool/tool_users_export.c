@@ -15,7 +15,7 @@ static unsigned random_below(size_t limit)
 /* The export is a ZIP archive. Each line becomes one of its files: the policies, users, groups and
  * service accounts, and then the policy mappings of users, groups and STS users. check_archive()
  * returns whether the archive is accepted, and appends its content in a canonical form. */
-START_TEST(corruption_is_refused_or_changes_nothing)
+TEST(corruption_is_refused_or_changes_nothing)
 {
     SCOPED_BUF archive = BUF_INIT;
     pack_lines(&archive, "{\"p\":{\"Statement\":[{\"Effect\":\"Deny\"}]}}\n"
@@ -39,7 +39,6 @@ START_TEST(corruption_is_refused_or_changes_nothing)
         archive.data[offset] = original;
     }
 }
-END_TEST
 
 /* Writes a policy with actions in any order and with repetitions, and returns their set as a bit
  * mask. It may add a statement for kms: actions, which the comparison must ignore. */
@@ -70,7 +69,7 @@ static unsigned write_random_policy(struct buf *text)
     return set;
 }
 
-START_TEST(policies_are_equal_if_their_actions_are)
+TEST(policies_are_equal_if_their_actions_are)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         SCOPED_BUF first = BUF_INIT;
@@ -83,33 +82,23 @@ START_TEST(policies_are_equal_if_their_actions_are)
         ck_assert_int_eq(are_equal, first_actions == second_actions);
     }
 }
-END_TEST
 
-START_TEST(the_same_value_under_another_name_differs)
+TEST(the_same_value_under_another_name_differs)
 {
     ck_assert(!users_canonical_equal("{\"Action\":\"s3:*\"}", "{\"NotAction\":\"s3:*\"}"));
 }
-END_TEST
 
-START_TEST(the_same_digits_in_other_items_differ)
+TEST(the_same_digits_in_other_items_differ)
 {
     ck_assert(!users_canonical_equal("[1,23]", "[12,3]"));
 }
-END_TEST
 
-START_TEST(invalid_json_does_not_equal_itself)
+TEST(invalid_json_does_not_equal_itself)
 {
     ck_assert(!users_canonical_equal("", ""));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        corruption_is_refused_or_changes_nothing,  policies_are_equal_if_their_actions_are,
-        the_same_value_under_another_name_differs, the_same_digits_in_other_items_differ,
-        invalid_json_does_not_equal_itself,        NULL};
-    Suite *suite = suite_create("tool_users_export");
-    suite_case(suite, "users_export", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -26,7 +26,7 @@ static void expect_choice(struct listed_volume volumes[2], const char *typed,
     volume_choice_free(&choice);
 }
 
-START_TEST(an_address_names_the_volume_that_is_not_foreign_in_either_order)
+TEST(an_address_names_the_volume_that_is_not_foreign_in_either_order)
 {
     struct listed_volume running_first[] = {running, foreign};
     expect_choice(running_first, SHARED_ADDRESS, &running_first[0], running.name);
@@ -34,30 +34,22 @@ START_TEST(an_address_names_the_volume_that_is_not_foreign_in_either_order)
     struct listed_volume running_last[] = {foreign, running};
     expect_choice(running_last, SHARED_ADDRESS, &running_last[1], running.name);
 }
-END_TEST
 
-START_TEST(a_disk_after_the_address_is_appended_to_the_name)
+TEST(a_disk_after_the_address_is_appended_to_the_name)
 {
     struct listed_volume volumes[] = {running, foreign};
     expect_choice(volumes, SHARED_ADDRESS "/sv01", &volumes[0], "a:3001/sv01");
 }
-END_TEST
 
-START_TEST(a_name_takes_priority_over_an_address)
+TEST(a_name_takes_priority_over_an_address)
 {
     const struct listed_volume named_like_the_address = {
         .name = SHARED_ADDRESS, .address = SHARED_ADDRESS, .now.state = VOLUME_FOREIGN};
     struct listed_volume volumes[] = {running, named_like_the_address};
     expect_choice(volumes, SHARED_ADDRESS, &volumes[1], named_like_the_address.name);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_address_names_the_volume_that_is_not_foreign_in_either_order,
-                                  a_disk_after_the_address_is_appended_to_the_name,
-                                  a_name_takes_priority_over_an_address, NULL};
-    Suite *suite = suite_create("tool_volume_choice");
-    (void)suite_case(suite, "volume_choice", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -57,7 +57,7 @@ static void expect_entry(zip_t *archive, const char *name, const char *expected)
 /* `pattern` is the expected name in the archive, as a pattern of fnmatch(). In an unsafe component,
  * '_' replaces each offending byte, and a checksum and '~' are put in front. The checksum of an
  * empty component is 00000000. A final slash makes a directory only if the object `is_empty`. */
-START_TEST(names_stay_in_their_folder)
+TEST(names_stay_in_their_folder)
 {
     static const struct {
         const char *name, *path, *pattern;
@@ -84,9 +84,8 @@ START_TEST(names_stay_in_their_folder)
                       safe_name.data);
     }
 }
-END_TEST
 
-START_TEST(many_entries_take_bounded_memory)
+TEST(many_entries_take_bounded_memory)
 {
     enum {
         ENTRIES = 70000, /* This exceeds 65,535, which is the limit without ZIP64. */
@@ -107,7 +106,6 @@ START_TEST(many_entries_take_bounded_memory)
     expect_entry(archive, name, /* expected */ name); /* This is the last entry. */
     zip_discard(archive);
 }
-END_TEST
 
 /* Writes only the first MiB of the entry. The rest is a hole in the file, which the writer is told
  * that it has sent. */
@@ -121,7 +119,7 @@ static void add_sparse_entry(struct zip_writer *zip, const char *name, uint64_t 
     ck_assert(zip_writer_end(zip));
 }
 
-START_TEST(sizes_and_offsets_may_exceed_32_bits)
+TEST(sizes_and_offsets_may_exceed_32_bits)
 {
     static const uint64_t sizes[] = {UINT32_MAX - 1, UINT32_MAX, 5ULL << 30};
 
@@ -139,9 +137,8 @@ START_TEST(sizes_and_offsets_may_exceed_32_bits)
         zip_discard(archive);
     }
 }
-END_TEST
 
-START_TEST(an_entry_that_is_shorter_than_announced_fails_with_a_reason)
+TEST(an_entry_that_is_shorter_than_announced_fails_with_a_reason)
 {
     struct zip_writer zip = {0};
     begin_entry(&zip, "a", /* size */ 2);
@@ -152,15 +149,8 @@ START_TEST(an_entry_that_is_shorter_than_announced_fails_with_a_reason)
     ck_assert_uint_gt(zip.why.len, 0);
     zip_writer_free(&zip);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {names_stay_in_their_folder, many_entries_take_bounded_memory,
-                                  sizes_and_offsets_may_exceed_32_bits,
-                                  an_entry_that_is_shorter_than_announced_fails_with_a_reason,
-                                  NULL};
-    Suite *suite = suite_create("tool_zip_writer");
-    (void)suite_case(suite, "writer", tests);
-    return suite_run(suite);
+    return run_tests();
 }

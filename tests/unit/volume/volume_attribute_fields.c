@@ -72,7 +72,7 @@ static void check_size(const char *md5, uint64_t size, bool has_epoch)
         ck_assert(!compact_attribute_format(text, md5, size, has_epoch));
 }
 
-START_TEST(an_attribute_within_the_size_limit_fits_the_inode_and_is_read_back)
+TEST(an_attribute_within_the_size_limit_fits_the_inode_and_is_read_back)
 {
     unsigned seed = 1;
     char md5[MD5_HEX + 1];
@@ -89,7 +89,6 @@ START_TEST(an_attribute_within_the_size_limit_fits_the_inode_and_is_read_back)
         check_size(md5, size, WITH_EPOCH);
     }
 }
-END_TEST
 
 /* A size above INT64_MAX makes the attribute malformed. Such a creation time only becomes unknown.
  */
@@ -107,7 +106,7 @@ static void check_numbers(const char *md5, uint64_t size, uint64_t created, cons
     ck_assert_uint_eq(got.created, created > INT64_MAX ? 0 : created);
 }
 
-START_TEST(numbers_above_int64_are_rejected_and_more_fields_are_ignored)
+TEST(numbers_above_int64_are_rejected_and_more_fields_are_ignored)
 {
     unsigned seed = 2;
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -120,7 +119,6 @@ START_TEST(numbers_above_int64_are_rejected_and_more_fields_are_ignored)
         check_numbers(md5, size, created, " 7 more");
     }
 }
-END_TEST
 
 /* Writes a valid text form, with a random MD5 and size, and with or without an epoch. */
 static void random_text(unsigned *seed, char text[COMPACT_ATTRIBUTE_SIZE])
@@ -133,7 +131,7 @@ static void random_text(unsigned *seed, char text[COMPACT_ATTRIBUTE_SIZE])
 }
 
 /* A bad MD5 or size makes the attribute malformed. A bad creation time only becomes unknown. */
-START_TEST(an_invalid_character_is_never_accepted)
+TEST(an_invalid_character_is_never_accepted)
 {
     static const char invalid[] = "gG-+.,/:@`\t\r\n\x10\x7f\x80\xff";
     unsigned seed = 3;
@@ -151,9 +149,8 @@ START_TEST(an_invalid_character_is_never_accepted)
             ck_assert_msg(got.created == 0, "%s", text);
     }
 }
-END_TEST
 
-START_TEST(a_truncated_text_is_malformed_unless_its_size_has_begun)
+TEST(a_truncated_text_is_malformed_unless_its_size_has_begun)
 {
     enum { SIZE_OFFSET = MD5_HEX + 1 };
     unsigned seed = 3;
@@ -168,7 +165,6 @@ START_TEST(a_truncated_text_is_malformed_unless_its_size_has_begun)
         ck_assert_msg(got.malformed == (len <= SIZE_OFFSET), "%s", text);
     }
 }
-END_TEST
 
 #define TEXT  "5d41402abc4b2a76b9719d911017c592 4096 1798421472307"
 #define CRC32 "Larder-Checksum: CRC32 y/Q5Jg==\n"
@@ -176,7 +172,7 @@ END_TEST
 /* These bytes are on disks, so they must never change. They are a zero, the algorithm (1 for
  * CRC32), the MD5 in 16 bytes, the size in 3, the creation time in 6, the checksum in 4, and the
  * Content-Type. Numbers are big-endian. */
-START_TEST(the_layout_of_the_packed_form_is_fixed)
+TEST(the_layout_of_the_packed_form_is_fixed)
 {
     static const char expected[] =
         "\0\1\x5d\x41\x40\x2a\xbc\x4b\x2a\x76\xb9\x71\x9d\x91\x10\x17\xc5"
@@ -185,7 +181,6 @@ START_TEST(the_layout_of_the_packed_form_is_fixed)
     ck_assert_uint_eq(compact_attribute_pack(value, TEXT, "text/css", CRC32), sizeof expected - 1);
     ck_assert_mem_eq(value, expected, sizeof expected - 1);
 }
-END_TEST
 
 static const struct algorithm {
     const char *header;
@@ -201,7 +196,7 @@ static const struct algorithm {
      .type_max = 1},
 };
 
-START_TEST(every_checksum_is_packed_with_any_type_that_fits)
+LOOP_TEST(every_checksum_is_packed_with_any_type_that_fits, ROW_COUNT(algorithms))
 {
     enum { ALGORITHM_BITS = 127 }; /* The top bit of the second byte is for the epoch. */
     const struct algorithm *algorithm = &algorithms[_i];
@@ -242,10 +237,9 @@ START_TEST(every_checksum_is_packed_with_any_type_that_fits)
         ck_assert_str_eq(got.headers, "");
     }
 }
-END_TEST
 
 /* The headers must be exactly one checksum of the complete object, in its canonical spelling. */
-START_TEST(other_headers_are_not_packed)
+TEST(other_headers_are_not_packed)
 {
     static const struct {
         const char *name, *headers;
@@ -267,31 +261,16 @@ START_TEST(other_headers_are_not_packed)
         ck_row(compact_attribute_pack(value, TEXT, /* type */ "", row->headers) == 0);
     }
 }
-END_TEST
 
-START_TEST(a_creation_time_above_48_bits_is_not_packed)
+TEST(a_creation_time_above_48_bits_is_not_packed)
 {
     const char *text = MD5_OF_EMPTY " 0 281474976710656"; /* The time is 2^48. */
     char value[COMPACT_INODE_MAX];
 
     ck_assert_uint_eq(compact_attribute_pack(value, text, /* type */ "", CRC32), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        an_attribute_within_the_size_limit_fits_the_inode_and_is_read_back,
-        numbers_above_int64_are_rejected_and_more_fields_are_ignored,
-        an_invalid_character_is_never_accepted,
-        a_truncated_text_is_malformed_unless_its_size_has_begun,
-        the_layout_of_the_packed_form_is_fixed,
-        other_headers_are_not_packed,
-        a_creation_time_above_48_bits_is_not_packed,
-        NULL};
-    Suite *suite = suite_create("volume_attribute_fields");
-    TCase *tcase = suite_case(suite, "compact", tests);
-    tcase_add_loop_test(tcase, every_checksum_is_packed_with_any_type_that_fits, 0,
-                        ROW_COUNT(algorithms));
-    return suite_run(suite);
+    return run_tests();
 }

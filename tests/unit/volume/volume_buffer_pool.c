@@ -61,7 +61,7 @@ static void take_and_give_back(void)
     give_back(buffer);
 }
 
-START_TEST(the_last_returned_buffer_is_reused_first)
+TEST(the_last_returned_buffer_is_reused_first)
 {
     char *first = take();
     char *second = take();
@@ -76,10 +76,9 @@ START_TEST(the_last_returned_buffer_is_reused_first)
     give_back(first);
     give_back(second);
 }
-END_TEST
 
 /* Further buffers are freed, which the sanitizer's leak check confirms. */
-START_TEST(at_most_kept_max_buffers_are_kept)
+TEST(at_most_kept_max_buffers_are_kept)
 {
     enum { SURPLUS = 2, TAKEN = KEPT_MAX + SURPLUS };
     char *buffers[TAKEN];
@@ -102,7 +101,6 @@ START_TEST(at_most_kept_max_buffers_are_kept)
     for (int i = SURPLUS; i < TAKEN; i++)
         give_back(buffers[i]);
 }
-END_TEST
 
 /* Counts the kept buffers by taking buffers until one is allocated, and then gives them all
  * back. */
@@ -123,7 +121,7 @@ static unsigned count_kept(void)
 }
 
 /* While slow clients hold many buffers, a returned buffer is freed and not reused. */
-START_TEST(no_buffer_is_kept_while_many_are_in_use)
+TEST(no_buffer_is_kept_while_many_are_in_use)
 {
     char *slow[KEPT_MAX];
     for (int i = 0; i < KEPT_MAX; i++)
@@ -139,9 +137,8 @@ START_TEST(no_buffer_is_kept_while_many_are_in_use)
         give_back(slow[i]);
     ck_assert_uint_eq(count_kept(), KEPT_MAX);
 }
-END_TEST
 
-START_TEST(shrinking_frees_the_buffers_that_were_not_needed)
+TEST(shrinking_frees_the_buffers_that_were_not_needed)
 {
     char *buffers[KEPT_MAX];
     for (int i = 0; i < KEPT_MAX; i++)
@@ -162,9 +159,8 @@ START_TEST(shrinking_frees_the_buffers_that_were_not_needed)
     give_back(buffers[KEPT_MAX - 1]);
     ck_assert_uint_eq(count_kept(), 2);
 }
-END_TEST
 
-START_TEST(two_shrinks_empty_an_idle_pool)
+TEST(two_shrinks_empty_an_idle_pool)
 {
     take_and_give_back();
     ck_assert_uint_eq(count_kept(), 1);
@@ -172,10 +168,9 @@ START_TEST(two_shrinks_empty_an_idle_pool)
     buffer_pool_shrink(buffer_pool);
     ck_assert_uint_eq(count_kept(), 0);
 }
-END_TEST
 
 /* Buffers of all sizes share one limit, and a request that exceeds it is refused at once. */
-START_TEST(a_request_beyond_the_limit_is_refused)
+TEST(a_request_beyond_the_limit_is_refused)
 {
     enum { ODD_BUFFERS = 9, ODD_SIZE = BYTES - 1, LEFT = LIMIT - BYTES - ODD_BUFFERS * ODD_SIZE };
     char *full = take();
@@ -206,7 +201,6 @@ START_TEST(a_request_beyond_the_limit_is_refused)
     for (int i = 0; i < ODD_BUFFERS; i++)
         give_back(replacements[i]);
 }
-END_TEST
 
 /* Writes this thread's mark into each buffer, and checks that it stays. Returns a complaint, or
  * NULL. */
@@ -228,7 +222,7 @@ static void *use_buffers_repeatedly(void *arg)
     return NULL;
 }
 
-START_TEST(threads_never_share_a_buffer)
+TEST(threads_never_share_a_buffer)
 {
     enum { THREADS = 4 };
     static char marks[] = "abcd";
@@ -241,19 +235,8 @@ START_TEST(threads_never_share_a_buffer)
         ck_assert_ptr_null(complaint);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_last_returned_buffer_is_reused_first,
-                                  at_most_kept_max_buffers_are_kept,
-                                  no_buffer_is_kept_while_many_are_in_use,
-                                  shrinking_frees_the_buffers_that_were_not_needed,
-                                  two_shrinks_empty_an_idle_pool,
-                                  a_request_beyond_the_limit_is_refused,
-                                  threads_never_share_a_buffer,
-                                  NULL};
-    Suite *suite = suite_create("volume_buffer_pool");
-    tcase_add_checked_fixture(suite_case(suite, "spares", tests), set_up, tear_down);
-    return suite_run(suite);
+    return run_tests_with_fixture(set_up, tear_down);
 }

@@ -76,7 +76,7 @@ static bool block_is_good(const char *encoded, size_t size, size_t block)
            checksums_block_matches(page, block, object + start, len);
 }
 
-START_TEST(the_encoding_ends_with_the_trailer)
+LOOP_TEST(the_encoding_ends_with_the_trailer, RUNS)
 {
     size_t size = make_random_object(_i);
 
@@ -90,9 +90,8 @@ START_TEST(the_encoding_ends_with_the_trailer)
     ck_assert_str_eq(encoded->data + pages_len, trailer);
     checksums_free(sums);
 }
-END_TEST
 
-START_TEST(the_encoding_does_not_depend_on_the_size_of_the_pieces)
+LOOP_TEST(the_encoding_does_not_depend_on_the_size_of_the_pieces, RUNS)
 {
     size_t size = make_random_object(_i);
 
@@ -106,9 +105,8 @@ START_TEST(the_encoding_does_not_depend_on_the_size_of_the_pieces)
     checksums_free(from_large_pieces);
     checksums_free(from_small_pieces);
 }
-END_TEST
 
-START_TEST(a_flipped_bit_in_the_object_fails_only_its_own_block)
+LOOP_TEST(a_flipped_bit_in_the_object_fails_only_its_own_block, RUNS)
 {
     size_t size = make_random_object(_i);
     struct checksums *sums = compute(size, LARGEST);
@@ -120,9 +118,8 @@ START_TEST(a_flipped_bit_in_the_object_fails_only_its_own_block)
         ck_assert_int_eq(block_is_good(encoded, size, block), block != corrupt_block);
     checksums_free(sums);
 }
-END_TEST
 
-START_TEST(a_page_is_corrupt_under_another_number)
+LOOP_TEST(a_page_is_corrupt_under_another_number, RUNS)
 {
     size_t size = make_random_object(_i);
     struct checksums *sums = compute(size, LARGEST);
@@ -133,9 +130,8 @@ START_TEST(a_page_is_corrupt_under_another_number)
     ck_assert(!checksums_page_is_intact(page, number + 1));
     checksums_free(sums);
 }
-END_TEST
 
-START_TEST(a_page_with_a_flipped_bit_is_corrupt)
+LOOP_TEST(a_page_with_a_flipped_bit_is_corrupt, RUNS)
 {
     size_t size = make_random_object(_i);
     struct checksums *sums = compute(size, LARGEST);
@@ -147,27 +143,15 @@ START_TEST(a_page_with_a_flipped_bit_is_corrupt)
     ck_assert(!checksums_page_is_intact(pages + number * CHECKSUM_PAGE, number));
     checksums_free(sums);
 }
-END_TEST
 
 /* A crash can leave zeros in a file that was never synced. */
-START_TEST(a_page_of_zeros_is_corrupt)
+TEST(a_page_of_zeros_is_corrupt)
 {
     static const char zeros[CHECKSUM_PAGE];
     ck_assert(!checksums_page_is_intact(zeros, 0));
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_checksums");
-    TCase *tcase = tcase_create("checksums");
-    tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, the_encoding_ends_with_the_trailer, 0, RUNS);
-    tcase_add_loop_test(tcase, the_encoding_does_not_depend_on_the_size_of_the_pieces, 0, RUNS);
-    tcase_add_loop_test(tcase, a_flipped_bit_in_the_object_fails_only_its_own_block, 0, RUNS);
-    tcase_add_loop_test(tcase, a_page_is_corrupt_under_another_number, 0, RUNS);
-    tcase_add_loop_test(tcase, a_page_with_a_flipped_bit_is_corrupt, 0, RUNS);
-    tcase_add_test(tcase, a_page_of_zeros_is_corrupt);
-    suite_add_tcase(suite, tcase);
-    return suite_run(suite);
+    return run_tests();
 }

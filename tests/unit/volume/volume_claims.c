@@ -143,7 +143,7 @@ static enum status claim_if_empty(unsigned subvolume)
     return owners_claim(all, subvolume, &request, why);
 }
 
-START_TEST(an_epoch_can_write_only_after_its_claim)
+TEST(an_epoch_can_write_only_after_its_claim)
 {
     ck_assert_int_eq(put_by("early", &first), ST_NOT_LEADER);
 
@@ -153,9 +153,8 @@ START_TEST(an_epoch_can_write_only_after_its_claim)
     ck_assert_int_eq(put_by("a", &first), ST_OK);
     ck_assert(!exists("sv00/early"));
 }
-END_TEST
 
-START_TEST(only_its_owner_changes_a_disk)
+TEST(only_its_owner_changes_a_disk)
 {
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &first), ST_OK);
@@ -172,10 +171,9 @@ START_TEST(only_its_owner_changes_a_disk)
 
     ck_assert_int_eq(delete_by("a", &first), ST_OK);
 }
-END_TEST
 
 /* Plain curl and minikeyvalue write without an epoch. */
-START_TEST(a_request_without_an_epoch_cannot_change_an_owners_file)
+TEST(a_request_without_an_epoch_cannot_change_an_owners_file)
 {
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("owned", &first), ST_OK);
@@ -195,9 +193,8 @@ START_TEST(a_request_without_an_epoch_cannot_change_an_owners_file)
     ck_assert_int_eq(put_by("late", &first), ST_NOT_LEADER); /* That epoch is over. */
     ck_assert_int_eq(delete_by("owned", &nobody), ST_OK);
 }
-END_TEST
 
-START_TEST(an_active_owner_keeps_its_disk)
+TEST(an_active_owner_keeps_its_disk)
 {
     struct epoch seen = first;
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
@@ -219,10 +216,9 @@ START_TEST(an_active_owner_keeps_its_disk)
     ck_assert_int_eq(put_by("a", &first), ST_NOT_LEADER);
     ck_assert_int_eq(put_by("a", &second), ST_OK);
 }
-END_TEST
 
 /* A claim is refused if its sender saw the owner before that owner's last change. */
-START_TEST(a_claim_must_name_the_owners_last_change)
+TEST(a_claim_must_name_the_owners_last_change)
 {
     struct epoch later = first;
     later.number++;
@@ -233,9 +229,8 @@ START_TEST(a_claim_must_name_the_owners_last_change)
     ck_assert_int_eq(claim(&second, &first), ST_CONFLICT);
     ck_assert_int_eq(claim(&second, &later), ST_OK);
 }
-END_TEST
 
-START_TEST(a_claim_for_an_empty_disk_fails_if_it_has_objects)
+TEST(a_claim_for_an_empty_disk_fails_if_it_has_objects)
 {
     ck_assert_int_eq(put_by("aa/bb/loose", &nobody), ST_OK);
     ck_assert_int_eq(claim_if_empty(SV00), ST_CONFLICT);
@@ -245,7 +240,6 @@ START_TEST(a_claim_for_an_empty_disk_fails_if_it_has_objects)
     ck_assert_int_eq(delete_by("aa/bb/loose", &nobody), ST_OK);
     ck_assert_int_eq(claim_if_empty(SV00), ST_OK);
 }
-END_TEST
 
 /* Claims the whole volume, if it is empty, while the directory `locked` is unreadable. */
 static enum status claim_with_unreadable(const char *locked)
@@ -269,16 +263,15 @@ static enum status claim_with_unreadable(const char *locked)
 
 /* An unreadable directory may hold objects, so the volume does not count as empty. The exception is
  * lost+found. */
-START_TEST(an_unreadable_directory_keeps_a_volume_from_counting_as_empty)
+TEST(an_unreadable_directory_keeps_a_volume_from_counting_as_empty)
 {
     ck_assert_int_eq(claim_with_unreadable("sv01"), ST_CONFLICT);
     ck_assert_int_eq(claim_with_unreadable("sv00/aa"), ST_CONFLICT);
     ck_assert_int_eq(claim_with_unreadable("sv00/prefix"), ST_CONFLICT);
     ck_assert_int_eq(claim_with_unreadable("sv00/lost+found"), ST_OK);
 }
-END_TEST
 
-START_TEST(a_linked_subvolume_must_be_mounted_and_empty)
+TEST(a_linked_subvolume_must_be_mounted_and_empty)
 {
     /* The link's target is missing, as it is if the disk is not mounted. */
     char link[128];
@@ -296,7 +289,6 @@ START_TEST(a_linked_subvolume_must_be_mounted_and_empty)
     ck_assert_int_eq(unlink(file), 0);
     ck_assert_int_eq(claim_if_empty(WHOLE_VOLUME), ST_OK);
 }
-END_TEST
 
 /* --- Changes in progress --- */
 
@@ -310,7 +302,7 @@ static void *claim_for_second_epoch(void *arg UNUSED)
     return status ? why : NULL;
 }
 
-START_TEST(a_claim_waits_for_changes)
+TEST(a_claim_waits_for_changes)
 {
     /* The owner begins a change. */
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
@@ -337,11 +329,10 @@ START_TEST(a_claim_waits_for_changes)
     ck_assert_int_eq(store_begin_change(&where, root), ST_NOT_LEADER);
     (void)close(root);
 }
-END_TEST
 
 /* --- Disks that come and go, and restarts --- */
 
-START_TEST(a_restart_keeps_owner_and_number)
+TEST(a_restart_keeps_owner_and_number)
 {
     struct epoch later = first;
     later.number = 77;
@@ -363,10 +354,9 @@ START_TEST(a_restart_keeps_owner_and_number)
     ck_assert_int_eq(put_by("b", &later), ST_OK);
     claim_when_owner_is_inactive(&second, &later);
 }
-END_TEST
 
 /* The volume's owner also owns the subvolumes that a first object creates, but no others. */
-START_TEST(a_new_subvolume_inherits_the_volumes_owner)
+TEST(a_new_subvolume_inherits_the_volumes_owner)
 {
     struct owner_claim request = claim_for(&first, &nobody);
     memcpy(request.owner.location, "v1:1", sizeof "v1:1");
@@ -382,7 +372,6 @@ START_TEST(a_new_subvolume_inherits_the_volumes_owner)
     ck_assert_str_eq(owner_on_disk("sv01").epoch.id, first.id);
     ck_assert_str_eq(owner_on_disk("sv01").location, "v1:1/sv01");
 }
-END_TEST
 
 static void move(const char *from, const char *to)
 {
@@ -395,7 +384,7 @@ static void move(const char *from, const char *to)
 
 /* A copy of the disk, which has the same ID, is mounted in its place. The server must not apply the
  * first disk's owner to it. */
-START_TEST(another_disk_has_its_own_owner)
+TEST(another_disk_has_its_own_owner)
 {
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
     ck_assert_int_eq(put_by("a", &first), ST_OK);
@@ -427,9 +416,8 @@ START_TEST(another_disk_has_its_own_owner)
     ck_assert_str_eq(owner_of(SV00).store, STORE);
     ck_assert_int_eq(put_by("b", &first), ST_OK);
 }
-END_TEST
 
-START_TEST(a_release_without_a_store_removes_the_owner)
+TEST(a_release_without_a_store_removes_the_owner)
 {
     ck_assert_int_eq(claim(&first, &nobody), ST_OK);
 
@@ -440,26 +428,8 @@ START_TEST(a_release_without_a_store_removes_the_owner)
     ck_assert(!exists("sv00/.larder/owner"));
     ck_assert_int_eq(claim(&second, &nobody), ST_OK);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_epoch_can_write_only_after_its_claim,
-                                  only_its_owner_changes_a_disk,
-                                  a_request_without_an_epoch_cannot_change_an_owners_file,
-                                  an_active_owner_keeps_its_disk,
-                                  a_claim_must_name_the_owners_last_change,
-                                  a_claim_for_an_empty_disk_fails_if_it_has_objects,
-                                  an_unreadable_directory_keeps_a_volume_from_counting_as_empty,
-                                  a_linked_subvolume_must_be_mounted_and_empty,
-                                  a_claim_waits_for_changes,
-                                  a_restart_keeps_owner_and_number,
-                                  a_new_subvolume_inherits_the_volumes_owner,
-                                  another_disk_has_its_own_owner,
-                                  a_release_without_a_store_removes_the_owner,
-                                  NULL};
-    Suite *suite = suite_create("volume_claims");
-    tcase_add_checked_fixture(suite_case(suite, "owner", tests), start_with_empty_sv00,
-                              stop_and_remove);
-    return suite_run(suite);
+    return run_tests_with_fixture(start_with_empty_sv00, stop_and_remove);
 }

@@ -56,7 +56,7 @@ static size_t count_temp_files(void)
     return count;
 }
 
-START_TEST(a_deposit_expires_unless_it_is_being_adopted)
+TEST(a_deposit_expires_unless_it_is_being_adopted)
 {
     enum { ABANDONED, ADOPTED, ALSO_ABANDONED }; /* The numbers of the three deposits. */
     struct deposits *deposits = deposits_new();
@@ -86,9 +86,8 @@ START_TEST(a_deposit_expires_unless_it_is_being_adopted)
     ck_assert_uint_eq(deposits_count(deposits).expired, 2);
     deposits_free(deposits);
 }
-END_TEST
 
-START_TEST(the_number_of_deposits_is_limited)
+TEST(the_number_of_deposits_is_limited)
 {
     /* Each deposit keeps files open, so the usual limit on descriptors is too low. */
     struct rlimit files;
@@ -110,13 +109,8 @@ START_TEST(the_number_of_deposits_is_limited)
     deposits_free(deposits);
     ck_assert_uint_eq(count_temp_files(), 0);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_deposits");
-    dir_case(suite, "deposits",
-             (const TTest *const[]){a_deposit_expires_unless_it_is_being_adopted,
-                                    the_number_of_deposits_is_limited, NULL});
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

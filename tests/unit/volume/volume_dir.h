@@ -14,6 +14,7 @@
 #include "tests/unit/suite.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
+#include "volume/disk/owner.h"
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/objects/store.h"
@@ -83,6 +84,22 @@ static inline void teardown(void)
 static inline struct store_op at(const char *file)
 {
     return (struct store_op){.disks = all, .subvolume = 1, .file = file, .request = "test"};
+}
+
+/* Gives sv00 an owner. Returns that owner's epoch, and sets `former` to another one. */
+static inline struct epoch claim_sv00(struct epoch *former)
+{
+    char why[OWNERS_WHY];
+    const struct epoch epoch = {.id = "0000000000000000000000000000000b", .number = 6};
+    const struct owner_claim claim = {.owner = {.store = "00000000000000000000000000000001",
+                                                .epoch = epoch,
+                                                .location = "v/sv00",
+                                                .master = "m:1"},
+                                      .epoch = epoch};
+    ck_assert_int_eq(owners_claim(all, 1, &claim, why), ST_OK);
+
+    *former = (struct epoch){.id = "0000000000000000000000000000000a", .number = 5};
+    return epoch;
 }
 
 static inline enum status put_at(const struct store_op *where, const char *text, const char *type)

@@ -38,7 +38,7 @@ static void remove_test_directory(void)
 }
 
 /* XFS shuts down between a rename and the fsync of its directory, so the rename is lost. */
-START_TEST(the_sync_of_a_directory_fails_after_a_shutdown)
+TEST(the_sync_of_a_directory_fails_after_a_shutdown)
 {
     ck_assert_ptr_nonnull(mkdtemp(dir));
     if (!mount_xfs()) {
@@ -71,7 +71,6 @@ START_TEST(the_sync_of_a_directory_fails_after_a_shutdown)
     ck_assert_int_eq(sync_after_shutdown, -1);
     ck_assert_int_eq(errno_after_shutdown, EIO);
 }
-END_TEST
 
 /* Makes cachestat(2) fail in this process, as it does before Linux 6.5. */
 static void remove_cachestat(void)
@@ -89,7 +88,7 @@ static void remove_cachestat(void)
 
 /* cached(fd, offset, length) returns 1 if the entire range is in the page cache. The byte that was
  * just written is there, but a hole that nobody has read is not. */
-START_TEST(cached_pages_are_found_without_cachestat)
+TEST(cached_pages_are_found_without_cachestat)
 {
     enum { SIZE = 1024 * 1024 };
     FILE *file = tmpfile();
@@ -103,13 +102,8 @@ START_TEST(cached_pages_are_found_without_cachestat)
     ck_assert_int_eq(disk_real.cached(fd, 0, SIZE), 0);
     (void)fclose(file);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_sync_of_a_directory_fails_after_a_shutdown,
-                                  cached_pages_are_found_without_cachestat, NULL};
-    Suite *suite = suite_create("volume_disk");
-    suite_case(suite, "disk", tests);
-    return suite_run(suite);
+    return run_tests();
 }

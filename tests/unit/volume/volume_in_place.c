@@ -16,18 +16,17 @@
 
 /* A part sets its upload's part size only if it has at least 5 MiB, and a whole number of MiB. Any
  * other part is probably the last, which may be shorter. */
-START_TEST(only_whole_mebibytes_set_the_size)
+TEST(only_whole_mebibytes_set_the_size)
 {
     ck_assert(in_place_sets_size(5 * MIB));
     ck_assert(!in_place_sets_size(4 * MIB));
     ck_assert(!in_place_sets_size(8 * MIB + 4096));
 }
-END_TEST
 
 /* A part must be larger than 1 MiB, so that it has block checksums, and no larger than the part
  * size. Its place must end within 2 TiB. To avoid a huge hole, its number may be at most 64 plus
  * twice the number of parts that fit into `used`, the bytes that the shared file takes so far. */
-START_TEST(a_part_must_fit_its_place)
+TEST(a_part_must_fit_its_place)
 {
     static const struct {
         const char *name;
@@ -57,14 +56,13 @@ START_TEST(a_part_must_fit_its_place)
     FOR_EACH (row, rows)
         ck_row(in_place_fits(row->number, row->size, row->part_size, row->used) == row->fits);
 }
-END_TEST
 
 static char random_printable_character(unsigned *seed)
 {
     return (char)(' ' + rand_r(seed) % ('~' - ' ' + 1));
 }
 
-START_TEST(a_line_is_valid_only_if_it_is_complete)
+TEST(a_line_is_valid_only_if_it_is_complete)
 {
     unsigned seed = 1;
     for (int round = 0; round < 200; round++) {
@@ -85,22 +83,15 @@ START_TEST(a_line_is_valid_only_if_it_is_complete)
         ck_assert(!part_stub_parse(line, &stub));
     }
 }
-END_TEST
 
-START_TEST(a_place_counts_as_used_if_that_cannot_be_checked)
+TEST(a_place_counts_as_used_if_that_cannot_be_checked)
 {
     const int invalid_fd = -1;
     const unsigned part_number = 1;
     ck_assert(part_is_in_use(invalid_fd, part_number, PART_WRITING));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_whole_mebibytes_set_the_size, a_part_must_fit_its_place,
-                                  a_line_is_valid_only_if_it_is_complete,
-                                  a_place_counts_as_used_if_that_cannot_be_checked, NULL};
-    Suite *suite = suite_create("volume_in_place");
-    (void)suite_case(suite, "in_place", tests);
-    return suite_run(suite);
+    return run_tests();
 }

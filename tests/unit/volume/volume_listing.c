@@ -51,7 +51,7 @@ static void set_time(const char *file)
 }
 
 /* These are the exact bytes that nginx 1.22 sent for the same directory. */
-START_TEST(test_as_nginx)
+TEST(test_as_nginx)
 {
     write_file("sv00/d/f", "hello");
     write_file("sv00/d/a \"b\"\\", "");
@@ -71,16 +71,14 @@ START_TEST(test_as_nginx)
                     "\"mtime\":\"Wed, 21 Oct 2015 07:28:00 GMT\", \"size\":5 }\r\n"
                     "]");
 }
-END_TEST
 
-START_TEST(test_empty)
+TEST(test_empty)
 {
     write_file("sv00/e/.hidden", "x");
     check_list("e", "[\r\n]");
 }
-END_TEST
 
-START_TEST(test_missing)
+TEST(test_missing)
 {
     struct buf text = BUF_INIT;
     unsigned pieces;
@@ -89,9 +87,8 @@ START_TEST(test_missing)
     ck_assert_int_eq(list("file", LISTING_BASIC, &text, &pieces), ST_NOT_FOUND);
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(test_links)
+TEST(test_links)
 {
     char full[128];
     write_file("sv00/l/x", "x");
@@ -108,9 +105,8 @@ START_TEST(test_links)
     ck_assert_ptr_nonnull(strstr(buf_text(&text), "\"value\", \"type\":\"other\""));
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(test_meta)
+TEST(test_meta)
 {
     struct buf text = BUF_INIT;
     unsigned pieces;
@@ -140,10 +136,9 @@ START_TEST(test_meta)
     json_free(json);
     buf_free(&text);
 }
-END_TEST
 
 /* A number that JSON readers refuse would make the entire listing unreadable. */
-START_TEST(test_numbers_too_large)
+TEST(test_numbers_too_large)
 {
     static const char much[] = "10000000000000000000";
     struct buf text = BUF_INIT;
@@ -165,9 +160,8 @@ START_TEST(test_numbers_too_large)
     json_free(json);
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(test_many)
+TEST(test_many)
 {
     enum { MANY = 10000 }; /* This is more than one run of names. */
     char name[32];
@@ -196,7 +190,6 @@ START_TEST(test_many)
     json_free(json);
     buf_free(&text);
 }
-END_TEST
 
 /* Returns the entry with this name, or NULL. */
 static const struct json *entry_of(const struct json *list, const char *name)
@@ -220,7 +213,7 @@ static struct json *list_json(const char *file, enum listing_form form)
 }
 
 /* A listing includes one level of subdirectories, and no more. */
-START_TEST(test_below)
+TEST(test_below)
 {
     char full[128];
     ck_assert_int_eq(put("54/a9/one", "hello"), ST_OK);
@@ -250,11 +243,10 @@ START_TEST(test_below)
 
     json_free(json);
 }
-END_TEST
 
 /* Subdirectories are not included at a location's root, which may contain other disks, or without a
  * request for them. */
-START_TEST(test_nothing_below)
+TEST(test_nothing_below)
 {
     ck_assert_int_eq(put("54/a9/one", "hello"), ST_OK);
     struct json *root = list_json("", LISTING_BELOW);
@@ -266,10 +258,9 @@ START_TEST(test_nothing_below)
     ck_assert_ptr_null(json_member(entry_of(plain, "a9"), "below"));
     json_free(plain);
 }
-END_TEST
 
 /* Subdirectories are included until the response has 4,096 entries. Later ones are only named. */
-START_TEST(test_below_has_a_bound)
+TEST(test_below_has_a_bound)
 {
     enum { DIRECTORIES = 5, FILES = 1500 };
     char name[64];
@@ -291,7 +282,6 @@ START_TEST(test_below_has_a_bound)
     ck_assert_uint_lt(shown, 4096 + FILES);
     json_free(json);
 }
-END_TEST
 
 /* Appends the next piece of a listing. The names of its run have been read already. */
 static void next_piece(struct listing *listing, struct buf *text, bool *more)
@@ -302,7 +292,7 @@ static void next_piece(struct listing *listing, struct buf *text, bool *more)
     buf_free(&piece);
 }
 
-START_TEST(test_inode_order)
+TEST(test_inode_order)
 {
     enum { FILES = 50 };
     char name[128];
@@ -333,10 +323,9 @@ START_TEST(test_inode_order)
     json_free(json);
     buf_free(&text);
 }
-END_TEST
 
 /* The directory changes after its names were read, but before their entries are written. */
-START_TEST(test_changes_meanwhile)
+TEST(test_changes_meanwhile)
 {
     char name[64], full[128];
     struct buf text = BUF_INIT;
@@ -377,24 +366,8 @@ START_TEST(test_changes_meanwhile)
     json_free(json);
     buf_free(&text);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_as_nginx,
-                                  test_empty,
-                                  test_missing,
-                                  test_links,
-                                  test_meta,
-                                  test_numbers_too_large,
-                                  test_many,
-                                  test_below,
-                                  test_nothing_below,
-                                  test_below_has_a_bound,
-                                  test_inode_order,
-                                  test_changes_meanwhile,
-                                  NULL};
-    Suite *suite = suite_create("volume listing");
-    (void)dir_case(suite, "listing", tests);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

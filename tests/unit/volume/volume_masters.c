@@ -109,7 +109,7 @@ static void restart(const struct option_list *list)
 }
 
 /* Only the first sender is trusted, whatever a later sender does. */
-START_TEST(test_the_first_that_tells_the_name)
+TEST(test_the_first_that_tells_the_name)
 {
     ck_assert(!access_list_contains(masters, "10.0.0.1:4000"));
     access_list_trust_first(masters, "10.0.0.1:4000");
@@ -121,9 +121,8 @@ START_TEST(test_the_first_that_tells_the_name)
     access_list_trust_first(masters, "10.0.0.2:4000");
     ck_assert(!access_list_contains(masters, "10.0.0.2:4000"));
 }
-END_TEST
 
-START_TEST(test_only_those_of_the_list)
+TEST(test_only_those_of_the_list)
 {
     char first[] = "127.0.0.7:3000";
     char second[] = "[::1]:3000";
@@ -145,7 +144,6 @@ START_TEST(test_only_those_of_the_list)
     ck_assert(!access_list_resolve_peer(masters, "10.0.0.1:4000"));
     ck_assert(access_list_contains(masters, "127.0.0.7:1"));
 }
-END_TEST
 
 static void wait_until_it_may_look(void)
 {
@@ -157,7 +155,7 @@ static void wait_until_it_may_look(void)
 }
 
 /* A name has several addresses, and one of them changes. */
-START_TEST(test_names_are_resolved_again)
+TEST(test_names_are_resolved_again)
 {
     char name[] = "many:3000";
     char *items[] = {name};
@@ -187,10 +185,9 @@ START_TEST(test_names_are_resolved_again)
     ck_assert(
         access_list_contains(masters, "[fd00::1]:1")); /* A later lookup may return it again. */
 }
-END_TEST
 
 /* The name cannot be resolved when the server starts. */
-START_TEST(test_a_name_that_is_not_known_at_the_start)
+TEST(test_a_name_that_is_not_known_at_the_start)
 {
     char name[] = "many:3000";
     char *items[] = {name};
@@ -203,7 +200,6 @@ START_TEST(test_a_name_that_is_not_known_at_the_start)
     access_list_trust_first(masters, "10.0.0.1:1");
     ck_assert(access_list_contains(masters, "10.0.0.1:1"));
 }
-END_TEST
 
 /* --- Where readers are redirected --- */
 
@@ -215,7 +211,7 @@ static const char *living(void)
 
 /* A master's address is the source of its requests with the port that it states, unless it states a
  * host too. */
-START_TEST(test_a_master_says_where_it_is)
+TEST(test_a_master_says_where_it_is)
 {
     access_list_note_check(masters, "10.0.0.1:4000", ":3000"); /* This sender is not trusted yet. */
     ck_assert_ptr_null(living());
@@ -229,10 +225,9 @@ START_TEST(test_a_master_says_where_it_is)
     access_list_note_check(masters, "10.0.0.1:4000", "no port");
     ck_assert_str_eq(living(), "store.example:3000");
 }
-END_TEST
 
 /* Readers go to the first listed master that is active, spelled as the operator has listed it. */
-START_TEST(test_one_that_lives)
+TEST(test_one_that_lives)
 {
     char first[] = "127.0.0.7:3000";
     char second[] = "127.0.0.7:3001";
@@ -256,7 +251,6 @@ START_TEST(test_one_that_lives)
     }
     ck_assert_str_eq(living(), third);
 }
-END_TEST
 
 /* --- Messages for unknown peers and for operators --- */
 
@@ -270,7 +264,7 @@ static unsigned lines_with(FILE *captured, const char *text)
     return count;
 }
 
-START_TEST(test_strangers_are_told_what_to_do)
+TEST(test_strangers_are_told_what_to_do)
 {
     char advice[ACCESS_LIST_ADVICE];
     char peer[32];
@@ -303,16 +297,8 @@ START_TEST(test_strangers_are_told_what_to_do)
     (void)close(kept_stderr);
     (void)fclose(captured);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        test_the_first_that_tells_the_name, test_only_those_of_the_list,
-        test_names_are_resolved_again,      test_a_name_that_is_not_known_at_the_start,
-        test_a_master_says_where_it_is,     test_one_that_lives,
-        test_strangers_are_told_what_to_do, NULL};
-    Suite *suite = suite_create("volume masters");
-    tcase_add_checked_fixture(suite_case(suite, "masters", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

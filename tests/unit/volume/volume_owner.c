@@ -72,7 +72,7 @@ static void make_change_at_number(uint64_t number)
 }
 
 /* A claim whose response was lost is sent again, and the first attempt may arrive last. */
-START_TEST(a_repeated_claim_does_not_lower_the_number)
+TEST(a_repeated_claim_does_not_lower_the_number)
 {
     ck_assert_int_eq(claim(EPOCH, 5, no_owner), ST_OK);
     make_change_at_number(7);
@@ -83,11 +83,10 @@ START_TEST(a_repeated_claim_does_not_lower_the_number)
     restart();
     ck_assert_uint_eq(current_owner().epoch.number, 7);
 }
-END_TEST
 
 /* A release has the final sequence number, because a change may have followed the last health
  * check. */
-START_TEST(a_release_saves_its_number)
+TEST(a_release_saves_its_number)
 {
     ck_assert_int_eq(claim(EPOCH, 5, no_owner), ST_OK);
     release_at_number(9);
@@ -101,10 +100,9 @@ START_TEST(a_release_saves_its_number)
     ck_assert_int_eq(claim(NEXT_EPOCH, 10, epoch_of(EPOCH, 5)), ST_CONFLICT);
     ck_assert_int_eq(claim(NEXT_EPOCH, 10, epoch_of(EPOCH, 9)), ST_OK);
 }
-END_TEST
 
 /* An object's record has a later sequence number than the request that stored the object. */
-START_TEST(a_health_check_after_a_change_raises_the_number)
+TEST(a_health_check_after_a_change_raises_the_number)
 {
     ck_assert_int_eq(claim(EPOCH, 5, no_owner), ST_OK);
     make_change_at_number(7);
@@ -117,11 +115,10 @@ START_TEST(a_health_check_after_a_change_raises_the_number)
     restart();
     ck_assert_uint_eq(current_owner().epoch.number, 8);
 }
-END_TEST
 
 /* The numbers that follow a change are saved only for a while, so a claim must not forget when the
  * change was. */
-START_TEST(a_claim_keeps_the_time_of_the_last_change)
+TEST(a_claim_keeps_the_time_of_the_last_change)
 {
     const struct disk_owner *owners = subvolume_owner(subvolumes_find(all, OWN_DIRECTORY));
     ck_assert_int_eq(claim(EPOCH, 5, no_owner), ST_OK);
@@ -132,15 +129,8 @@ START_TEST(a_claim_keeps_the_time_of_the_last_change)
     ck_assert_int_eq(claim(EPOCH, 5, no_owner), ST_OK);
     ck_assert_uint_eq(owners->first->changed_ms, changed_ms);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_repeated_claim_does_not_lower_the_number,
-                                  a_release_saves_its_number,
-                                  a_health_check_after_a_change_raises_the_number,
-                                  a_claim_keeps_the_time_of_the_last_change, NULL};
-    Suite *suite = suite_create("volume_owner");
-    tcase_add_checked_fixture(suite_case(suite, "owner", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -87,16 +87,15 @@ static void check_every_set_of_k_fragments(struct code code)
             expect_set_gives_every_fragment(code, set);
 }
 
-START_TEST(any_k_fragments_give_every_fragment)
+TEST(any_k_fragments_give_every_fragment)
 {
     for (unsigned k = CODE_DATA_MIN; k <= CODE_DATA_MAX; k++)
         for (unsigned m = 1; m <= CODE_PARITY_MAX && m <= k; m++)
             check_every_set_of_k_fragments((struct code){.data = (uint8_t)k, .parity = (uint8_t)m});
 }
-END_TEST
 
 /* Data fragment d has a 1 at offset d, so a parity fragment begins with its row of the matrix. */
-START_TEST(the_matrix_is_fixed)
+TEST(the_matrix_is_fixed)
 {
     static const char *const rows[] = {"0101010101010101", "0102040810204080", "010410401d74cd13",
                                        "0108403acd262d75"};
@@ -116,9 +115,8 @@ START_TEST(the_matrix_is_fixed)
         ck_assert_str_eq(hex, rows[p]);
     }
 }
-END_TEST
 
-START_TEST(a_repeated_fragment_is_refused)
+TEST(a_repeated_fragment_is_refused)
 {
     const struct code code = {.data = 2, .parity = 1};
     const unsigned inputs[] = {3, 3};
@@ -127,14 +125,8 @@ START_TEST(a_repeated_fragment_is_refused)
 
     ck_assert(!parity_prepare(&parity, code, inputs, wanted));
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_parity");
-    (void)suite_case(suite, "parity",
-                     (const TTest *const[]){any_k_fragments_give_every_fragment,
-                                            the_matrix_is_fixed, a_repeated_fragment_is_refused,
-                                            NULL});
-    return suite_run(suite);
+    return run_tests();
 }

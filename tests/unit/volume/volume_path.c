@@ -15,7 +15,7 @@ static enum status parse(struct path *path, const char *raw)
     return path_parse(path, raw, strlen(raw));
 }
 
-START_TEST(test_good_paths)
+TEST(test_good_paths)
 {
     static const struct {
         const char *raw, *text, *file;
@@ -52,9 +52,8 @@ START_TEST(test_good_paths)
         ck_assert_int_eq(path.directory, cases[i].directory);
     }
 }
-END_TEST
 
-START_TEST(test_refused_paths)
+TEST(test_refused_paths)
 {
     static const char *const cases[] = {
         "",
@@ -86,9 +85,8 @@ START_TEST(test_refused_paths)
     raw[256] = 'n';
     ck_assert_int_eq(parse(&path, raw), ST_BAD_REQUEST);
 }
-END_TEST
 
-START_TEST(test_long_paths)
+TEST(test_long_paths)
 {
     char raw[PATH_LIMIT + 2];
     struct path path;
@@ -98,9 +96,8 @@ START_TEST(test_long_paths)
     ck_assert_uint_eq(path.len, PATH_LIMIT);
     ck_assert_int_eq(path_parse(&path, raw, PATH_LIMIT + 1), ST_URI_TOO_LONG);
 }
-END_TEST
 
-START_TEST(test_subvolume_names)
+TEST(test_subvolume_names)
 {
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         char name[PATH_SUBVOLUME_NAME];
@@ -108,9 +105,8 @@ START_TEST(test_subvolume_names)
         ck_assert_uint_eq(path_subvolume(name, strlen(name)), i);
     }
 }
-END_TEST
 
-START_TEST(test_keys)
+TEST(test_keys)
 {
     struct key key, found;
     struct path path;
@@ -130,13 +126,8 @@ START_TEST(test_keys)
     ck_assert_int_eq(parse(&path, "/"), ST_OK);
     ck_assert_int_eq(path_key(&path, &found, &prefix), ST_NOT_FOUND);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_good_paths,      test_refused_paths, test_long_paths,
-                                  test_subvolume_names, test_keys,          NULL};
-    Suite *suite = suite_create("volume path");
-    (void)suite_case(suite, "path", tests);
-    return suite_run(suite);
+    return run_tests();
 }

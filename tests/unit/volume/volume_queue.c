@@ -14,10 +14,12 @@
 
 #include <pthread.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/base/loop.h"
 #include "common/base/pool.h"
 #include "common/base/thread.h"
+#include "tests/unit/fake.h"
 #include "tests/unit/suite.h"
 
 enum {
@@ -68,6 +70,13 @@ static struct disk_queues *queues;
 
 /* --- What the queue calls --- */
 
+static _Atomic uint64_t now_ms = 1; /* This clock advances only if a test says so. */
+
+FAKE(uint64_t, loop_now_ms, void)
+{
+    return now_ms;
+}
+
 /* The caller holds the lock. */
 static void pass(struct gate *gate)
 {
@@ -106,12 +115,14 @@ static void run_jobs(void *const *args, unsigned count, struct disk_queue *queue
     pass(&disk->files);
     (void)pthread_mutex_unlock(&lock);
 
+    const struct disk_turn turn = disk_queue_begin_turn(queue, count);
     disk_queue_yield(queue); /* The run now waits for the disk, so the next run may start. */
 
     (void)pthread_mutex_lock(&lock);
     pass(&disk->disk);
     disk->running--;
     (void)pthread_mutex_unlock(&lock);
+    disk_queue_end_turn(queue, turn);
 }
 
 static void job_ended(void *arg)
@@ -253,7 +264,7 @@ static void teardown(void)
 
 /* Jobs that arrive while one thread works on files go to the next thread, once the first thread
  * waits for the disk. */
-START_TEST(waiting_jobs_form_one_run)
+TEST(waiting_jobs_form_one_run)
 {
     create_queues(/* threads */ 2, JOBS);
     close_gate(&disks[0].files);
@@ -278,7 +289,6 @@ START_TEST(waiting_jobs_form_one_run)
     for (unsigned i = 0; i < 5; i++) /* A loop also completes a run's jobs in order. */
         ck_assert_uint_eq(order[1][i], 1 + i * LOOPS);
 }
-END_TEST
 
 /* A job's kind is its `run` function, which the queue compares but does not call. */
 static void other_kind(void *arg UNUSED)
@@ -296,7 +306,7 @@ static void submit_deferred(unsigned number, void (*kind)(void *arg))
     ck_assert(job->is_accepted);
 }
 
-START_TEST(kinds_of_jobs_are_not_mixed)
+TEST(kinds_of_jobs_are_not_mixed)
 {
     create_queues(/* threads */ 1, JOBS);
 
@@ -319,10 +329,9 @@ START_TEST(kinds_of_jobs_are_not_mixed)
     expect_run(2, RANGE(.first = 5, .count = 1));
     wait_for_ended_jobs(6);
 }
-END_TEST
 
 /* A long queue gets a second thread, even if the first thread is not waiting for the disk yet. */
-START_TEST(a_long_queue_gets_a_second_thread)
+TEST(a_long_queue_gets_a_second_thread)
 {
     create_queues(/* threads */ 2, JOBS);
     close_gate(&disks[0].files);
@@ -334,11 +343,10 @@ START_TEST(a_long_queue_gets_a_second_thread)
     wait_for_ended_jobs(1 + 4 * DISK_QUEUE_BATCH);
     ck_assert_uint_eq(disks[0].most_running, 2);
 }
-END_TEST
 
 /* If all threads are busy, no further thread starts. The first thread to finish takes the next
  * run. */
-START_TEST(threads_are_bounded)
+TEST(threads_are_bounded)
 {
     create_queues(/* threads */ 2, JOBS);
     close_gate(&disks[0].disk);
@@ -357,10 +365,63 @@ START_TEST(threads_are_bounded)
     wait_for_ended_jobs(9);
     ck_assert_uint_eq(disks[0].most_running, 2);
 }
-END_TEST
+
+/* Lets job 0 take as long as a slow flush. Job 1 then waits for the disk, and job 2 for job 1. */
+static void begin_turn_on_slow_disk(void)
+{
+    enum { FLUSH_MS = 8, CHANCE_TO_START_US = 20000 };
+    create_queues(/* threads */ 2, JOBS);
+    close_gate(&disks[0].disk);
+
+    submit_jobs(RANGE(.first = 0, .count = 1));
+    wait_for_count(&disks[0].disk.arrived, 1);
+    now_ms += FLUSH_MS;
+    let_pass(&disks[0].disk, 1);
+    wait_for_ended_jobs(1);
+
+    submit_jobs(RANGE(.first = 1, .count = 1));
+    wait_for_count(&disks[0].disk.arrived, 2);
+    submit_jobs(RANGE(.first = 2, .count = 1));
+    (void)usleep(CHANCE_TO_START_US);
+}
+
+TEST(runs_take_turns_on_a_slow_disk)
+{
+    begin_turn_on_slow_disk();
+    submit_jobs(RANGE(.first = 3, .count = 2));
+
+    open_gate(&disks[0].disk);
+
+    expect_run(2, RANGE(.first = 2, .count = 3));
+    wait_for_ended_jobs(5);
+    ck_assert_uint_eq(disks[0].most_running, 1);
+}
+
+TEST(a_run_that_hangs_loses_its_turn)
+{
+    begin_turn_on_slow_disk();
+
+    now_ms += DISK_TURN_MAX_MS;
+
+    expect_run(2, RANGE(.first = 2, .count = 1));
+    open_gate(&disks[0].disk);
+    wait_for_ended_jobs(3);
+}
+
+TEST(a_long_queue_does_not_wait_for_its_turn)
+{
+    enum { LONG_QUEUE = 16 };
+    begin_turn_on_slow_disk();
+
+    submit_jobs(RANGE(.first = 3, .count = LONG_QUEUE - 1));
+
+    expect_run(2, RANGE(.first = 2, .count = LONG_QUEUE));
+    open_gate(&disks[0].disk);
+    wait_for_ended_jobs(2 + LONG_QUEUE);
+}
 
 /* A disk that hangs holds up no other disk, however many jobs wait for it. */
-START_TEST(other_disks_continue_while_a_disk_hangs)
+TEST(other_disks_continue_while_a_disk_hangs)
 {
     create_queues(/* threads */ 2, JOBS);
 
@@ -383,9 +444,8 @@ START_TEST(other_disks_continue_while_a_disk_hangs)
     for (unsigned n = 0; n < runs_begun; n++)
         ck_assert_uint_lt(runs[n].device, DEVICES); /* No run has jobs of several disks. */
 }
-END_TEST
 
-START_TEST(a_job_beyond_the_bound_is_refused)
+TEST(a_job_beyond_the_bound_is_refused)
 {
     enum { WAITING = 5, REFUSED_JOB = 1 + WAITING, OTHER_DISKS_JOB, SECOND_ROUND };
     create_queues(/* threads */ 2, WAITING);
@@ -423,9 +483,8 @@ START_TEST(a_job_beyond_the_bound_is_refused)
     completed += 1 + WAITING;
     wait_for_ended_jobs(completed);
 }
-END_TEST
 
-START_TEST(a_long_queue_is_split_into_full_runs)
+TEST(a_long_queue_is_split_into_full_runs)
 {
     create_queues(/* threads */ 1, JOBS);
     close_gate(&disks[0].files);
@@ -439,7 +498,6 @@ START_TEST(a_long_queue_is_split_into_full_runs)
     expect_run(3, RANGE(.first = 1 + 2 * DISK_QUEUE_BATCH, .count = 3));
     ck_assert_uint_eq(runs_begun, 4);
 }
-END_TEST
 
 enum { SUBMITTERS = 2, BUSY_DISKS = 3, THREADS_PER_DISK = 3 };
 
@@ -464,7 +522,7 @@ static void *submit_every_second_job(void *arg)
 
 /* Two threads submit jobs to three disks, for two loops. teardown() checks that each job completes
  * once. */
-START_TEST(every_job_completes_exactly_once)
+TEST(every_job_completes_exactly_once)
 {
     create_queues(THREADS_PER_DISK, JOBS);
 
@@ -489,20 +547,8 @@ START_TEST(every_job_completes_exactly_once)
     for (unsigned i = 0; i < BUSY_DISKS; i++)
         ck_assert_uint_le(disks[i].most_running, THREADS_PER_DISK);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {waiting_jobs_form_one_run,
-                                  kinds_of_jobs_are_not_mixed,
-                                  a_long_queue_gets_a_second_thread,
-                                  threads_are_bounded,
-                                  other_disks_continue_while_a_disk_hangs,
-                                  a_job_beyond_the_bound_is_refused,
-                                  a_long_queue_is_split_into_full_runs,
-                                  every_job_completes_exactly_once,
-                                  NULL};
-    Suite *suite = suite_create("volume_queue");
-    tcase_add_checked_fixture(suite_case(suite, "queue", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

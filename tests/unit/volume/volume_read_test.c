@@ -85,7 +85,7 @@ static void fill_disk(unsigned objects)
     }
 }
 
-START_TEST(only_a_disk_that_reads_nothing_fails)
+TEST(only_a_disk_that_reads_nothing_fails)
 {
     FOR_EACH (row, rows) {
         SCOPED_BUF substitute = BUF_INIT;
@@ -109,10 +109,9 @@ START_TEST(only_a_disk_that_reads_nothing_fails)
         dir_remove();
     }
 }
-END_TEST
 
 /* The search gives up after 10,000 entries. Links are the cheapest way to make that many. */
-START_TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
+TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
 {
     SCOPED_BUF substitute = BUF_INIT;
     bad_paths = EVERY_PATH;
@@ -130,7 +129,6 @@ START_TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
     (void)close(fd);
     dir_remove();
 }
-END_TEST
 
 /* Runs the periodic check of a disk, and returns the time of its last valid read test, or 0. */
 static uint64_t run_periodic_check(void)
@@ -142,7 +140,7 @@ static uint64_t run_periodic_check(void)
     return report.tested_ms;
 }
 
-START_TEST(a_read_test_without_a_free_descriptor_does_not_count)
+TEST(a_read_test_without_a_free_descriptor_does_not_count)
 {
     bad_paths = EVERY_PATH;
     error = EMFILE;
@@ -159,14 +157,8 @@ START_TEST(a_read_test_without_a_free_descriptor_does_not_count)
     dir_close();
     dir_remove();
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_a_disk_that_reads_nothing_fails,
-                                  a_search_that_gives_up_does_not_prove_a_disk_empty,
-                                  a_read_test_without_a_free_descriptor_does_not_count, NULL};
-    Suite *suite = suite_create("volume_read_test");
-    (void)suite_case(suite, "read_test", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -47,7 +47,7 @@ static unsigned find_slow_sources(void)
     return slow_sources_find(slow, &plan, now_ms);
 }
 
-START_TEST(two_long_waits_make_a_source_slow_for_a_while)
+TEST(two_long_waits_make_a_source_slow_for_a_while)
 {
     start_with_code(four_plus_two);
     keep_reader_waiting(ALL_SIX, 100);
@@ -66,11 +66,10 @@ START_TEST(two_long_waits_make_a_source_slow_for_a_while)
     keep_reader_waiting(SOURCE(1), 600);
     ck_assert_uint_eq(find_slow_sources(), NO_SOURCE);
 }
-END_TEST
 
 /* Waits that overlap count once. A wait of 249 ms is not long, and a response without a long wait
  * ends the series. */
-START_TEST(single_delays_make_no_source_slow)
+TEST(single_delays_make_no_source_slow)
 {
     start_with_code(four_plus_two);
     for (int delay = 0; delay < 5; delay++) {
@@ -81,9 +80,8 @@ START_TEST(single_delays_make_no_source_slow)
         slow_sources_note_response(slow, "0", LONG_WAIT_MS - 1);
     }
 }
-END_TEST
 
-START_TEST(a_past_delay_of_the_others_does_not_hide_a_slow_source)
+TEST(a_past_delay_of_the_others_does_not_hide_a_slow_source)
 {
     start_with_code(four_plus_two);
     keep_reader_waiting(ALL_SIX, 500);
@@ -96,10 +94,9 @@ START_TEST(a_past_delay_of_the_others_does_not_hide_a_slow_source)
             slow_sources_note_response(slow, plan.sources[source].address, /* longest_ms */ 5);
     ck_assert_uint_eq(find_slow_sources(), SOURCE(0));
 }
-END_TEST
 
 /* Source 0 has long waits, but the other data sources are not four times as fast. */
-START_TEST(an_even_load_makes_no_source_slow)
+TEST(an_even_load_makes_no_source_slow)
 {
     static const struct code codes[] = {{.data = 2, .parity = 1},
                                         {.data = 2, .parity = 2},
@@ -117,15 +114,8 @@ START_TEST(an_even_load_makes_no_source_slow)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_slow_sources");
-    (void)suite_case(suite, "waits",
-                     (const TTest *const[]){two_long_waits_make_a_source_slow_for_a_while,
-                                            single_delays_make_no_source_slow,
-                                            a_past_delay_of_the_others_does_not_hide_a_slow_source,
-                                            an_even_load_makes_no_source_slow, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

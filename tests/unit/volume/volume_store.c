@@ -6,7 +6,6 @@
 
 #include "common/base/loop.h"
 #include "tests/unit/volume/volume_dir.h"
-#include "volume/fence.h"
 
 static char *disk_path(const char *file)
 {
@@ -31,7 +30,7 @@ static enum status look(const char *file)
     return st;
 }
 
-START_TEST(test_put_and_open)
+TEST(test_put_and_open)
 {
     struct store_object value;
     struct store_op where = at("aa/bb/x");
@@ -56,9 +55,8 @@ START_TEST(test_put_and_open)
     ck_assert_int_eq(stat(disk_path("aa/bb/x"), &st), 0);
     ck_assert_int_eq(st.st_mode & 0777, 0644);
 }
-END_TEST
 
-START_TEST(test_digest_and_replacing)
+TEST(test_digest_and_replacing)
 {
     struct store_op where = at("x");
     struct writing *writing;
@@ -80,9 +78,8 @@ START_TEST(test_digest_and_replacing)
     ck_assert(end.replaced);
     ck_assert_str_eq(end.md5, "22af645d1859cb5ca6da0c484f1f37ea");
 }
-END_TEST
 
-START_TEST(test_abort_leaves_nothing)
+TEST(test_abort_leaves_nothing)
 {
     struct store_op where = at("aa/bb/x");
     struct writing *writing;
@@ -95,9 +92,8 @@ START_TEST(test_abort_leaves_nothing)
     /* It is created again if someone has removed it. */
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
 }
-END_TEST
 
-START_TEST(test_empty_value)
+TEST(test_empty_value)
 {
     struct store_object value;
     ck_assert_int_eq(put("x", ""), ST_OK);
@@ -105,9 +101,8 @@ START_TEST(test_empty_value)
     ck_assert_uint_eq(value.size, 0);
     (void)close(value.fd);
 }
-END_TEST
 
-START_TEST(test_directories_in_the_way)
+TEST(test_directories_in_the_way)
 {
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
     ck_assert_int_eq(put("aa/bb", "x"), ST_CONFLICT);
@@ -119,9 +114,8 @@ START_TEST(test_directories_in_the_way)
     ck_assert_int_eq(store_delete(&where), ST_CONFLICT);
     ck_assert_int_eq(look("aa/bb/x"), ST_OK);
 }
-END_TEST
 
-START_TEST(test_delete)
+TEST(test_delete)
 {
     struct store_op where = at("aa/bb/x");
     struct store_op nowhere = at("cc/dd/x");
@@ -134,9 +128,8 @@ START_TEST(test_delete)
     ck_assert_int_eq(store_delete(&no_subvolume), ST_NOT_FOUND);
     ck_assert(!exists("sv08")); /* A read creates nothing. */
 }
-END_TEST
 
-START_TEST(test_unlink)
+TEST(test_unlink)
 {
     struct store_op where = at("x");
     struct store_object value;
@@ -147,22 +140,17 @@ START_TEST(test_unlink)
     ck_assert(value.attributes.unlinked);
     (void)close(value.fd);
 }
-END_TEST
 
-/* The leader of term 5 has sent a request, but the server hears of term 6 before a thread runs
- * it. */
-START_TEST(test_a_term_that_is_over)
+/* A leader has sent a request, but its successor claims the disk before a thread runs it. */
+TEST(a_former_epoch_changes_no_object)
 {
-    struct fence fence = {0};
     struct store_op late = at("x");
     struct store_object value;
     ck_assert_int_eq(put("x", "old"), ST_OK);
 
-    late.fence = &fence;
-    late.term = 5;
-    ck_assert(fence_note_term(&fence, 6, loop_now_ms()));
+    struct epoch current = claim_sv00(&late.epoch);
 
-    /* No change of the old term takes effect. */
+    /* No change of the former epoch takes effect. */
     ck_assert_int_eq(put_at(&late, "new", NULL), ST_NOT_LEADER);
     ck_assert_int_eq(store_unlink(&late), ST_NOT_LEADER);
     ck_assert_int_eq(store_delete(&late), ST_NOT_LEADER);
@@ -173,14 +161,13 @@ START_TEST(test_a_term_that_is_over)
     ck_assert(!value.attributes.unlinked);
     (void)close(value.fd);
 
-    /* The current term's changes succeed. */
-    late.term = 6;
+    /* The current epoch's changes succeed. */
+    late.epoch = current;
     ck_assert_int_eq(store_unlink(&late), ST_OK);
     ck_assert_int_eq(store_delete(&late), ST_OK);
 }
-END_TEST
 
-START_TEST(test_damaged_value)
+TEST(test_damaged_value)
 {
     ck_assert_int_eq(put("x", "12345"), ST_OK);
     ck_assert_int_eq(truncate(disk_path("x"), 4), 0);
@@ -190,10 +177,9 @@ START_TEST(test_damaged_value)
     ck_assert_int_eq(truncate(disk_path("x"), 5), 0);
     ck_assert_int_eq(look("x"), ST_OK);
 }
-END_TEST
 
 /* Files that nginx has stored, or that someone has copied, have no valid attributes. */
-START_TEST(test_attributes_that_are_none)
+TEST(test_attributes_that_are_none)
 {
     struct store_object value;
     write_file("sv00/plain", "by hand");
@@ -215,7 +201,6 @@ START_TEST(test_attributes_that_are_none)
     ck_assert_uint_eq(value.attributes.created, 0);
     (void)close(value.fd);
 }
-END_TEST
 
 static struct store_attributes attributes_with(const char *name, const char *text)
 {
@@ -226,7 +211,7 @@ static struct store_attributes attributes_with(const char *name, const char *tex
     return value.attributes;
 }
 
-START_TEST(test_compact_attribute_overrides_separate_ones)
+TEST(test_compact_attribute_overrides_separate_ones)
 {
     write_file("sv00/plain", "hello");
     (void)attributes_with("user.larder.md5", "149603e6c03516362a8da23f624db945");
@@ -240,11 +225,10 @@ START_TEST(test_compact_attribute_overrides_separate_ones)
     ck_assert(attributes_with("user.larder.info", "5d41402abc4b2a76b9719d911017c592").malformed);
     ck_assert(attributes_with("user.larder.info", " 5 18").malformed);
 }
-END_TEST
 
 /* A changed byte in the MD5 or the size never makes the file look as if it had no attributes, which
  * would turn off its verification. */
-START_TEST(test_corrupt_compact_attribute)
+TEST(test_corrupt_compact_attribute)
 {
     unsigned seed = 1;
     write_file("sv00/plain", "hello");
@@ -265,7 +249,6 @@ START_TEST(test_corrupt_compact_attribute)
         (void)close(value.fd);
     }
 }
-END_TEST
 
 static void put_with_checksum(const char *type, bool is_packed)
 {
@@ -287,17 +270,16 @@ static void put_with_checksum(const char *type, bool is_packed)
     ck_assert((getxattr(disk_path("x"), "user.larder.type", NULL, 0) < 0) == is_packed);
 }
 
-START_TEST(test_checksum_and_type_share_the_compact_attribute)
+TEST(test_checksum_and_type_share_the_compact_attribute)
 {
     put_with_checksum(NULL, true);
     put_with_checksum("image/jpeg", true);
     put_with_checksum("application/x-www-form-urlencoded", false);
 }
-END_TEST
 
 /* No change of one byte turns off the file's verification, or yields a type that breaks a header.
  */
-START_TEST(test_corrupt_packed_attribute)
+TEST(test_corrupt_packed_attribute)
 {
     char intact[64], changed[64];
     put_with_checksum("image/jpeg", true);
@@ -321,9 +303,8 @@ START_TEST(test_corrupt_packed_attribute)
         ck_assert(store_is_header_value(value.attributes.type));
     }
 }
-END_TEST
 
-START_TEST(test_only_files_are_served)
+TEST(test_only_files_are_served)
 {
     write_file("secret", "secret");
     write_file("sv00/x", "x");
@@ -342,9 +323,8 @@ START_TEST(test_only_files_are_served)
     ck_assert_int_eq(stat(full, &st), 0);
     ck_assert_int_eq(st.st_size, 6);
 }
-END_TEST
 
-START_TEST(test_long_type_is_left_out)
+TEST(test_long_type_is_left_out)
 {
     char type[400];
     struct store_object value;
@@ -356,28 +336,8 @@ START_TEST(test_long_type_is_left_out)
     ck_assert_str_eq(value.attributes.type, "");
     (void)close(value.fd);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_put_and_open,
-                                  test_digest_and_replacing,
-                                  test_abort_leaves_nothing,
-                                  test_empty_value,
-                                  test_directories_in_the_way,
-                                  test_delete,
-                                  test_unlink,
-                                  test_a_term_that_is_over,
-                                  test_damaged_value,
-                                  test_attributes_that_are_none,
-                                  test_compact_attribute_overrides_separate_ones,
-                                  test_corrupt_compact_attribute,
-                                  test_checksum_and_type_share_the_compact_attribute,
-                                  test_corrupt_packed_attribute,
-                                  test_only_files_are_served,
-                                  test_long_type_is_left_out,
-                                  NULL};
-    Suite *suite = suite_create("volume store");
-    (void)dir_case(suite, "store", tests);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -53,7 +53,7 @@ static void write_name_file(const char *text)
     (void)close(file);
 }
 
-START_TEST(the_last_name_survives_a_restart)
+TEST(the_last_name_survives_a_restart)
 {
     expect_name("");
 
@@ -64,7 +64,6 @@ START_TEST(the_last_name_survives_a_restart)
     restart();
     expect_name("host:3001");
 }
-END_TEST
 
 static const char *const invalid_files[] = {
     "",           /* an empty file */
@@ -75,7 +74,7 @@ static const char *const invalid_files[] = {
     "a:1/..\n",   /* a path that leads upwards */
 };
 
-START_TEST(an_invalid_file_is_ignored_and_can_be_replaced)
+LOOP_TEST(an_invalid_file_is_ignored_and_can_be_replaced, ROW_COUNT(invalid_files))
 {
     write_name_file(invalid_files[_i]);
     restart();
@@ -85,15 +84,13 @@ START_TEST(an_invalid_file_is_ignored_and_can_be_replaced)
     restart();
     expect_name("a:1");
 }
-END_TEST
 
-START_TEST(freeing_null_is_harmless)
+TEST(freeing_null_is_harmless)
 {
     store_name_free(NULL);
 }
-END_TEST
 
-START_TEST(a_failed_write_keeps_the_old_name)
+TEST(a_failed_write_keeps_the_old_name)
 {
     ck_assert_int_eq(store_name_set(stored, "a:1"), ST_OK);
 
@@ -103,18 +100,8 @@ START_TEST(a_failed_write_keeps_the_old_name)
     ck_assert_int_ne(store_name_set(stored, "b:1"), ST_OK);
     expect_name("a:1");
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_store_name");
-    TCase *tcase = tcase_create("name");
-    tcase_add_checked_fixture(tcase, start_in_empty_directory, stop_and_remove_directory);
-    tcase_add_test(tcase, the_last_name_survives_a_restart);
-    tcase_add_loop_test(tcase, an_invalid_file_is_ignored_and_can_be_replaced, 0,
-                        ROW_COUNT(invalid_files));
-    tcase_add_test(tcase, a_failed_write_keeps_the_old_name);
-    tcase_add_test(tcase, freeing_null_is_harmless);
-    suite_add_tcase(suite, tcase);
-    return suite_run(suite);
+    return run_tests_with_fixture(start_in_empty_directory, stop_and_remove_directory);
 }

@@ -49,7 +49,7 @@ static void check_refused(enum status wanted, const char *says)
     free(error);
 }
 
-START_TEST(test_new_directory)
+TEST(test_new_directory)
 {
     char id[IDENTITY_SIZE + 1];
     int fd = open(dir, O_RDONLY | O_DIRECTORY);
@@ -67,9 +67,8 @@ START_TEST(test_new_directory)
     ck_assert_str_eq(id, recorded);
     (void)close(fd);
 }
-END_TEST
 
-START_TEST(test_second_process)
+TEST(test_second_process)
 {
     struct subvolumes *first = all;
     check_refused(ST_LOCKED, "in use by another");
@@ -77,9 +76,8 @@ START_TEST(test_second_process)
     dir_close();
     dir_open();
 }
-END_TEST
 
-START_TEST(test_identity_that_is_gone)
+TEST(test_identity_that_is_gone)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
@@ -88,9 +86,8 @@ START_TEST(test_identity_that_is_gone)
     write_file(".larder/id", "rubbish\n");
     check_refused(ST_FOREIGN, "corrupt");
 }
-END_TEST
 
-START_TEST(test_subvolume_is_no_volume)
+TEST(test_subvolume_is_no_volume)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
@@ -99,9 +96,8 @@ START_TEST(test_subvolume_is_no_volume)
     check_refused(ST_FOREIGN, "subvolume");
     dir[len] = 0;
 }
-END_TEST
 
-START_TEST(test_missing_mount)
+TEST(test_missing_mount)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     move("sv00", "away"); /* The disk is unmounted, and leaves an empty mount point. */
@@ -124,10 +120,9 @@ START_TEST(test_missing_mount)
     ck_assert_int_eq(state(1), SUBVOLUME_UP);
     ck_assert_int_eq(look("x"), ST_OK);
 }
-END_TEST
 
 /* A check that fails for lack of descriptors does not mean that the disk is missing. */
-START_TEST(test_no_descriptors)
+TEST(test_no_descriptors)
 {
     struct rlimit all_of_them, few;
     ck_assert_int_eq(put("x", "x"), ST_OK);
@@ -150,11 +145,10 @@ START_TEST(test_no_descriptors)
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &all_of_them), 0);
     ck_assert_int_eq(look("x"), ST_OK);
 }
-END_TEST
 
 /* Wrong permissions are an operator's mistake, so the disk is up again as soon as they are
  * corrected. */
-START_TEST(test_identity_that_may_not_be_read)
+TEST(test_identity_that_may_not_be_read)
 {
     uid_t own = geteuid();
     ck_assert_int_eq(put("aa/bb/x", "x"), ST_OK);
@@ -172,9 +166,8 @@ START_TEST(test_identity_that_may_not_be_read)
     ck_assert_int_eq(look("aa/bb/x"), ST_OK);
     ck_assert_int_eq(put("aa/bb/y", "y"), ST_OK);
 }
-END_TEST
 
-START_TEST(test_swapped_disks)
+TEST(test_swapped_disks)
 {
     struct store_op other = at("x");
     other.subvolume = 2;
@@ -187,10 +180,9 @@ START_TEST(test_swapped_disks)
     ck_assert_int_eq(state(1), SUBVOLUME_MISSING);
     ck_assert_int_eq(state(2), SUBVOLUME_MISSING);
 }
-END_TEST
 
 /* A disk from another machine is accepted as it is, but a disk that appears twice is not. */
-START_TEST(test_adopted_and_copied)
+TEST(test_adopted_and_copied)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
@@ -216,7 +208,6 @@ START_TEST(test_adopted_and_copied)
     ck_assert(!report.present);
     ck_assert_int_eq(subvolume_admit(twice, SUBVOLUME_WRITE, 0), ST_OK);
 }
-END_TEST
 
 /* Counts the lines of the log in `captured` that contain `text`. */
 static unsigned lines_with(FILE *captured, const char *text)
@@ -252,7 +243,7 @@ static void check_can_be_made(const char *path)
     ck_assert_int_eq(subvolume_admit(subvolumes_find(all, 8), SUBVOLUME_WRITE, 0), ST_OK);
 }
 
-START_TEST(test_directories_that_cannot_be_entered)
+TEST(test_directories_that_cannot_be_entered)
 {
     uid_t own = geteuid();
     char *sv07 = strdup(full("sv07"));
@@ -284,11 +275,10 @@ START_TEST(test_directories_that_cannot_be_entered)
     (void)fclose(captured);
     free(sv07);
 }
-END_TEST
 
 /* A known disk lacks even its mount point at the start. Its state then never changes, so the check
  * itself must log the problem. */
-START_TEST(test_a_disk_that_is_gone_at_the_start_is_logged)
+TEST(test_a_disk_that_is_gone_at_the_start_is_logged)
 {
     FILE *captured = tmpfile();
     int kept_stderr = dup(STDERR_FILENO);
@@ -306,10 +296,9 @@ START_TEST(test_a_disk_that_is_gone_at_the_start_is_logged)
     ck_assert_uint_eq(lines_with(captured, "its directory is gone"), 1);
     (void)fclose(captured);
 }
-END_TEST
 
 /* The disk has its ID, but the volume's record of that ID has not been renamed into place yet. */
-START_TEST(test_killed_while_it_recorded_an_identity)
+TEST(test_killed_while_it_recorded_an_identity)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
@@ -320,9 +309,8 @@ START_TEST(test_killed_while_it_recorded_an_identity)
     ck_assert_int_eq(put("y", "y"), ST_OK);
     ck_assert(exists(".larder/subvolumes/sv00") && !exists(".larder/subvolumes/sv00.new"));
 }
-END_TEST
 
-START_TEST(test_symlinked_disk)
+TEST(test_symlinked_disk)
 {
     ck_assert_int_eq(mkdir(full("elsewhere"), 0755), 0);
     ck_assert_int_eq(symlink("elsewhere", full("sv00")), 0);
@@ -331,10 +319,9 @@ START_TEST(test_symlinked_disk)
     ck_assert_int_eq(unlink(full("sv00")), 0);
     ck_assert_int_eq(look("aa/x"), ST_UNAVAILABLE);
 }
-END_TEST
 
 /* The directory has minikeyvalue's objects, and none of larder's own files. */
-START_TEST(test_plain_directory)
+TEST(test_plain_directory)
 {
     write_file("sv00/aa/bb/x", "old");
     ck_assert_int_eq(look("aa/bb/x"), ST_OK);
@@ -344,9 +331,8 @@ START_TEST(test_plain_directory)
     ck_assert(exists("sv00/.larder/id"));
     ck_assert_int_eq(look("aa/bb/x"), ST_OK);
 }
-END_TEST
 
-START_TEST(test_temp_files_of_the_dead)
+TEST(test_temp_files_of_the_dead)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     dir_close();
@@ -356,9 +342,8 @@ START_TEST(test_temp_files_of_the_dead)
     ck_assert(!exists("sv00/.larder/tmp/0123456789abcdef-1"));
     ck_assert(!exists(".larder/tmp/0123456789abcdef-1"));
 }
-END_TEST
 
-START_TEST(test_errors)
+TEST(test_errors)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     struct subvolume *sub = subvolumes_find(all, 1);
@@ -391,9 +376,8 @@ START_TEST(test_errors)
     ck_assert_uint_gt(report.total, 0);
     ck_assert_int_eq(state(0), SUBVOLUME_UP); /* The other disks are not affected. */
 }
-END_TEST
 
-START_TEST(test_reserve)
+TEST(test_reserve)
 {
     dir_close();
     struct subvolumes_options options = {
@@ -407,39 +391,16 @@ START_TEST(test_reserve)
     struct store_op where = at("x");
     ck_assert_int_eq(store_delete(&where), ST_OK);
 }
-END_TEST
 
-START_TEST(test_too_large_for_the_disk)
+TEST(test_too_large_for_the_disk)
 {
     ck_assert_int_eq(put("x", "x"), ST_OK);
     struct subvolume *sub = subvolumes_find(all, 1);
     ck_assert_int_eq(subvolume_admit(sub, SUBVOLUME_WRITE, 1000), ST_OK);
     ck_assert_int_eq(subvolume_admit(sub, SUBVOLUME_WRITE, UINT64_MAX / 2), ST_NO_SPACE);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_new_directory,
-                                  test_second_process,
-                                  test_identity_that_is_gone,
-                                  test_killed_while_it_recorded_an_identity,
-                                  test_subvolume_is_no_volume,
-                                  test_missing_mount,
-                                  test_no_descriptors,
-                                  test_identity_that_may_not_be_read,
-                                  test_swapped_disks,
-                                  test_adopted_and_copied,
-                                  test_directories_that_cannot_be_entered,
-                                  test_a_disk_that_is_gone_at_the_start_is_logged,
-                                  test_symlinked_disk,
-                                  test_plain_directory,
-                                  test_temp_files_of_the_dead,
-                                  test_errors,
-                                  test_reserve,
-                                  test_too_large_for_the_disk,
-                                  NULL};
-    Suite *suite = suite_create("volume subvolume");
-    (void)dir_case(suite, "subvolume", tests);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -243,7 +243,7 @@ static struct writer run_writers(unsigned count)
     return sum;
 }
 
-START_TEST(many_threads_share_syncfs_calls)
+TEST(many_threads_share_syncfs_calls)
 {
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.lost, 0);
@@ -252,9 +252,8 @@ START_TEST(many_threads_share_syncfs_calls)
     ck_assert_uint_gt(sum.used_syncfs, ALL_WRITES / 2);
     ck_assert_uint_lt(disk_state.syncfs_calls, ALL_WRITES / 4);
 }
-END_TEST
 
-START_TEST(three_threads_use_fsync)
+TEST(three_threads_use_fsync)
 {
     struct writer sum = run_writers(TOO_FEW_FOR_SYNCFS);
 
@@ -264,10 +263,9 @@ START_TEST(three_threads_use_fsync)
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
     ck_assert_uint_eq(disk_state.fsync_calls, (uintmax_t)TOO_FEW_FOR_SYNCFS * WRITES_PER_WRITER);
 }
-END_TEST
 
 /* If the file system already merges the fsyncs of different threads, they need no syncfs. */
-START_TEST(threads_use_fsync_if_the_file_system_merges_them)
+TEST(threads_use_fsync_if_the_file_system_merges_them)
 {
     disk_state.sharing = DISK_SYNCFS_PER_THREAD;
     struct writer sum = run_writers(WRITERS);
@@ -277,27 +275,24 @@ START_TEST(threads_use_fsync_if_the_file_system_merges_them)
     ck_assert_uint_eq(sum.used_syncfs, 0);
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
 }
-END_TEST
 
-START_TEST(a_failed_syncfs_fails_the_threads_that_share_it)
+TEST(a_failed_syncfs_fails_the_threads_that_share_it)
 {
     disk_state.syncfs_error = EIO;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.lost, 0);
     ck_assert_uint_gt(sum.failures, 0);
 }
-END_TEST
 
 /* syncfs can succeed on a file system whose journal was aborted. */
-START_TEST(a_failed_fsync_after_syncfs_fails_all)
+TEST(a_failed_fsync_after_syncfs_fails_all)
 {
     disk_state.fsyncs_fail = true;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.failures, ALL_WRITES);
 }
-END_TEST
 
-START_TEST(a_failed_writeback_fails_only_the_thread_of_its_file)
+TEST(a_failed_writeback_fails_only_the_thread_of_its_file)
 {
     disk_state.writeback_errors[0] = EIO;
     struct writer sum = run_writers(WRITERS);
@@ -306,16 +301,14 @@ START_TEST(a_failed_writeback_fails_only_the_thread_of_its_file)
     bool used_syncfs;
     ck_assert_int_eq(sync_one(disk_state.fds[1], &used_syncfs), 0);
 }
-END_TEST
 
 /* If the kernel cannot report a file's writeback errors, an fsync does. */
-START_TEST(an_unknown_writeback_status_is_no_failure)
+TEST(an_unknown_writeback_status_is_no_failure)
 {
     disk_state.writeback_errors[0] = EOPNOTSUPP;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_eq(sum.failures, 0);
 }
-END_TEST
 
 /* Writes and syncs the file of writer 0. Returns NULL on success. */
 static void *write_and_sync_file_0(void *arg)
@@ -347,7 +340,7 @@ static void wait_until_a_syncfs_has_begun(void)
 }
 
 /* A write that arrives during a syncfs must wait for the next syncfs. */
-START_TEST(a_late_write_waits_for_the_next_syncfs)
+TEST(a_late_write_waits_for_the_next_syncfs)
 {
     pthread_t threads[WRITERS];
 
@@ -371,7 +364,6 @@ START_TEST(a_late_write_waits_for_the_next_syncfs)
 
     ck_assert_uint_eq(disk_state.durable[0], 1);
 }
-END_TEST
 
 /* --- One thread --- */
 
@@ -422,7 +414,7 @@ static void expect_only_io_errors(unsigned count)
  * fsyncs of different threads. It cannot merge those of one thread, so the results are the same. */
 static const enum disk_syncfs_use syncfs_uses[] = {DISK_SYNCFS_ALWAYS, DISK_SYNCFS_PER_THREAD};
 
-START_TEST(many_files_of_one_thread_share_one_syncfs)
+LOOP_TEST(many_files_of_one_thread_share_one_syncfs, ROW_COUNT(syncfs_uses))
 {
     disk_state.sharing = syncfs_uses[_i];
 
@@ -432,9 +424,8 @@ START_TEST(many_files_of_one_thread_share_one_syncfs)
     ck_assert_uint_eq(disk_state.syncfs_calls, 1);
     ck_assert_uint_eq(disk_state.fsync_calls, 1); /* This is the fsync after the syncfs. */
 }
-END_TEST
 
-START_TEST(three_files_get_one_fsync_each)
+LOOP_TEST(three_files_get_one_fsync_each, ROW_COUNT(syncfs_uses))
 {
     disk_state.sharing = syncfs_uses[_i];
 
@@ -444,10 +435,9 @@ START_TEST(three_files_get_one_fsync_each)
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
     ck_assert_uint_eq(disk_state.fsync_calls, TOO_FEW_FOR_SYNCFS);
 }
-END_TEST
 
 /* A large upload may pause for minutes, and must not rule out syncfs for that long. */
-START_TEST(a_large_write_suspends_syncfs_only_for_a_while)
+TEST(a_large_write_suspends_syncfs_only_for_a_while)
 {
     enum { PAUSE_MS = 10 };
     disk_queue_note_large_write(queue);
@@ -460,9 +450,8 @@ START_TEST(a_large_write_suspends_syncfs_only_for_a_while)
     }
     ck_assert_uint_eq(disk_state.syncfs_calls, 1);
 }
-END_TEST
 
-START_TEST(a_failed_writeback_fails_only_its_own_file)
+TEST(a_failed_writeback_fails_only_its_own_file)
 {
     enum { BAD_FILE = 20 };
     disk_state.writeback_errors[BAD_FILE] = EIO;
@@ -479,10 +468,9 @@ START_TEST(a_failed_writeback_fails_only_its_own_file)
     write_and_sync(WRITERS);
     expect_all_synced(WRITERS, BY_SYNCFS);
 }
-END_TEST
 
 /* Only the file whose writeback status is unknown gets an fsync of its own. */
-START_TEST(an_unknown_writeback_status_costs_one_fsync)
+TEST(an_unknown_writeback_status_costs_one_fsync)
 {
     disk_state.writeback_errors[0] = EOPNOTSUPP;
 
@@ -491,10 +479,9 @@ START_TEST(an_unknown_writeback_status_costs_one_fsync)
     expect_all_synced(WRITERS, BY_SYNCFS);
     ck_assert_uint_eq(disk_state.fsync_calls, 2); /* The other fsync follows the syncfs. */
 }
-END_TEST
 
 /* A directory has no data whose writeback could be checked. */
-START_TEST(the_writeback_of_a_directory_is_not_checked)
+TEST(the_writeback_of_a_directory_is_not_checked)
 {
     (void)close(disk_state.fds[0]);
     use_file(0, open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -504,10 +491,9 @@ START_TEST(the_writeback_of_a_directory_is_not_checked)
 
     expect_all_synced(WRITERS, BY_SYNCFS);
 }
-END_TEST
 
 /* The file system of an invalid descriptor is unknown, so the files cannot share a syncfs. */
-START_TEST(an_invalid_descriptor_fails_alone)
+TEST(an_invalid_descriptor_fails_alone)
 {
     enum { BAD_FILE = 3, INVALID_FD = -2 };
     for (unsigned file = 0; file < WRITERS; file++)
@@ -521,9 +507,8 @@ START_TEST(an_invalid_descriptor_fails_alone)
     for (unsigned file = BAD_FILE + 1; file < WRITERS; file++)
         expect_synced(file, BY_FSYNC);
 }
-END_TEST
 
-START_TEST(a_failed_fsync_fails_only_its_own_file)
+TEST(a_failed_fsync_fails_only_its_own_file)
 {
     disk_state.refused_fd = disk_state.fds[1];
 
@@ -539,9 +524,8 @@ START_TEST(a_failed_fsync_fails_only_its_own_file)
     write_and_sync(WRITERS);
     expect_all_synced(WRITERS, BY_SYNCFS);
 }
-END_TEST
 
-START_TEST(a_failed_syncfs_fails_its_files_and_later_syncs)
+LOOP_TEST(a_failed_syncfs_fails_its_files_and_later_syncs, ROW_COUNT(syncfs_uses))
 {
     disk_state.sharing = syncfs_uses[_i];
     disk_state.syncfs_error = EIO;
@@ -557,10 +541,9 @@ START_TEST(a_failed_syncfs_fails_its_files_and_later_syncs)
     write_and_sync(1);
     expect_io_error(0);
 }
-END_TEST
 
 /* A syncfs would cover only one of the file systems. */
-START_TEST(files_on_two_file_systems_get_one_fsync_each)
+TEST(files_on_two_file_systems_get_one_fsync_each)
 {
     /* Every second file becomes a memfd. The kernel keeps those on an internal file system, so the
      * test needs no second mount. */
@@ -574,10 +557,9 @@ START_TEST(files_on_two_file_systems_get_one_fsync_each)
 
     expect_all_synced(WRITERS, BY_FSYNC);
 }
-END_TEST
 
 /* An old kernel has no syncfs. */
-START_TEST(without_syncfs_each_file_gets_the_result_of_its_own_fsync)
+TEST(without_syncfs_each_file_gets_the_result_of_its_own_fsync)
 {
     enum { BAD_FILE = 7 };
     disk.sync_all = NULL;
@@ -591,10 +573,9 @@ START_TEST(without_syncfs_each_file_gets_the_result_of_its_own_fsync)
             expect_synced(file, BY_FSYNC);
     ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
-END_TEST
 
 /* On an unknown file system, syncfs may succeed without reaching that file system's server. */
-START_TEST(files_on_an_unknown_file_system_get_one_fsync_each)
+TEST(files_on_an_unknown_file_system_get_one_fsync_each)
 {
     disk_state.sharing = DISK_SYNCFS_NEVER;
 
@@ -604,11 +585,10 @@ START_TEST(files_on_an_unknown_file_system_get_one_fsync_each)
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
     ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
-END_TEST
 
 /* With more than 64 file systems, some share a queue, whose syncfs may be for another file
  * system. */
-START_TEST(files_on_another_file_systems_queue_use_fsync)
+TEST(files_on_another_file_systems_queue_use_fsync)
 {
     dev_t other_device = disk_state.devices[0] + 1;
     struct disk_queue *other_queue = disk_queue_of(queues, other_device);
@@ -620,36 +600,8 @@ START_TEST(files_on_another_file_systems_queue_use_fsync)
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
     ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {many_threads_share_syncfs_calls,
-                                  three_threads_use_fsync,
-                                  threads_use_fsync_if_the_file_system_merges_them,
-                                  a_failed_syncfs_fails_the_threads_that_share_it,
-                                  a_failed_fsync_after_syncfs_fails_all,
-                                  a_failed_writeback_fails_only_the_thread_of_its_file,
-                                  an_unknown_writeback_status_is_no_failure,
-                                  a_late_write_waits_for_the_next_syncfs,
-                                  a_large_write_suspends_syncfs_only_for_a_while,
-                                  a_failed_writeback_fails_only_its_own_file,
-                                  an_unknown_writeback_status_costs_one_fsync,
-                                  the_writeback_of_a_directory_is_not_checked,
-                                  an_invalid_descriptor_fails_alone,
-                                  a_failed_fsync_fails_only_its_own_file,
-                                  files_on_two_file_systems_get_one_fsync_each,
-                                  without_syncfs_each_file_gets_the_result_of_its_own_fsync,
-                                  files_on_an_unknown_file_system_get_one_fsync_each,
-                                  files_on_another_file_systems_queue_use_fsync,
-                                  NULL};
-    Suite *suite = suite_create("volume_syncs");
-    TCase *tcase = suite_case(suite, "syncs", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, many_files_of_one_thread_share_one_syncfs, 0,
-                        ROW_COUNT(syncfs_uses));
-    tcase_add_loop_test(tcase, three_files_get_one_fsync_each, 0, ROW_COUNT(syncfs_uses));
-    tcase_add_loop_test(tcase, a_failed_syncfs_fails_its_files_and_later_syncs, 0,
-                        ROW_COUNT(syncfs_uses));
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

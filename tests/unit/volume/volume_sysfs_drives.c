@@ -66,7 +66,7 @@ static void add_devices(void)
     add_part("circle", "circle");
 }
 
-START_TEST(a_device_is_on_the_drives_that_it_consists_of)
+TEST(a_device_is_on_the_drives_that_it_consists_of)
 {
     static const struct {
         const char *name;
@@ -96,12 +96,8 @@ START_TEST(a_device_is_on_the_drives_that_it_consists_of)
     }
     dir_remove();
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_device_is_on_the_drives_that_it_consists_of, NULL};
-    Suite *suite = suite_create("volume_sysfs_drives");
-    suite_case(suite, "drives", tests);
-    return suite_run(suite);
+    return run_tests();
 }

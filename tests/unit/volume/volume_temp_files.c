@@ -63,7 +63,7 @@ static unsigned count_temp_files(void)
     return count;
 }
 
-START_TEST(a_failed_puts_file_is_removed_but_not_another_uploads)
+TEST(a_failed_puts_file_is_removed_but_not_another_uploads)
 {
     struct writing *slow_upload;
     struct writing_end end = {0};
@@ -85,10 +85,9 @@ START_TEST(a_failed_puts_file_is_removed_but_not_another_uploads)
     ck_assert_int_eq(writing_finish(slow_upload, &end), ST_OK);
     ck_assert(exists("sv00/slow"));
 }
-END_TEST
 
 /* A tombstone is a file that records the deletion of a key. It too begins as a temporary file. */
-START_TEST(a_failed_tombstones_file_is_removed)
+TEST(a_failed_tombstones_file_is_removed)
 {
     const struct key key = {.bytes = "/k", .len = 2};
     const uint64_t generation = 1;
@@ -105,9 +104,8 @@ START_TEST(a_failed_tombstones_file_is_removed)
     subvolumes_check(all);
     ck_assert_uint_eq(count_temp_files(), 0);
 }
-END_TEST
 
-START_TEST(a_file_from_before_a_read_only_start_is_removed)
+TEST(a_file_from_before_a_read_only_start_is_removed)
 {
     create_subvolume_on_fake_disk();
     write_file("sv00/.larder/tmp/0123456789abcdef-1", "left");
@@ -121,14 +119,8 @@ START_TEST(a_file_from_before_a_read_only_start_is_removed)
     subvolumes_check(all);
     ck_assert_uint_eq(count_temp_files(), 0);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume_temp_files");
-    dir_case(suite, "removal",
-             (const TTest *const[]){a_failed_puts_file_is_removed_but_not_another_uploads,
-                                    a_failed_tombstones_file_is_removed,
-                                    a_file_from_before_a_read_only_start_is_removed, NULL});
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

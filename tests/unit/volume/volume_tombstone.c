@@ -15,7 +15,6 @@
 #include "common/format/objects/key.h"
 #include "common/format/objects/name.h"
 #include "tests/unit/volume/volume_dir.h"
-#include "volume/fence.h"
 
 enum { PIECE_MAX = 80 * 1024 };
 
@@ -69,7 +68,7 @@ static int64_t listed(const struct key *key)
     return found;
 }
 
-START_TEST(test_put_and_drop)
+TEST(test_put_and_drop)
 {
     struct key key = make_key("/some key"), other = make_key("/other");
     struct store_op where = at("x");
@@ -87,24 +86,21 @@ START_TEST(test_put_and_drop)
     ck_assert_int_eq(listed(&key), -1);
     ck_assert_int_eq(listed(&other), 0);
 }
-END_TEST
 
-START_TEST(test_a_term_that_is_over)
+TEST(a_former_epoch_changes_no_tombstone)
 {
     struct key key = make_key("/some key");
-    struct fence fence = {0};
     struct store_op where = at("x");
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
-    where.fence = &fence;
-    where.term = 5;
-    ck_assert(fence_note_term(&fence, 6, loop_now_ms()));
+
+    (void)claim_sv00(&where.epoch);
+
     ck_assert_int_eq(tombstone_put(&where, &key, 8), ST_NOT_LEADER);
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_NOT_LEADER);
     ck_assert_int_eq(listed(&key), 7);
 }
-END_TEST
 
-START_TEST(test_only_a_larger_generation_replaces)
+TEST(test_only_a_larger_generation_replaces)
 {
     struct key key = make_key("/some key");
     struct store_op where = at("x");
@@ -117,9 +113,8 @@ START_TEST(test_only_a_larger_generation_replaces)
     dir_open();
     ck_assert_int_eq(listed(&key), 1795274484040);
 }
-END_TEST
 
-START_TEST(test_long_names)
+TEST(test_long_names)
 {
     char text[KEY_MAX + 1];
     memset(text, 'k', KEY_MAX);
@@ -131,9 +126,8 @@ START_TEST(test_long_names)
     ck_assert_int_eq(listed(&key), 5);
     ck_assert_int_eq(tombstone_drop(&where, &key), ST_OK);
 }
-END_TEST
 
-START_TEST(test_damaged)
+TEST(test_damaged)
 {
     struct key key = make_key("/some key");
     struct store_op where = at("x");
@@ -147,9 +141,8 @@ START_TEST(test_damaged)
     ck_assert_int_eq(listed(&key), 3);
     buf_free(&file);
 }
-END_TEST
 
-START_TEST(test_many)
+TEST(test_many)
 {
     enum { MANY = 2000 };
     struct store_op where = at("x");
@@ -168,7 +161,6 @@ START_TEST(test_many)
     ck_assert_uint_gt(pieces, 1);
     json_free(json);
 }
-END_TEST
 
 /* Runs on a thread that can open directories, but cannot read them. */
 static void *walk_on_bad_disk(void *arg)
@@ -190,7 +182,7 @@ static void *walk_on_bad_disk(void *arg)
     return NULL;
 }
 
-START_TEST(test_unreadable_is_not_empty)
+TEST(test_unreadable_is_not_empty)
 {
     struct key key = make_key("/some key");
     struct store_op where = at("x");
@@ -202,19 +194,8 @@ START_TEST(test_unreadable_is_not_empty)
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
     tombstone_walk_free(begun);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_put_and_drop,
-                                  test_a_term_that_is_over,
-                                  test_only_a_larger_generation_replaces,
-                                  test_long_names,
-                                  test_damaged,
-                                  test_many,
-                                  test_unreadable_is_not_empty,
-                                  NULL};
-    Suite *suite = suite_create("volume tombstone");
-    (void)dir_case(suite, "tombstone", tests);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -57,7 +57,7 @@ static bool is_cached(const struct verified_file *file)
     return verified_cache_has(cache, file, loop_now_ms());
 }
 
-START_TEST(a_file_is_cached_until_it_is_removed)
+TEST(a_file_is_cached_until_it_is_removed)
 {
     struct verified_file file = file_of(INODE);
     ck_assert(!is_cached(&file));
@@ -70,7 +70,6 @@ START_TEST(a_file_is_cached_until_it_is_removed)
 
     verified_cache_remove(cache, &file); /* A second removal is harmless. */
 }
-END_TEST
 
 static bool is_cached_with_status(const struct stat *info)
 {
@@ -78,7 +77,7 @@ static bool is_cached_with_status(const struct stat *info)
     return is_cached(&file);
 }
 
-START_TEST(a_file_that_differs_in_any_field_is_not_cached)
+TEST(a_file_that_differs_in_any_field_is_not_cached)
 {
     struct verified_file file = file_of(INODE);
     add_now(&file);
@@ -105,10 +104,9 @@ START_TEST(a_file_that_differs_in_any_field_is_not_cached)
 
     ck_assert(is_cached(&file));
 }
-END_TEST
 
 /* A file has only one entry, for its newest state. */
-START_TEST(new_state_replaces_the_old)
+TEST(new_state_replaces_the_old)
 {
     struct verified_file before = file_of(INODE);
     struct stat changed = stat_of(INODE);
@@ -121,9 +119,8 @@ START_TEST(new_state_replaces_the_old)
     ck_assert(!is_cached(&before));
     ck_assert(is_cached(&after));
 }
-END_TEST
 
-START_TEST(an_entry_expires)
+TEST(an_entry_expires)
 {
     struct verified_file file = file_of(INODE);
     const uint64_t added_ms = 1000;
@@ -138,9 +135,8 @@ START_TEST(an_entry_expires)
     verified_cache_add(cache, &file, NULL, expiry_ms);
     ck_assert(verified_cache_has(cache, &file, expiry_ms));
 }
-END_TEST
 
-START_TEST(attributes_are_cached_with_their_file)
+TEST(attributes_are_cached_with_their_file)
 {
     struct verified_file file = file_of(INODE);
     struct store_object object = {.attributes = {.md5 = "0123456789abcdef0123456789abcdef",
@@ -175,9 +171,8 @@ START_TEST(attributes_are_cached_with_their_file)
     verified_cache_add(cache, &changed, &object, loop_now_ms());
     ck_assert(verified_cache_attributes(cache, &changed, &got));
 }
-END_TEST
 
-START_TEST(a_file_with_long_attributes_is_cached_without_them)
+TEST(a_file_with_long_attributes_is_cached_without_them)
 {
     struct verified_file file = file_of(INODE);
     struct store_object object = {.attributes.type = "application/of-a-type-that-is-rather-long",
@@ -190,9 +185,8 @@ START_TEST(a_file_with_long_attributes_is_cached_without_them)
     struct store_object got;
     ck_assert(!verified_cache_attributes(cache, &file, &got));
 }
-END_TEST
 
-START_TEST(malformed_attributes_are_not_cached)
+TEST(malformed_attributes_are_not_cached)
 {
     struct verified_file file = file_of(INODE);
     add_now(&file);
@@ -204,15 +198,13 @@ START_TEST(malformed_attributes_are_not_cached)
     struct store_object got;
     ck_assert(!verified_cache_attributes(cache, &file, &got));
 }
-END_TEST
 
-START_TEST(inode_0_is_never_cached)
+TEST(inode_0_is_never_cached)
 {
     struct verified_file none = {.inode = 0};
     add_now(&none);
     ck_assert(!is_cached(&none));
 }
-END_TEST
 
 enum {
     HALF_CAPACITY = VERIFIED_CACHE_ENTRIES / 2,
@@ -222,7 +214,7 @@ enum {
 
 /* The cache keeps most of a working set that fits, and the newest entries of a larger set. It never
  * reports a file that was not added. */
-START_TEST(a_full_cache_keeps_the_newest_entries)
+TEST(a_full_cache_keeps_the_newest_entries)
 {
     /* The inode's number also serves as the time, so later entries are newer. */
     for (ino_t inode = 1; inode <= HALF_CAPACITY; inode++) {
@@ -253,7 +245,6 @@ START_TEST(a_full_cache_keeps_the_newest_entries)
     }
     ck_assert_uint_eq(false_hits, 0);
 }
-END_TEST
 
 enum { THREADS = 4, FILES_PER_THREAD = 100 };
 
@@ -278,7 +269,7 @@ static void *add_and_check(void *arg)
     return NULL;
 }
 
-START_TEST(threads_get_no_false_hits)
+TEST(threads_get_no_false_hits)
 {
     pthread_t threads[THREADS];
     ino_t first[THREADS];
@@ -292,9 +283,8 @@ START_TEST(threads_get_no_false_hits)
         ck_assert_ptr_null(false_hit);
     }
 }
-END_TEST
 
-START_TEST(the_budget_refuses_more_than_is_left)
+TEST(the_budget_refuses_more_than_is_left)
 {
     struct memory_budget *budget = memory_budget_new(100);
     ck_assert_ptr_nonnull(budget);
@@ -309,23 +299,8 @@ START_TEST(the_budget_refuses_more_than_is_left)
     ck_assert(memory_budget_take(budget, 60));
     memory_budget_free(budget);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_file_is_cached_until_it_is_removed,
-                                  a_file_that_differs_in_any_field_is_not_cached,
-                                  new_state_replaces_the_old,
-                                  an_entry_expires,
-                                  attributes_are_cached_with_their_file,
-                                  a_file_with_long_attributes_is_cached_without_them,
-                                  malformed_attributes_are_not_cached,
-                                  inode_0_is_never_cached,
-                                  a_full_cache_keeps_the_newest_entries,
-                                  threads_get_no_false_hits,
-                                  the_budget_refuses_more_than_is_left,
-                                  NULL};
-    Suite *suite = suite_create("volume_verified_cache");
-    tcase_add_checked_fixture(suite_case(suite, "table", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -63,15 +63,7 @@ bool access_fetch(struct client *client, const char *name, bool retries,
     struct access_question question = {.access_key = name};
     if (!list_buckets(client, &question, &report->memory, why))
         return false;
-    if (ask(client, question, retries, report, why))
-        return true;
-
-    if (client_status(client) == 400) {
-        buf_clear(why);
-        buf_adds(why, "the master's release cannot report what an access key can do; upgrade all "
-                      "masters first");
-    }
-    return false;
+    return ask(client, question, retries, report, why);
 }
 
 void access_add_state(struct buf *out, const struct access_report *report)
@@ -171,6 +163,8 @@ void preview_fetch(struct preview *preview, struct client *client, const char *b
     bool may_drop_limit = preview->has_failed || preview->report.drops_limit;
     preview->was_withheld = preview->withhold == WITHHOLD_ALWAYS ||
                             (preview->withhold == WITHHOLD_IF_LIMIT_DROPS && may_drop_limit);
+    if (preview->was_withheld && preview->is_accepted)
+        preview->was_withheld = !preview->is_accepted(preview, preview->arg);
 }
 
 /* Appends the line for `count` buckets that have the same gain. */
@@ -237,4 +231,19 @@ void preview_add_gains(struct buf *out, const struct preview *preview)
     }
     if (gain < end)
         buf_adds(out, "\n  and more; see 'larder key show NAME'");
+}
+
+void preview_explain_withheld(struct buf *out, const struct preview *preview, const char *who)
+{
+    if (preview->has_failed) {
+        buf_addf(out,
+                 "the master could not tell whether %s would stay limited to its buckets. Try "
+                 "again, or add --force",
+                 who);
+        return;
+    }
+
+    buf_addf(out, "%s would no longer be limited to its buckets. If you mean that, add --force. ",
+             who);
+    preview_add_gains(out, preview);
 }

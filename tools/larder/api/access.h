@@ -27,6 +27,9 @@ const char *access_row_name(const struct access_report *report, const struct buc
 struct preview {
     /* The caller chooses when the edit is withheld. An unknown effect counts as a dropped limit. */
     enum { WITHHOLD_NEVER, WITHHOLD_IF_LIMIT_DROPS, WITHHOLD_ALWAYS } withhold;
+    /* If this function is set and returns true, the edit is applied although `withhold` matches. */
+    bool (*is_accepted)(const struct preview *preview, const void *arg);
+    const void *arg;
     bool was_withheld;
     bool has_failed; /* The master could not tell. */
     struct access_report report;
@@ -40,5 +43,8 @@ void preview_fetch(struct preview *preview, struct client *client, const char *b
 /* Appends a heading and a line for each gain, without a final newline, or nothing if there is
  * none. */
 void preview_add_gains(struct buf *out, const struct preview *preview);
+/* Appends why a change was withheld, and what to do. `who` names the access key that might have
+ * lost its limits, as in "a member". */
+void preview_explain_withheld(struct buf *out, const struct preview *preview, const char *who);
 
 #endif

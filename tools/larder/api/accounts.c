@@ -5,7 +5,6 @@
 
 #include "common/access/accounts/account_table.h"
 #include "common/access/accounts/credentials.h"
-#include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
@@ -23,16 +22,17 @@ enum { RESPONSE_MS = 60 * 1000 };
 static enum status send_call(struct client *client, const struct accounts_call *call)
 {
     SCOPED_BUF path = BUF_INIT, encrypted = BUF_INIT;
-    const struct buf *body = call->body && secret_is_set() ? &encrypted : call->body;
+    const struct cluster_secret *secret = client_secret(client);
+    const struct buf *body = call->body && secret ? &encrypted : call->body;
     buf_adds(&path, ROUTE_ACCOUNTS);
     if (call->query)
         url_put_flag(&path, call->query);
-    if (secret_is_set())
+    if (secret)
         url_put_flag(&path, "sealed");
 
     bool ok = buf_ok(&path) && (!body || buf_ok(call->body));
     if (ok && body == &encrypted)
-        ok = secret_encrypt(&encrypted, ACCOUNTS_REQUEST, call->body);
+        ok = secret_encrypt_with(secret, &encrypted, ACCOUNTS_REQUEST, call->body);
 
     const struct http_call_spec spec = {.method = body ? "POST" : "GET",
                                         .repeatable = call->is_repeatable,
@@ -51,13 +51,14 @@ static enum status send_call(struct client *client, const struct accounts_call *
 
 static struct json *parse_response(const struct client *client)
 {
-    if (!secret_is_set())
+    const struct cluster_secret *secret = client_secret(client);
+    if (!secret)
         return client_json(client);
 
     size_t len;
     SCOPED_BUF text = BUF_INIT;
     const char *body = client_body(client, &len);
-    if (!secret_decrypt(&text, ACCOUNTS_RESPONSE, body, len))
+    if (!secret_decrypt_with(secret, &text, ACCOUNTS_RESPONSE, body, len))
         return NULL;
     return json_parse(buf_text(&text), text.len, NULL);
 }
@@ -90,13 +91,6 @@ struct json *accounts_call(struct client *client, struct accounts_call *call, st
             buf_adds(why, "the request for the store's access keys failed");
             client_why(client, st, why);
         }
-
-        if (http == 404)
-            buf_adds(why, ". That master's release cannot store access keys; upgrade it");
-        if (http == 400 && client_refused(client, REFUSAL_UNKNOWN_MEMBER))
-            buf_adds(why,
-                     ". An earlier release does not know groups, policies, parents or a status; "
-                     "upgrade all masters first");
     }
     return json;
 }
@@ -116,8 +110,6 @@ bool accounts_end_sessions(struct client *client, struct buf *why)
 
     buf_adds(why, "could not end the sessions");
     client_why(client, st, why);
-    if (http == 404)
-        buf_adds(why, ". That master's release has no single sign-on; upgrade it");
     return false;
 }
 
@@ -175,14 +167,6 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     call->is_repeatable = change->action == ACCOUNT_UPDATE || is_unique;
     SCOPED_JSON *json = accounts_call(client, call, why);
     call->body = NULL;
-
-    bool is_refused = !json && client_status(client) == 400;
-    if (is_refused && change->wanted->permissions & RIGHT_METRICS)
-        buf_adds(why, ". An earlier release does not know the metrics permission; upgrade all "
-                      "masters first");
-    else if (is_refused && change->wanted->permissions & RIGHT_CIPHERTEXT)
-        buf_adds(why, ". Releases up to 1.4.0 have no encrypted objects, so leave out the "
-                      "ciphertext permission there");
 
     const char *fault = account_text_parse_json(stored, json);
     bool ok = json && !fault;

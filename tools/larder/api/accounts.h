@@ -26,7 +26,7 @@ struct accounts_call {
     struct buf *warning; /* Unless this is NULL, it receives the master's warning about the edit. */
 };
 
-/* Returns the JSON response, which the caller frees. Both bodies are encrypted if the process has
+/* Returns the JSON response, which the caller frees. Both bodies are encrypted if the client has
  * the cluster secret. On failure, it appends the reason to `why` and returns NULL. */
 struct json *accounts_call(struct client *client, struct accounts_call *call,
                            struct buf *why) MUST_CHECK;

@@ -50,9 +50,14 @@ static bool should_continue(const struct batch *batch)
 
 /* --- Listing the items --- */
 
+bool batch_is_counting(const struct batch *batch)
+{
+    return !batch->workers;
+}
+
 bool batch_add(struct batch *batch, const struct listed_object *object, const char *path)
 {
-    if (!batch->workers) {
+    if (batch_is_counting(batch)) {
         batch->total_items++;
         batch->total_bytes += object->size;
         progress_add(batch->progress, 1);
@@ -75,7 +80,7 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
 bool batch_omit(struct batch *batch, enum batch_result result, const char *path, const char *why)
 {
     /* The pass that only counts reports nothing, because the second pass meets the file again. */
-    if (batch->workers) {
+    if (!batch_is_counting(batch)) {
         output_file_error(result == BATCH_SKIPPED ? "skipped" : "could not store", path, why);
         batch->results[result]++;
     }

@@ -84,6 +84,8 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
 bool batch_omit(struct batch *batch, enum batch_result result, const char *path, const char *why);
 /* Records that the `list` function has failed, and has printed an error. */
 void batch_fail_listing(struct batch *batch);
+/* Returns whether the `list` function was called only to compute the total. */
+bool batch_is_counting(const struct batch *batch);
 /* Returns the listing thread's client, for the `list` function. */
 struct client *batch_client(const struct batch *batch);
 

@@ -10,6 +10,9 @@
  * failed request moves on to the next master only if no connection could be made. After any other
  * failure, the request may have taken effect, and its body may have been consumed.
  *
+ * The response to a probe also names the master's release. A master of an old release fails its
+ * probe, because it might ignore a part of a request, or leave out a part of a response.
+ *
  * If a request is redirected to another shard, that shard's master gets only this one request and
  * does not become the current master.
  *
@@ -19,27 +22,35 @@
 #include "tools/larder/api/client.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/options/options.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
-#include "common/format/network/url.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_fetch.h"
+#include "common/http/client/http_signing.h"
+#include "common/http/http_tls.h"
 #include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_health.h"
+#include "tools/larder/api/old_release.h"
+#include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
@@ -72,11 +83,24 @@ enum {
 
 struct failure {
     enum http_fault fault;
+    bool is_old; /* The master has responded, but runs an old release. */
     char why[WHY_SIZE];
+};
+
+/* A client's copy of its struct client_credentials. */
+struct identity {
+    struct buf access_key, secret_key;
+    bool has_secret;
+    struct cluster_secret secret;
+    int ca_fd; /* A file in memory with the CA certificates, or -1. */
+    char ca_path[32];
+    struct http_tls_files tls; /* `ca` is `ca_path`, or NULL. */
 };
 
 struct client {
     struct http_fetcher *fetcher;
+    struct identity *identity;      /* If this is NULL, the settings of the process apply. */
+    const char *scheme;             /* "http://" or "https://". */
     char *masters[MASTERS_MAX + 1]; /* URLs such as "http://host:port", followed by NULL. */
     size_t count;
     size_t current;                       /* The index of the current master. */
@@ -98,26 +122,145 @@ struct client {
     uint64_t alive_others_until; /* The time at which `alive_others` expires. */
 };
 
+/* --- The identity --- */
+
+static bool load_ca(struct identity *identity, const char *ca)
+{
+    identity->ca_fd = memfd_create("larder", MFD_CLOEXEC);
+    if (identity->ca_fd < 0 || durable_write_all(identity->ca_fd, ca, strlen(ca))) {
+        output_error("cannot create a temporary file: %s", strerror(errno));
+        return false;
+    }
+
+    (void)snprintf(identity->ca_path, sizeof identity->ca_path, "/proc/self/fd/%d",
+                   identity->ca_fd);
+    identity->tls.ca = identity->ca_path;
+
+    char why[HTTP_TLS_WHY_SIZE];
+    if (http_tls_check_files(&identity->tls, "", "--tls-ca", why))
+        return true;
+    output_error("cannot use the store's CA certificate: %s", why);
+    return false;
+}
+
+/* Returns false on failure, and prints an error unless memory ran out. */
+static bool take_credentials(struct client *client, const struct client_credentials *credentials)
+{
+    struct identity *identity = calloc(1, sizeof *identity);
+    if (!identity)
+        return false;
+    identity->ca_fd = -1;
+    client->identity = identity;
+
+    char why[SECRET_WHY];
+    identity->has_secret = credentials->secret_file && *credentials->secret_file;
+    if (identity->has_secret && !secret_read(&identity->secret, credentials->secret_file, why)) {
+        output_error("%s", why);
+        return false;
+    }
+
+    if (credentials->access_key && credentials->secret_key) {
+        buf_adds(&identity->access_key, credentials->access_key);
+        buf_adds(&identity->secret_key, credentials->secret_key);
+    }
+    if (!buf_ok(&identity->access_key) || !buf_ok(&identity->secret_key))
+        return false;
+    return credentials->ca && *credentials->ca ? load_ca(identity, credentials->ca) : true;
+}
+
+static void identity_free(struct identity *identity)
+{
+    if (!identity)
+        return;
+
+    if (identity->ca_fd >= 0)
+        (void)close(identity->ca_fd);
+    buf_free(&identity->access_key);
+    buf_free(&identity->secret_key);
+    explicit_bzero(&identity->secret, sizeof identity->secret);
+    free(identity);
+}
+
+static void sign_as(void *arg, struct buf *lines, const struct http_head *head)
+{
+    const struct identity *identity = arg;
+    if (identity->has_secret)
+        secret_sign(&identity->secret, lines, head);
+    else if (identity->access_key.len)
+        access_key_sign(identity->access_key.data, buf_text(&identity->secret_key), NULL, lines,
+                        head);
+}
+
+/* Makes a call with the client's signature and CAs. */
+static enum status fetch(struct client *client, struct http_call_spec spec)
+{
+    struct identity *identity = client->identity;
+    if (!identity)
+        return http_fetch(client->fetcher, &spec);
+
+    spec.tls_files = &identity->tls;
+    spec.trusts_system_cas = !identity->tls.ca;
+
+    struct http_signing_override outer = http_signing_override(sign_as, identity);
+    enum status st = http_fetch(client->fetcher, &spec);
+    http_signing_override(outer.sign, outer.arg);
+    return st;
+}
+
+const struct cluster_secret *client_secret(const struct client *client)
+{
+    if (!client->identity)
+        return secret_of_process();
+    return client->identity->has_secret ? &client->identity->secret : NULL;
+}
+
+char *client_ca_file(const struct client *client)
+{
+    return client->identity ? client->identity->tls.ca : NULL;
+}
+
 /* --- The list of masters --- */
+
+/* Returns the length of the client's scheme if `url` starts with it, and otherwise 0. */
+static size_t scheme_length(const struct client *client, const char *url)
+{
+    size_t len = strlen(client->scheme);
+    return strncmp(url, client->scheme, len) == 0 ? len : 0;
+}
+
+/* Returns NULL, or the reason why the text is not the address of a master of this client. */
+static const char *parse_master(const struct client *client, struct address *address,
+                                const char *text, size_t len)
+{
+    if (client->count == MASTERS_MAX)
+        return "at most 16 masters can be listed";
+    if (!client->identity)
+        return address_parse(address, text, len, 0);
+
+    const char *why = address_parse(address, text, len, ADDRESS_ANY_SCHEME);
+    const char *wanted = scheme_length(client, "https://") ? "https" : "http";
+    if (!why && *address->scheme && strcmp(address->scheme, wanted) != 0)
+        return "it has the wrong scheme";
+    return why;
+}
 
 /* Appends a master to the list. All masters use the same URL scheme. Returns false on failure, and
  * prints an error unless memory ran out. */
 static bool add_master(struct client *client, const char *text, size_t len)
 {
     struct address address;
-    const char *why = client->count == MASTERS_MAX ? "at most 16 masters can be listed"
-                                                   : address_parse(&address, text, len, 0);
+    const char *why = parse_master(client, &address, text, len);
     if (why) {
         /* Redact the rest of the list, and not just this entry. If a password contains a comma, the
          * entry ends in the middle of the password. options_redact() recognizes a password by the
          * '@' after it, so it would not find one in the entry alone. */
         const char *shown = options_redact(text);
         output_error("'%.*s' is not a valid master address: %s. Use %sHOST:PORT",
-                     (int)(shown == text ? len : strlen(shown)), shown, why, url_scheme());
+                     (int)(shown == text ? len : strlen(shown)), shown, why, client->scheme);
         return false;
     }
 
-    if (asprintf(&client->masters[client->count], "%s%.*s", url_scheme(), address.len,
+    if (asprintf(&client->masters[client->count], "%s%.*s", client->scheme, address.len,
                  address.text) < 0)
         return false;
     client->count++;
@@ -137,7 +280,7 @@ static bool add_masters(struct client *client, const char *list)
     }
 
     if (good && !client->count)
-        output_error("the list of masters is empty. Use -m %sHOST:PORT", url_scheme());
+        output_error("the list of masters is empty. Use -m %sHOST:PORT", client->scheme);
     return good && client->count;
 }
 
@@ -149,6 +292,7 @@ void client_free(struct client *client)
     for (size_t i = 0; i < client->count; i++)
         free(client->masters[i]);
     http_fetcher_free(client->fetcher);
+    identity_free(client->identity);
     buf_free(&client->alive_others);
     free(client);
 }
@@ -195,7 +339,7 @@ static enum status send_to(struct client *client, const char *master, struct htt
     if (!spec.connect_timeout_ms)
         spec.connect_timeout_ms = CONNECT_MS;
 
-    enum status st = buf_ok(&url) ? http_fetch(client->fetcher, &spec) : ST_NO_MEMORY;
+    enum status st = buf_ok(&url) ? fetch(client, spec) : ST_NO_MEMORY;
     if (http_is_harmless_to_repeat(&spec))
         client->outcome_unknown = false;
     else if (st)
@@ -209,13 +353,13 @@ static enum status send_to(struct client *client, const char *master, struct htt
 
 /* The result of probing an address. */
 enum found {
-    FOUND_NOTHING, /* No server responded. */
+    FOUND_NOTHING, /* No server responded, or only a master of an old release. */
     FOUND_MASTER,
     /* A volume server, an S3 port or an unrelated server responded. No data may be sent to it. */
     FOUND_OTHER_SERVER
 };
 
-/* Describes an S3 port. Older masters and other S3 servers do not report a native port. */
+/* Describes an S3 port. Other S3 servers do not report a native port. */
 static void describe_s3_port(const struct client *client, char why[WHY_SIZE])
 {
     const char *header = client_header(client, HEADER_NATIVE_PORT);
@@ -240,7 +384,7 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
     enum found found = FOUND_OTHER_SERVER;
     if (volume_health_read(&health, client_json(client)) == ST_OK)
         (void)snprintf(why, WHY_SIZE, "that is a volume server; its master is %s%s",
-                       *health.master ? url_scheme() : "unknown", health.master);
+                       *health.master ? client->scheme : "unknown", health.master);
     else if (client_header(client, "x-amz-request-id"))
         describe_s3_port(client, why);
     else if (client_status(client) == 404)
@@ -250,10 +394,16 @@ static enum found identify_server(struct client *client, char why[WHY_SIZE])
     return found;
 }
 
-/* Returns true, and fills in `failure`, if a probe did not reach its server. */
+/* Returns true, and fills in `failure`, if a probe did not reach its server, or if that server runs
+ * an old release. */
 static bool health_failed(const struct client *client, enum status st, struct failure *failure)
 {
     const char *why = http_fetch_why(client->fetcher);
+
+    failure->fault = HTTP_FAULT_NONE;
+    failure->is_old = !st && old_release_responded(client->fetcher, failure->why);
+    if (failure->is_old)
+        return true;
 
     failure->fault = HTTP_FAULT_PROXY;
     if (proxy_is_used() && (st == ST_PEER || st == ST_PEER_TIMEOUT)) {
@@ -321,26 +471,69 @@ static enum found find_master(struct client *client)
     return result;
 }
 
-struct client *client_new(const char *masters)
+/* Appends why a master of an old release cannot be used. Returns false if the last probes have met
+ * no such master. */
+static bool explain_old_master(const struct client *client, struct buf *out)
 {
+    for (size_t i = 0; i < client->count; i++)
+        if (client->failures[i].is_old) {
+            buf_addf(out, "cannot use the master at %s: %s", client->masters[i],
+                     client->failures[i].why);
+            return true;
+        }
+    return false;
+}
+
+static struct client *create(const char *masters, const struct client_credentials *credentials,
+                             bool *is_old)
+{
+    *is_old = false;
     struct client *client = calloc(1, sizeof *client);
     if (!client)
         return NULL;
 
+    masters = arguments_master(masters);
+    client->scheme = url_scheme();
+    if (credentials)
+        client->scheme = strcasestr(masters, "https://") ? "https://" : "http://";
+
     client->fetcher = http_fetcher_new();
-    if (!client->fetcher || !add_masters(client, arguments_master(masters))) {
+    if (!client->fetcher || (credentials && !take_credentials(client, credentials)) ||
+        !add_masters(client, masters)) {
         client_free(client);
         return NULL;
     }
 
-    if (find_master(client) == FOUND_OTHER_SERVER) {
+    SCOPED_BUF refusal = BUF_INIT;
+    enum found found = find_master(client);
+    *is_old = found != FOUND_MASTER && explain_old_master(client, &refusal);
+    if (!*is_old && found != FOUND_OTHER_SERVER)
+        return client;
+
+    if (*is_old)
+        output_error("%s", buf_text(&refusal));
+    else
         for (size_t i = 0; i < client->count; i++)
             output_error("%s: %s. Specify the master with -m URL or LARDER_MASTER",
                          client->masters[i], client->failures[i].why);
-        client_free(client);
-        return NULL;
-    }
-    return client;
+    client_free(client);
+    return NULL;
+}
+
+struct client *client_new_unless_old(const char *masters, bool *is_old)
+{
+    return create(masters, NULL, is_old);
+}
+
+struct client *client_new_as(const char *masters, const struct client_credentials *credentials)
+{
+    bool is_old;
+    return create(masters, credentials, &is_old);
+}
+
+struct client *client_new(const char *masters)
+{
+    return client_new_as(masters, NULL);
 }
 
 void client_skip_master(struct client *client)
@@ -355,7 +548,7 @@ void client_skip_master(struct client *client)
  * Returns false if the URL is invalid or the master does not respond. */
 static bool switch_to(struct client *client, const char *url)
 {
-    size_t scheme = url_scheme_length(url);
+    size_t scheme = scheme_length(client, url);
     if (!scheme)
         return false;
 
@@ -434,14 +627,14 @@ static bool switch_shard(struct client *client, unsigned long home)
 {
     const struct http_call_spec health = {.method = "GET", .timeout_ms = PROBE_MS};
     const char *url = client_header(client, "Location");
-    size_t scheme = url ? url_scheme_length(url) : 0;
+    size_t scheme = url ? scheme_length(client, url) : 0;
     char entry[WHY_SIZE + 1];
 
-    client->other_failure.fault = HTTP_FAULT_NONE;
+    client->other_failure = (struct failure){.fault = HTTP_FAULT_NONE};
     if (!scheme)
         return false;
 
-    (void)snprintf(client->other, WHY_SIZE, "%s%.*s", url_scheme(),
+    (void)snprintf(client->other, WHY_SIZE, "%s%.*s", client->scheme,
                    (int)strcspn(url + scheme, "/?"), url + scheme);
     (void)snprintf(entry, sizeof entry, "%s/", client->other);
 
@@ -556,7 +749,8 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
     /* Waiting cannot help if every master is unreachable because of a wrong configuration. */
     bool misconfigured = st == ST_UNAVAILABLE;
     for (size_t i = 0; i < client->count; i++)
-        misconfigured = misconfigured && http_fault_is_misconfiguration(client->failures[i].fault);
+        misconfigured &=
+            client->failures[i].is_old || http_fault_is_misconfiguration(client->failures[i].fault);
 
     if (!transient || client->outcome_unknown || expired || misconfigured || *tries == RETRIES)
         return false;
@@ -608,7 +802,7 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
     buf_clear(url);
     bool has_status = store_status_take(&status, st ? NULL : client_json(client));
     if (has_status && *status.cluster.leader)
-        url_begin(url, status.cluster.leader, "");
+        buf_addf(url, "%s%s", client->scheme, status.cluster.leader);
     return st;
 }
 
@@ -723,8 +917,7 @@ const char *client_body(const struct client *client, size_t *len)
 
 bool client_refused(const struct client *client, enum refusal refusal)
 {
-    size_t len;
-    return refusal_matches(refusal, client_header(client, HEADER_ERROR), client_body(client, &len));
+    return refusal_matches(refusal, client_header(client, HEADER_ERROR));
 }
 
 struct json *client_json(const struct client *client)
@@ -753,13 +946,18 @@ bool client_reason(const struct client *client, struct buf *out)
     return true;
 }
 
-static const char *advice_for(enum http_fault fault)
+/* A client with its own identity may belong to another store than the one on this machine. */
+static const char *advice_for(const struct client *client, enum http_fault fault)
 {
-    if (fault == HTTP_FAULT_PORT_CLOSED && local_config_is_service())
+    bool is_closed_here = fault == HTTP_FAULT_PORT_CLOSED && !client->identity;
+    if (is_closed_here && local_config_is_service() && !local_config_is_image())
         return ". Start it, or find out why it has stopped with 'systemctl status larder-server'";
-    if (fault == HTTP_FAULT_PORT_CLOSED && local_config_awaits_store())
+    if (is_closed_here && local_config_awaits_store())
         return ". Start it, or specify its address with -m URL or LARDER_MASTER. If this machine "
                "has no store yet, create one with 'larder init DIR...'";
+    if (is_closed_here && local_config_is_image())
+        return ". If the store runs in another container, run this command there, with 'docker "
+               "exec'. Otherwise, start it, or specify its address with -m URL or LARDER_MASTER";
     if (fault == HTTP_FAULT_PORT_CLOSED)
         return ". Start it, or specify its address with -m URL or LARDER_MASTER";
     if (fault == HTTP_FAULT_NAME)
@@ -801,8 +999,12 @@ static void explain_no_master(const struct client *client, struct buf *out)
         buf_addf(out, "%s %s: %s", i ? "," : "", client->masters[i], client->failures[i].why);
 
     if (!proxy_failed && !running)
-        buf_adds(out, advice_for(first));
+        buf_adds(out, advice_for(client, first));
     buf_adds(out, advice);
+
+    /* The remaining advice is about settings of the process. */
+    if (client->identity)
+        return;
     if (first == HTTP_FAULT_OTHER_STORE &&
         (getenv("LARDER_TLS_CA") || !local_config_lists(client->masters[0])))
         buf_adds(out, ". If the store was restored, set LARDER_TLS_CA or --tls-ca to its new CA");
@@ -822,15 +1024,17 @@ void client_why(const struct client *client, enum status st, struct buf *out)
     const char *master = client_responder(client);
     const struct failure *other = &client->other_failure;
 
-    if (st == ST_UNAVAILABLE) {
+    if (st == ST_UNAVAILABLE && explain_old_master(client, &reason)) {
+        buf_addf(out, ": %s", buf_text(&reason));
+    } else if (st == ST_UNAVAILABLE) {
         explain_no_master(client, out);
     } else if (st == ST_PEER_TIMEOUT) {
         buf_addf(out, ": %s did not respond in time", master);
     } else if (st == ST_PEER) {
         buf_addf(out, ": the connection to %s was lost%s", master,
                  client->outcome_unknown ? "" : "; try again");
-    } else if (st == ST_SHARD_UNAVAILABLE &&
-               (other->fault == HTTP_FAULT_PROXY || http_fault_is_rejection(other->fault))) {
+    } else if (st == ST_SHARD_UNAVAILABLE && (other->is_old || other->fault == HTTP_FAULT_PROXY ||
+                                              http_fault_is_rejection(other->fault))) {
         buf_addf(out, ": the request was redirected to the master at %s: %s%s", master, other->why,
                  proxy_advice(other->fault));
     } else if (st == ST_SHARD_UNAVAILABLE) {
@@ -851,9 +1055,9 @@ void client_why(const struct client *client, enum status st, struct buf *out)
         if (client_header(client, HEADER_CONSOLE))
             buf_adds(out, "; that is the console's port. This command needs the master's native "
                           "port (3000 by default)");
-        else if (http == 401)
+        else if (http == 401 && !client->identity)
             local_config_advise(out);
-        else if (http == 307 || http == 409)
+        else if ((http == 307 || http == 409) && !strstr(buf_text(&reason), "try again"))
             buf_adds(out, "; try again in a moment");
         else if (http == 503 && !client_refused(client, REFUSAL_SHARD_UNAVAILABLE) &&
                  !strstr(buf_text(&reason), "'larder status'"))

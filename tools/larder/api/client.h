@@ -15,19 +15,48 @@
 
 struct buf;
 struct client;
+struct cluster_secret;
 struct http_call_spec;
 struct json;
 struct key;
 
 /*
  * Creates a client. `masters` is a comma-separated list of URLs, in which the scheme is optional.
- * If it is NULL or empty, arguments_master() supplies the default.
+ * If it is NULL or empty, arguments_master() supplies the default. The client uses the scheme, the
+ * CAs and the signatures that arguments.h has set up for the process.
  *
  * Prints an error and returns NULL if a URL is invalid, or if all the servers respond but none is a
  * master. If the masters are merely unreachable, the first request reports that.
+ *
+ * A master of an old release (old_release.h) gets only probes, so no caller has to allow for such a
+ * release. If no other master responds, this function prints the upgrade step and returns NULL.
  */
 struct client *client_new(const char *masters) MUST_CHECK;
+/* Works like client_new(), and sets *is_old to whether an old release has made it fail. */
+struct client *client_new_unless_old(const char *masters, bool *is_old) MUST_CHECK;
+
+/* What a client signs with, and what it trusts. Each member may be NULL or empty. A client that has
+ * neither an access key nor a cluster secret sends unsigned requests. */
+struct client_credentials {
+    const char *access_key, *secret_key;
+    const char *secret_file; /* The path of the cluster secret, which replaces the access key. */
+    /* The only CA certificates to trust, as PEM. Without them, the client trusts the CAs of the
+     * system and of the process. */
+    const char *ca;
+};
+
+/* Works like client_new(), but the client has a copy of `credentials`, and uses TLS if `masters`
+ * has an https:// URL. Such clients of different stores work side by side. If `credentials` is
+ * NULL, this is the same as client_new(). */
+struct client *client_new_as(const char *masters,
+                             const struct client_credentials *credentials) MUST_CHECK;
 void client_free(struct client *client);
+
+/* Returns the cluster secret that the client has, or NULL. */
+const struct cluster_secret *client_secret(const struct client *client);
+/* Returns the path of a file with the CA certificates of the client's credentials, or NULL. The
+ * file exists until the client is freed, and only in this process. */
+char *client_ca_file(const struct client *client);
 
 /* Declares a local client that is freed when its scope ends, as in `SCOPED_CLIENT *c = NULL`. */
 #define SCOPED_CLIENT __attribute__((cleanup(client_free_at))) struct client

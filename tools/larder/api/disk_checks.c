@@ -27,13 +27,12 @@ static bool has_failed_once(const struct listed_volume *entry)
 }
 
 /* Returns true if a running volume has not been checked in the last `elapsed_ms`, or has failed a
- * check. For a master that does not report the age of its checks, this allows CHECK_MS. */
+ * check. */
 static bool awaits_check(const struct volume_list *volumes, uint64_t elapsed_ms)
 {
     for (size_t i = 0; i < volumes->count; i++) {
         const struct listed_volume *volume = &volumes->items[i];
-        bool is_old =
-            volume->has_check_age ? volume->check_age_ms >= elapsed_ms : elapsed_ms < CHECK_MS;
+        bool is_old = volume->check_age_ms >= elapsed_ms;
         if (volume_readable(volume->now.state) && (is_old || has_failed_once(volume)))
             return true;
     }

@@ -1,7 +1,7 @@
 /*
  * Fetches index records from the master, and converts them from JSON (see /admin/keys in
  * larder-protocol(7)) to `struct record`. Missing members get default values and unknown ones are
- * ignored, so that older and newer masters work too.
+ * ignored, so that a newer master works too.
  */
 #include "tools/larder/api/info.h"
 

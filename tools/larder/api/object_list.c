@@ -7,6 +7,7 @@
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/protocol/headers.h"
+#include "common/protocol/reports/version_report.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
@@ -50,6 +51,8 @@ static void add_query(const struct object_list *list, const char *start, struct 
         url_put_flag(path, list->versions ? "versions" : "sizes");
     if (list->acls)
         url_put_flag(path, "acls");
+    if (list->readable)
+        url_put_flag(path, "readable");
     if (list->nowait)
         url_put_flag(path, "nowait");
     if (list->hint)
@@ -86,8 +89,8 @@ static enum status fetch_page(struct object_list *list, const char *start)
         return ST_OK;
 
     if (!list->quiet && ok && !client_header(list->client, HEADER_CONSOLE))
-        output_error("could not list the keys: this master is too old to report %s; upgrade it",
-                     list->versions ? "versions" : "sizes");
+        output_error("could not list the keys: %s sent an invalid response",
+                     client_responder(list->client));
     else if (!list->quiet)
         client_explain(list->client, st, "list the keys", NULL);
     return st ? st : ST_PEER;
@@ -98,9 +101,10 @@ bool object_list_parse(const struct json *item, struct listed_object *object)
     const char *key = json_text(json_is_map(item) ? json_member(item, "key") : item);
     const char *md5 = json_text(json_member(item, "md5"));
     object->size = (uint64_t)json_int(json_member(item, "size"), 0);
-    object->encrypted_size = (uint64_t)json_int(json_member(item, "encrypted_size"), 0);
+    object->encrypted_size = (uint64_t)json_int(json_member(item, ENCRYPTED_SIZE_MEMBER), 0);
     object->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
     (void)snprintf(object->md5, sizeof object->md5, "%s", md5 ? md5 : "");
+    object->is_readable = json_bool(json_member(item, "readable"), false);
     object->latest = json_bool(json_member(item, "latest"), false);
     object->marker = json_bool(json_member(item, "marker"), false);
     object->has_default_acl = json_bool(json_member(item, "default_acl"), false);
@@ -112,20 +116,29 @@ bool object_list_parse(const struct json *item, struct listed_object *object)
     return key && !key_from_path(&object->key, key, strlen(key));
 }
 
+bool object_list_needs_page(const struct object_list *list)
+{
+    if (json_item(items_of(list), list->index))
+        return false;
+
+    const char *next = json_text(json_member(list->page, "next"));
+    return !list->page || (next && *next);
+}
+
 /* A page can be empty without being the last, so this may have to fetch several. */
 enum status object_list_next(struct object_list *list, struct listed_object *object)
 {
-    const struct json *item;
-    while (!(item = json_item(items_of(list), list->index))) {
+    while (object_list_needs_page(list)) {
         const char *next = json_text(json_member(list->page, "next"));
-        if (list->page && !(next && *next))
-            return ST_NOT_FOUND;
-
         const char *first = list->start ? list->start : "";
         enum status st = fetch_page(list, next ? next : first);
         if (st)
             return st;
     }
+
+    const struct json *item = json_item(items_of(list), list->index);
+    if (!item)
+        return ST_NOT_FOUND;
 
     list->index++;
     if (object_list_parse(item, object) &&

@@ -21,6 +21,7 @@ struct object_list {
     bool retry;               /* Retry after temporary failures, such as a busy master. */
     bool versions;            /* List all versions and delete markers, each key's newest first. */
     bool acls;                /* With `versions`, ask which of them have the default ACL. */
+    bool readable;            /* Without `versions`, ask which objects are readable. */
     bool nowait;              /* Do not wait for pending MD5s. */
     bool unlinked;            /* List the unlinked keys instead, without sizes, times or MD5s. */
     const char *start;        /* The first key to list, percent-encoded, or NULL. */
@@ -35,6 +36,7 @@ struct listed_object {
     uint64_t size, time_ms;
     uint64_t encrypted_size; /* The stored size of an encrypted object, and otherwise 0. */
     char md5[MD5_HEX + 1];   /* The MD5 in hex, or "" if it is not known. */
+    bool is_readable;        /* This is false if the master has not examined the object's files. */
     /* These members are set only in a listing of versions. */
     struct version_id version;
     bool latest, marker;
@@ -55,6 +57,8 @@ bool object_list_parse(const struct json *item, struct listed_object *object) MU
 /* Reads the next object in key order. Returns ST_NOT_FOUND after the last one, and prints an error
  * for any other failure (but see `quiet`). */
 enum status object_list_next(struct object_list *list, struct listed_object *object) MUST_CHECK;
+/* Returns whether object_list_next() would have to send a request. */
+bool object_list_needs_page(const struct object_list *list) MUST_CHECK;
 void object_list_free(struct object_list *list);
 
 enum object_lookup { OBJECT_FOUND, OBJECT_ABSENT, OBJECT_UNKNOWN };

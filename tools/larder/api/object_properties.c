@@ -28,8 +28,7 @@ static enum fetched classify_error(int http, const struct xml *error)
     const char *code = object_properties_part(error, "Code");
     if (!strcmp(code, "InvalidRequest"))
         return FETCH_NO_LOCK;
-    bool unset =
-        http == 404 || bucket_route_is_too_old(http, error) || !strcmp(code, "InvalidBucketName");
+    bool unset = http == 404 || !strcmp(code, "InvalidBucketName");
     return unset ? FETCHED : FETCH_FAILED;
 }
 

@@ -16,7 +16,7 @@ struct object_properties {
 };
 
 /* Fills in `properties`, which must be zeroed, and stops at the first failure. `version` may be
- * VERSION_NONE. An object has no properties if it is in no bucket or if the master is too old. */
+ * VERSION_NONE. An object has no properties if it is in no bucket. */
 void object_properties_fetch(struct client *client, const struct key *key,
                              struct version_id version, struct object_properties *properties);
 void object_properties_free(struct object_properties *properties);

@@ -28,15 +28,7 @@ static enum status send_request(struct client *client, const char *method, const
         return ST_OK;
 
     buf_addf(why, "could not %s", action);
-    if (!st && client_status(client) == 404) {
-        buf_addf(why, ": the release of %s does not know offsite copies. Upgrade it",
-                 client_responder(client));
-        return ST_NOT_FOUND;
-    }
-
     client_why(client, st, why);
-    if (!st && client_status(client) == 403)
-        buf_adds(why, ". Releases up to 1.5.0 refuse a token's access key here");
     return st ? st : ST_PEER;
 }
 
@@ -125,9 +117,10 @@ void offsite_describe(struct buf *out, const struct offsite_copy *copy)
         buf_adds(out, "last succeeded ");
         add_age(out, copy->age_seconds);
     } else {
-        buf_adds(out, "was set up ");
+        /* A rebuild of the index also makes the store forget the copy's successes. */
+        buf_adds(out, "became known to the store ");
         add_age(out, copy->age_seconds);
-        buf_adds(out, ", and has not succeeded yet");
+        buf_adds(out, ", and has reported no success since");
     }
 
     if (copy->failing)

@@ -3,7 +3,7 @@
  * secret or the access key of a token (offsite_key.h). An admin may list and forget copies too.
  *
  * The functions block, and retry a temporary failure for about 25 seconds. On failure, they append
- * the reason to `why`. ST_NOT_FOUND means that the master's release does not know offsite copies.
+ * the reason to `why`.
  */
 #ifndef LARDER_TOOLS_API_OFFSITE_REPORTS_H
 #define LARDER_TOOLS_API_OFFSITE_REPORTS_H
@@ -20,7 +20,7 @@ enum status offsite_register(struct client *client, const char *name,
  * writes to the index, so a continuous copy calls it only every OFFSITE_REPORT_SECONDS. */
 enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
                            uint64_t age_seconds, struct buf *why) MUST_CHECK;
-/* Records whether the last attempt has failed. Releases up to 1.6.0 refuse a failure. */
+/* Records whether the last attempt has failed. */
 enum status offsite_report_failing(struct client *client, const char *name,
                                    enum offsite_schedule schedule, bool is_failing,
                                    struct buf *why) MUST_CHECK;

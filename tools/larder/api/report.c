@@ -13,6 +13,24 @@
 
 enum { NAMES_MAX = 4 }; /* A sentence names at most this many volumes. */
 
+bool report_is_healthy(const struct store_status *status, const struct volume_list *volumes)
+{
+    const struct status_problems *problems = &status->problems;
+    bool good = !status->census.below && !status->census.own_below && !status->survives.confined;
+    for (size_t i = 0; i < problems->count; i++)
+        good = good && problems->list[i].refuses == HEALTH_WARNING;
+
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct listed_volume *volume = &volumes->items[i];
+        good = good && volume->now.state == VOLUME_UP;
+        for (size_t n = 0; n < volume->disk_count; n++) {
+            const struct listed_disk *disk = &volume->disks[n];
+            good = good && (volume_readable(disk->now.state) || disk->given_up);
+        }
+    }
+    return good;
+}
+
 /* --- Where a volume is --- */
 
 static void host_in_address(const struct listed_volume *volume, char host[ADDRESS_HOST_SIZE])
@@ -206,9 +224,7 @@ struct report_space report_room(const struct status_room *room)
 {
     if (!room->total)
         return (struct report_space){0};
-    if (room->has_usable)
-        return space_of(room->used, room->usable);
-    return space_of(room->total > room->free ? room->total - room->free : 0, room->free);
+    return space_of(room->used, room->usable);
 }
 
 void report_describe_fit(struct buf *out, const struct store_status *status,
@@ -220,9 +236,9 @@ void report_describe_fit(struct buf *out, const struct store_status *status,
     uint64_t wanted = status->replicas;
 
     if (!room->has_fits) {
-        buf_addf(out, "it is not known how much more data fits, because %s",
-                 room->has_usable ? "a volume has not reported its disks"
-                                  : "the master is too old");
+        buf_adds(
+            out,
+            "it is not known how much more data fits, because a volume has not reported its disks");
         return;
     }
     if (!bytes) {
@@ -382,6 +398,19 @@ void report_describe_encryption(struct buf *out, const struct volume_list *volum
     for (size_t i = 0; i < volumes->count; i++)
         if (!volumes->items[i].encrypted)
             (void)add_to_list(out, listed++, &volumes->items[i]);
+}
+
+void report_advise_backup(struct buf *out, const struct store_status *status)
+{
+    if (status->secured && !status->offsite.count && !status->offsite_unknown && !status->partial)
+        buf_adds(out, "the store knows of no backup. To set one up, see larder-offsite(7)");
+}
+
+void report_advise_alerts(struct buf *out, const struct store_status *status)
+{
+    if (status->lacks_alerts)
+        buf_adds(out, "the store sends no alerts. To hear of a failed disk or backup, run 'larder "
+                      "config set alert URL'; see larder-metrics(7)");
 }
 
 /* The advice is only for a volume that may never have belonged to the store. A foreign volume

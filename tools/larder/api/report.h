@@ -15,6 +15,10 @@
 
 struct buf;
 
+/* Returns true if no request is refused, no key is under-replicated or confined to one machine,
+ * every volume is up, and no disk is down or foreign unless it was given up. */
+bool report_is_healthy(const struct store_status *status, const struct volume_list *volumes);
+
 /* --- Volumes and disks --- */
 
 /* Writes the name of the volume's machine, or else the host in its address. */
@@ -82,6 +86,9 @@ void report_describe_low_space(struct buf *out, const struct store_status *statu
                                const struct volume_list *volumes);
 /* Says which volumes have declared --encrypted-disks, if any has. */
 void report_describe_encryption(struct buf *out, const struct volume_list *volumes);
+/* These two advise a secured store that has no backup, or no alerts. */
+void report_advise_backup(struct buf *out, const struct store_status *status);
+void report_advise_alerts(struct buf *out, const struct store_status *status);
 /* Says how to remove the volume, if it is foreign. */
 void report_describe_removal(struct buf *out, const struct listed_volume *volume);
 /* Says how far a move of keys between shards has come, as in "shard 2 is joining: …". `noun` is

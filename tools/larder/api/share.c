@@ -1,4 +1,4 @@
-/* Makes presigned URLs; see share.h. */
+/* Makes presigned URLs, and asks the master about lasting links; see share.h. */
 #include "tools/larder/api/share.h"
 
 #include <ctype.h>
@@ -12,8 +12,10 @@
 #include "common/format/network/scheme.h"
 #include "common/format/network/url.h"
 #include "common/protocol/encrypted_reads.h"
+#include "common/protocol/links.h"
 #include "common/protocol/reports/account_report.h"
 #include "common/protocol/routes.h"
+#include "tools/larder/api/accounts.h"
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/versions.h"
@@ -30,8 +32,13 @@ static const char no_bucket[] =
 static const char no_endpoint[] =
     ": this master has no S3 endpoint. Restart it with --s3 PORT, or name another master's "
     "endpoint " NAME_ENDPOINT;
-static const char too_old[] = ": the master is too old to report its S3 endpoint. Upgrade it, or "
-                              "name the endpoint " NAME_ENDPOINT;
+
+static const char link_needs_keys[] =
+    ": a link that has a name or lasts for more than 7 days needs an access key with the keys "
+    "permission. Ask an administrator, or make a shorter link without a name";
+static const char link_needs_credentials[] =
+    ": the store has no access keys, so its URLs never expire and cannot be revoked. Make a link "
+    "without a name and a lifetime, or add an access key with 'larder key add'";
 
 static bool refuse(struct share *share, const char *why)
 {
@@ -120,6 +127,78 @@ static void add_path(struct buf *path, const struct key *key)
     }
 }
 
+/* Lists the links if `change` is NULL. A change is not repeated, because that would add a second
+ * link, or fail to find the revoked one. */
+static bool call_master(struct client *client, const struct link_change *change,
+                        struct link_list *list, struct buf *why)
+{
+    SCOPED_BUF body = BUF_INIT;
+    struct accounts_call call = {.query = LINKS_QUERY, .is_repeatable = !change};
+    if (change) {
+        link_change_write(&body, change);
+        call.body = &body;
+    }
+
+    if (link_list_read(list, accounts_call(client, &call, why)))
+        return true;
+    if (list->memory.failed)
+        buf_adds(why, status_text(ST_NO_MEMORY));
+    return false;
+}
+
+bool share_list(struct client *client, struct link_list *list, struct buf *why)
+{
+    return call_master(client, NULL, list, why);
+}
+
+bool share_revoke(struct client *client, const char *name, uint64_t expires_ms, struct buf *why)
+{
+    const struct link_change change = {
+        .action = LINK_REVOKE, .name = name, .path = "", .version = "", .expires_ms = expires_ms};
+    struct link_list none;
+    bool is_revoked = call_master(client, &change, &none, why);
+    wire_memory_free(&none.memory);
+    return is_revoked;
+}
+
+bool share_is_lasting(const struct share *share)
+{
+    return share->name || share->seconds > SHARE_SECONDS_MAX;
+}
+
+static bool make_lasting_link(struct share *share, const char *endpoint)
+{
+    char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
+    SCOPED_BUF path = BUF_INIT, why = BUF_INIT;
+    if (!begin_url(share, endpoint, host))
+        return false;
+    add_path(&path, share->key);
+    if (!buf_ok(&path))
+        return fail(share, ST_NO_MEMORY);
+
+    const struct link_change change = {
+        .action = LINK_ADD,
+        .name = share->name ? share->name : "",
+        .path = path.data,
+        .version = share->version.kind ? version_id_text(share->version, id) : "",
+        .seconds = share->seconds};
+    struct link_list added;
+    bool is_added = call_master(share->client, &change, &added, &why) && added.count == 1;
+    if (is_added) {
+        buf_adds(&share->url, added.links[0].target);
+        buf_adds(&share->link_name, added.links[0].name);
+        buf_adds(&share->creator, added.links[0].creator);
+        share->expires_ms = added.links[0].expires_ms;
+    } else {
+        buf_addf(&share->why, ": %s", why.len ? why.data : "the master sent an invalid response");
+    }
+    wire_memory_free(&added.memory);
+
+    if (is_added && !buf_ok(&share->url))
+        return fail(share, ST_NO_MEMORY);
+    return is_added;
+}
+
 static bool make_url(struct share *share, const char *endpoint, bool is_open)
 {
     char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
@@ -144,31 +223,45 @@ static bool make_url(struct share *share, const char *endpoint, bool is_open)
     return true;
 }
 
+/* Returns NULL, or why the caller cannot make this kind of URL. */
+static const char *check_caller(const struct share *share, const struct account_report *account,
+                                bool is_open)
+{
+    if (!share_is_lasting(share))
+        return is_open || share->access_key ? NULL : needs_access_key;
+
+    if (account->keys)
+        return NULL;
+    return is_open ? link_needs_credentials : link_needs_keys;
+}
+
 /* Makes the URL, given the master's description of the caller. If a caller without a name is an
  * admin, the store has no credentials, and the URL needs no signature. */
 static bool share_as(struct share *share, const struct account_report *account)
 {
     bool is_open = !account->has_name && account->admin;
 
-    /* The endpoint ends up NULL if the master is too old to report one, and "" if it has none. */
     const char *endpoint = share->endpoint ? share->endpoint : getenv("LARDER_S3_ENDPOINT");
     if (!endpoint || !*endpoint)
-        endpoint = account->has_s3 ? account->s3 : NULL;
+        endpoint = account->s3;
 
-    if (!is_open && !share->access_key)
-        return refuse(share, needs_access_key);
+    const char *refusal = check_caller(share, account, is_open);
+    if (refusal)
+        return refuse(share, refusal);
     if (!endpoint || !*endpoint)
-        return refuse(share, endpoint ? no_endpoint : too_old);
+        return refuse(share, no_endpoint);
 
     if (!check_object(share))
         return false;
+    if (share_is_lasting(share))
+        return make_lasting_link(share, endpoint);
     return make_url(share, endpoint, is_open);
 }
 
 bool share_make(struct share *share)
 {
-    if (!share->seconds || share->seconds > SHARE_SECONDS_MAX)
-        return refuse(share, ": a URL can be valid for 1 second to 7 days");
+    if (!share->seconds || share->seconds > LINK_SECONDS_MAX)
+        return refuse(share, ": a URL can be valid for 1 second to 10 years");
 
     if (!share->access_key && access_key_is_set()) {
         share->access_key = access_key_name();
@@ -178,8 +271,6 @@ bool share_make(struct share *share)
     enum status st;
     SCOPED_JSON *json = client_get_json(share->client, ROUTE_ACCOUNT, &st);
     int http = st ? 0 : client_status(share->client);
-    if (http == 404)
-        return refuse(share, ": the master is too old for this. Upgrade it");
 
     /* Without an access key, a refusal continues too, so that share_as() explains what is
      * needed. */
@@ -200,5 +291,7 @@ bool share_make(struct share *share)
 void share_free(struct share *share)
 {
     buf_free(&share->url);
+    buf_free(&share->link_name);
+    buf_free(&share->creator);
     buf_free(&share->why);
 }

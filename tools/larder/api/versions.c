@@ -29,10 +29,6 @@ bool versions_find(struct client *client, const struct key *key, struct version_
     enum status st = client_key_request(client, "HEAD", key, versions_query(version, query));
     int http = st ? 0 : client_status(client);
 
-    /* A master that is too old for versions may describe the current object instead. */
-    if (http == 200 && version.generation && !client_header(client, HEADER_VERSION))
-        http = 404;
-
     if (http == 404)
         buf_adds(why, versions_added_marker(client) ? VERSIONS_IS_MARKER : VERSIONS_NO_SUCH);
     else if (http != 200)
@@ -92,7 +88,7 @@ void versions_end(struct version_list *list)
 void versions_why_unlisted(const struct client *client, enum status st, struct buf *why)
 {
     if (st == ST_PEER && client_status(client) == 200)
-        buf_adds(why, ": the master is too old for versions. Upgrade it");
+        buf_addf(why, ": %s sent an invalid response", client_responder(client));
     else
         client_why(client, st == ST_PEER && client_status(client) ? ST_OK : st, why);
 }

@@ -286,8 +286,6 @@ enum undo_result versions_undo_unlink(struct undo *undo)
         st = client_send_retrying(undo->client, &spec, undo->key, query.data);
 
     int http = st ? 0 : client_status(undo->client);
-    if (http == 400)
-        return refuse(undo, ": it is unlinked, and the master is too old to undo that. Upgrade it");
     if (http == 404)
         return refuse(undo, changed);
     if (http != 201)

@@ -338,7 +338,7 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
 }
 
 /* Starts a scrub if `post` is set, and otherwise fetches its progress. The caller frees *scrub,
- * which may be NULL. Returns ST_NOT_FOUND if the server does not support scrubs. */
+ * which may be NULL. */
 static enum status volume_scrub(struct http_fetcher *fetcher, const char *volume, bool post,
                                 struct json **scrub, char *why)
 {
@@ -347,7 +347,7 @@ static enum status volume_scrub(struct http_fetcher *fetcher, const char *volume
                                    TRIES_QUICK, &http, scrub, why);
     if (st || http / 100 == 2)
         return st;
-    return http == 404 || http == 405 || http == 501 ? ST_NOT_FOUND : ST_PEER;
+    return ST_PEER;
 }
 
 static struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volume,

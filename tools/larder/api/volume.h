@@ -94,10 +94,10 @@ void listing_item_of_quarantine(const struct json *entry, struct listing_item *i
 enum status volume_get_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
                               struct volume_health *health, char *why) MUST_CHECK;
 
-/* Starts a scrub. Returns ST_NOT_FOUND if the server does not support scrubs. */
+/* Starts a scrub on a larder-volume. */
 enum status volume_start_scrub(struct http_fetcher *fetcher, const char *volume,
                                char *why) MUST_CHECK;
-/* Fetches the scrub's progress. Returns ST_NOT_FOUND if the server does not support scrubs. */
+/* Fetches the scrub's progress. */
 enum status volume_get_scrub(struct http_fetcher *fetcher, const char *volume,
                              struct scrub_report *report, char *why) MUST_CHECK;
 /* Fetches the scrub's progress with a single request that takes at most `ms`. Returns false on any

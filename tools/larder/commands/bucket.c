@@ -152,11 +152,6 @@ static bool list_buckets(struct job *job)
     job->action = "list the buckets";
 
     bool listed = buckets_summarize(job->client, NULL, &list, &job->why);
-    if (listed && list.is_too_old) {
-        buf_adds(&job->why, ": the master is too old for this request. Upgrade it");
-        listed = false;
-    }
-
     if (listed)
         buckets_examine_objects(job->client, &list);
 

@@ -1,6 +1,6 @@
 /* Implements `larder config`, which shows the report of `larder server` (server/settings/report.h),
- * and `larder config unset`, which leaves the work to that server (server/settings/unset.h).
- * `larder config set` is a job (machine/config_set.h). */
+ * and `larder config unset`, which leaves most of the work to that server (server/settings/unset.h
+ * and request.h). For `larder config set`, see machine/config_set.h. */
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -8,18 +8,19 @@
 #include <unistd.h>
 
 #include "common/base/loop.h"
+#include "tools/larder/commands/machine/config_alerts.h"
 #include "tools/larder/commands/machine/config_set.h"
-#include "tools/larder/commands/machine/job.h"
+#include "tools/larder/commands/machine/config_store.h"
 #include "tools/larder/commands/server.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/report.h"
+#include "tools/larder/server/settings/request.h"
 #include "tools/larder/server/settings/table.h"
 #include "tools/larder/server/settings/unset.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
-#include "tools/larder/terminal/question.h"
 #include "tools/larder/terminal/running_store.h"
 
 #define ROW "%-24s %-26s  "
@@ -41,8 +42,9 @@ static struct json *find_row(const struct settings_report *report, const char *n
 static void print_row(const struct setting_row *row)
 {
     say(ROW, row->name, row->value);
-    if (row->origin == FROM_STORE && *row->place)
-        say("store, which overrides %s\n", row->place);
+    if (row->origin == FROM_STORE)
+        say("store%s%s%s%s\n", *row->edit ? ", from " : "", row->edit,
+            *row->place ? ", which overrides " : "", row->place);
     else if (row->origin == FROM_VARIABLE)
         say("variable %s\n", row->place);
     else
@@ -125,29 +127,25 @@ static int show(const struct settings_report *report, const char *name, bool as_
 
     bool ok = output_flush() && buf_ok(&text);
     settings_report_warn(report);
+    request_warn(report->dir);
     warn_if_outdated(report);
     return ok ? EXIT_OK : EXIT_FAILED;
 }
 
 /* --- Unsetting --- */
 
-/* Says what will change, and returns whether that needs no confirmation. */
-static bool announce(const struct settings_report *report, const struct setting_row *row)
+/* Says what will change, and asks if that could do harm. */
+static bool confirm_default(const struct setting_spec *spec, const struct setting_row *row,
+                            const struct job_options *job)
 {
-    const struct setting_spec *setting = settings_find(row->name);
-    bool is_harmless = setting && setting->is_harmless;
     say("%s will change from %s to its default (%s).\n", row->name, row->value, row->standard);
-    if (setting && setting->effect)
-        say("%s\n", setting->effect);
-
-    say("This machine's servers will restart.\n");
-
-    if (settings_report_say_overridden(report))
-        is_harmless = false;
-
-    if (row->origin == FROM_STORE)
-        say("If another machine is configured with this setting, its next start sets it again.\n");
-    return is_harmless;
+    if (spec->effect)
+        say("%s\n", spec->effect);
+    if (!setting_belongs_to_store(spec))
+        say("This machine's servers will restart.\n");
+    else if (!spec->is_secret)
+        say("The store's masters will restart in turn.\n");
+    return spec->is_harmless ? output_flush() : config_set_confirm(job);
 }
 
 /* Returns whether the server could drop the setting now. If not, it prints the reason. */
@@ -204,38 +202,27 @@ static int await_server(struct settings_report *report, const char *name)
     return EXIT_OK;
 }
 
-static int unset(struct settings_report *report, const char *name,
-                 const struct config_options *options)
+static bool unset_for_store(struct settings_report *report, const struct setting_spec *spec,
+                            const struct job_options *job)
 {
-    struct setting_row row = setting_row_read(find_row(report, name));
-
-    if (is_pending(report, name) && !options->dry_run) {
-        output_note("Waiting for the server, which has already been asked to drop the setting.");
-        return await_server(report, name);
+    struct setting_row row = settings_report_row(report, spec->name);
+    if (row.origin == FROM_DEFAULT && !request_exists(report->dir)) {
+        say("%s already has its default: %s\n", spec->name, row.value);
+        return true;
     }
 
-    if (!can_unset(report, &row))
-        return EXIT_FAILED;
-    if (row.origin == FROM_DEFAULT) {
-        say("%s already has its default: %s\n", name, row.value);
-        return EXIT_OK;
-    }
+    struct new_settings settings = {0};
+    new_settings_add_default(&settings, spec);
+    bool ok = config_store_check(report, &settings) && confirm_default(spec, &row, job);
+    if (ok && !job->dry_run)
+        ok = config_store_change(report, &settings);
+    new_settings_free(&settings);
+    return ok;
+}
 
-    bool is_harmless = announce(report, &row);
-    if (!output_flush())
-        return EXIT_FAILED;
-    if (options->dry_run)
-        return EXIT_OK;
-
-    bool is_confirmed = is_harmless || options->yes;
-    if (!is_confirmed && question_can_ask())
-        is_confirmed = question_ask("Drop the setting?");
-    if (!is_confirmed) {
-        output_error("nothing was changed. To confirm the change, add --yes");
-        return EXIT_FAILED;
-    }
-
-    /* The request to the server is a symbolic link whose target is the setting's name. */
+/* The request to the server is a symbolic link whose target is the setting's name. */
+static int drop_from_disks(struct settings_report *report, const char *name)
+{
     if (symlinkat(name, report->dir, UNSET_REQUEST) == 0)
         return await_server(report, name);
     output_error("cannot ask the server to drop %s: %s", name,
@@ -244,98 +231,183 @@ static int unset(struct settings_report *report, const char *name,
     return EXIT_FAILED;
 }
 
+/* Deletes the setting's line from the service's server.conf, and then what the disks remember. */
+static int unset_line(struct settings_report *report, const struct setting_spec *spec,
+                      struct job_options *job)
+{
+    struct setting_row row = settings_report_row(report, spec->name);
+    if (*row.obstacle) {
+        output_error("cannot unset %s, because %s", spec->name, row.obstacle);
+        return EXIT_FAILED;
+    }
+    if (!confirm_default(spec, &row, job))
+        return EXIT_FAILED;
+
+    job->yes = true;
+    int result = config_set_delete_line(job, spec);
+    if (result != EXIT_OK || job->dry_run)
+        return result;
+    if (!settings_report_is_running(report) && spec->memory != BY_DISKS)
+        return EXIT_OK;
+
+    (void)!settings_report_reload(report);
+    row = settings_report_row(report, spec->name);
+    if (spec->memory != BY_DISKS || row.origin == FROM_DEFAULT)
+        return await_server(report, spec->name);
+    return can_unset(report, &row) ? drop_from_disks(report, spec->name) : EXIT_FAILED;
+}
+
+/* Returns whether the command can delete a line of the setting, because the service's server.conf
+ * has one. A store that the user has named must have been started with that file. */
+static bool has_line(const struct settings_report *report, const struct setting_spec *spec,
+                     bool is_named)
+{
+    SCOPED_BUF path = BUF_INIT;
+    if (new_setting_other_job(spec) || !config_set_has_line(spec, &path))
+        return false;
+    if (!report->rows)
+        return !is_named;
+    return json_find(report->rows, "file", buf_text(&path)) && !setting_belongs_to_store(spec);
+}
+
+static int unset(struct settings_report *report, const char *name, struct job_options *job)
+{
+    const struct setting_spec *spec = settings_find(name);
+    struct setting_row row = settings_report_row(report, name);
+    if (spec && setting_belongs_to_store(spec))
+        return unset_for_store(report, spec, job) ? EXIT_OK : EXIT_FAILED;
+
+    if (is_pending(report, name) && !job->dry_run) {
+        output_note("Waiting for the server, which has already been asked to drop the setting.");
+        return await_server(report, name);
+    }
+
+    if (!can_unset(report, &row))
+        return EXIT_FAILED;
+    if (!spec || row.origin == FROM_DEFAULT) {
+        say("%s already has its default: %s\n", name, row.value);
+        return EXIT_OK;
+    }
+
+    if (!confirm_default(spec, &row, job))
+        return EXIT_FAILED;
+    return job->dry_run ? EXIT_OK : drop_from_disks(report, name);
+}
+
 /* --- The command --- */
 
-/*
- * Appends a directory of the store that `larder server` runs here. `store` is the value of --store,
- * or NULL. Prints an error and returns false if there is no such directory.
+/* Appends a directory of the store that `larder server` runs here, if there is one. `store` is the
+ * directory that the user has named, or NULL. Prints an error and returns false if that is wrong.
  */
 static bool find_directory(const char *store, struct buf *dir)
 {
     if (!store)
-        store = getenv("LARDER_STORE");
-    if (!store || !*store)
         local_config_discover();
     else if (!local_config_load_store(store))
         return false;
 
     if (local_config_disk())
         buf_adds(dir, local_config_disk());
-    if (dir->len || running_store_find(dir))
-        return true;
-
-    output_error("found no store that 'larder server' has run on this machine. %s one of its "
-                 "directories with --store DIR",
-                 geteuid() ? "Run the command with sudo, or name" : "Name");
-    return false;
+    if (!dir->len && !running_store_find(dir))
+        buf_clear(dir);
+    return true;
 }
 
-static bool open_report(struct settings_report *report, const char *dir)
+static void explain_missing_report(const char *dir, int error)
 {
-    int error = settings_report_open(report, dir);
-    if (!error)
-        settings_report_find_home(report);
+    if (!*dir)
+        output_error("found no store that 'larder server' has run on this machine. %s one of its "
+                     "directories with --store DIR",
+                     geteuid() ? "Run the command with sudo, or name" : "Name");
     else if (error == ELOOP)
         output_error("cannot read %s/" REPORT_FILE ", because that path has a symbolic link that "
                      "another user could have made. Give the real directory with --store",
                      dir);
+    else if (error == EACCES)
+        output_error("cannot read %s/" REPORT_FILE ": %s. Run the command %s", dir, strerror(error),
+                     local_config_advise_user());
     else
-        output_error("cannot read %s/" REPORT_FILE ": %s. %s", dir, strerror(error),
-                     error == EACCES ? "Run the command with sudo"
-                                     : "Start or restart 'larder server', which writes that file");
-    return !error;
+        output_error("cannot read %s/" REPORT_FILE ": %s. Start or restart 'larder server', which "
+                     "writes that file",
+                     dir, strerror(error));
 }
 
-static int set(const struct config_options *options, char **words, size_t count)
+/* Carries out the command for the store in `dir`, which is "" if there is none. `settings` are
+ * those of `set`. Otherwise they are empty, and `name` may name a setting. */
+static int dispatch(const struct config_options *options, const char *dir,
+                    struct new_settings *settings, const char *name, bool unsets)
 {
     struct job_options job = {.dry_run = options->dry_run, .yes = options->yes};
+    struct settings_report report = {.dir = -1};
+    int error = *dir ? settings_report_open(&report, dir) : ENOENT;
+    if (!error)
+        settings_report_find_home(&report);
 
-    /* The job refuses a store in this variable that is not the service's. */
-    if (options->store && setenv("LARDER_STORE", options->store, 1)) {
-        output_error("out of memory");
-        return EXIT_FAILED;
+    /* The service's server.conf can be changed before its store has run. */
+    const struct setting_spec *spec = unsets ? settings_find(name) : NULL;
+    bool deletes_line = spec && has_line(&report, spec, getenv("LARDER_STORE") != NULL);
+    int result = EXIT_FAILED;
+    if (settings->count && error != EACCES && error != ELOOP) {
+        if (config_alerts_encrypt(settings, error ? "" : dir))
+            result = config_set_run(&job, error ? NULL : &report, settings);
+    } else if (deletes_line) {
+        result = error ? config_set_delete_line(&job, spec) : unset_line(&report, spec, &job);
+    } else if (error) {
+        explain_missing_report(dir, error);
+    } else if (name && !find_row(&report, name)) {
+        output_error("there is no setting '%s'. 'larder config' lists them all",
+                     options_redact(name));
+        result = EXIT_TROUBLE;
+    } else {
+        result = unsets ? unset(&report, name, &job) : show(&report, name, options->json);
     }
-    return config_set_run(&job, words, count);
+
+    settings_report_close(&report);
+    return result == EXIT_OK && !output_flush() ? EXIT_FAILED : result;
+}
+
+/* Accepts the name in any case, with underscores, and with the prefix "no-". */
+static const char *normalize_name(char *name)
+{
+    for (char *at = name; *at; at++)
+        *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
+    return strncmp(name, "no-", strlen("no-")) == 0 ? name + strlen("no-") : name;
 }
 
 static int run(const struct config_options *options, char **args, int count)
 {
-    SCOPED_BUF dir = BUF_INIT;
     bool unsets = count && strcmp(args[0], "unset") == 0;
     bool sets = count && strcmp(args[0], "set") == 0;
-    if (sets && count > 1 && !options->json)
-        return set(options, args + 1, (size_t)count - 1);
-
-    bool is_misused = unsets ? count != 2 || options->json : sets || count > 1;
-    if (is_misused) {
+    bool is_complete = sets ? count > 1 : unsets ? count == 2 : count <= 1;
+    if (!is_complete || ((sets || unsets) && options->json)) {
         output_error(
             "config: use 'larder config [--json] [NAME]', 'larder config set NAME VALUE' or "
             "'larder config unset NAME'");
         return EXIT_TROUBLE;
     }
 
-    /* Accept the name in any case, with underscores, and with the prefix "no-". */
-    char *name = count ? args[count - 1] : NULL;
-    for (char *at = name; at && *at; at++)
-        *at = (char)(*at == '_' ? '-' : tolower((unsigned char)*at));
-    if (name && strncmp(name, "no-", strlen("no-")) == 0)
-        name += strlen("no-");
-
-    struct settings_report report = {.dir = -1};
-    int result = EXIT_TROUBLE;
-    if (!find_directory(options->store, &dir) || !open_report(&report, buf_text(&dir)))
-        result = EXIT_FAILED;
-    else if (name && !find_row(&report, name))
-        output_error("there is no setting '%s'. 'larder config' lists them all",
-                     options_redact(name));
-    else if (name && unsets)
-        result = unset(&report, name, options);
-    else
-        result = show(&report, name, options->json);
-    settings_report_close(&report);
-
-    if (result == EXIT_OK && !output_flush())
+    /* A job refuses a store in this variable that is not the service's. */
+    if (options->store && setenv("LARDER_STORE", options->store, 1)) {
+        output_error("out of memory");
         return EXIT_FAILED;
+    }
+    const char *store = getenv("LARDER_STORE");
+    if (store && !*store) {
+        (void)unsetenv("LARDER_STORE");
+        store = NULL;
+    }
+
+    struct new_settings settings = {0};
+    SCOPED_BUF dir = BUF_INIT;
+    const char *name = count && !sets ? normalize_name(args[count - 1]) : NULL;
+    int result = EXIT_FAILED;
+    if (sets && !(new_settings_parse(&settings, args + 1, (size_t)count - 1) &&
+                  new_settings_check(&settings) && config_alerts_read(&settings)))
+        result = EXIT_TROUBLE;
+    else if (find_directory(store, &dir))
+        result = dispatch(options, buf_text(&dir), &settings, name, unsets);
+
+    new_settings_free(&settings);
     return result;
 }
 
@@ -357,21 +429,27 @@ int config_run(int argc, char **argv)
         "larder config", "[OPTION]... [NAME | set NAME VALUE... | unset NAME]",
         "Shows the settings with which 'larder server' runs on this machine, and the origin of\n"
         "each: a file and line, the command line, a variable, a disk, the store, or the default.\n"
-        "It prints no secret.\n\n"
-        "'set' writes one or more settings to /etc/larder/server.conf, restarts the service if it\n"
-        "is running, and says whether other machines need them too. Run it as root. It asks if a\n"
-        "change could do harm, and undoes a change with which the service cannot start. If it is\n"
-        "interrupted, run it again. A VALUE replaces a whole list. A switch is 'on' or 'off'.\n\n"
-        "A setting from a disk or the store is remembered, and applies even without its line.\n"
-        "'unset' restores its default. It says what will change, asks if that could do harm, and\n"
-        "restarts this machine's servers. See larder-server(8), 'Options that are remembered'.\n\n"
+        "For the store, it says on which machine and when the value was set. It prints no "
+        "secret.\n\n"
+        "'set' changes one or more settings, and 'unset' restores a default. Both refuse a wrong\n"
+        "value first, and ask if a change could do harm. A VALUE replaces a whole list. A switch "
+        "is\n"
+        "'on' or 'off'. If a command is interrupted, run it again.\n\n"
+        "A setting of the store, such as 'replicas' or 'cors', changes on all machines, and only\n"
+        "their masters restart. That works in a container too. For any other setting, run the\n"
+        "command as root. It edits /etc/larder/server.conf, restarts the service if it is "
+        "running,\n"
+        "and undoes a change with which that cannot start. See larder-server(8), 'Settings'.\n\n"
+        "The store sends a message about each problem to the URL in 'alert', and fetches the\n"
+        "URL in 'heartbeat' every minute while all is well. 'set' tests such a URL first, and\n"
+        "reads it from standard input if VALUE is '-'. See larder-metrics(7), 'Get alerts'.\n\n"
         "Exit status: 0 success, 1 failure or refusal, 2 usage error.\n\n"
         "Examples:\n"
         "  # Show all settings.\n"
         "  larder config\n"
         "  # Give the store a further name, and use that name in shared links.\n"
         "  larder config set name s3.example s3-url https://s3.example\n"
-        "  # Stop trusting a proxy whose line you have deleted.\n"
+        "  # Stop trusting any proxy.\n"
         "  larder config unset trusted-proxy",
         options, sizeof options / sizeof options[0]};
 

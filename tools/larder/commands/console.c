@@ -20,7 +20,7 @@
 #include "common/http/http_tls.h"
 #include "common/http/tls_expiry.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/console/routes.h"
+#include "tools/larder/console/once.h"
 #include "tools/larder/console/visit.h"
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/terminal/access_key.h"
@@ -159,7 +159,7 @@ static int serve(struct console *console, struct console_options *options, const
         .tls = options->files.cert != NULL,
         .any_host = options->login && (options->tls == OPTION_OFF || !web_is_loopback(listen)),
         .names = &options->names,
-        .handler = routes_respond,
+        .handler = once_respond,
         .arg = console};
 
     SCOPED_BUF why = BUF_INIT;

@@ -29,6 +29,7 @@ enum { DEFAULT_JOBS = 16 };
 struct import_command {
     char *master, *endpoint, *users;
     struct option_list minio_data;
+    bool adds_missing_users;
     struct import import;
 };
 
@@ -231,6 +232,17 @@ static void compare_buckets(struct import_job *job, const struct xml *listed, co
     }
 }
 
+/* Searches all of larder's buckets, which `own` lists, for an import that has left no record. */
+static void examine_store(struct import_job *job, const struct xml *own)
+{
+    if (job->import->is_policies_only)
+        return;
+
+    for (const struct xml *bucket = first_bucket(own); bucket; bucket = xml_next(bucket))
+        if (xml_text(bucket, "Name"))
+            import_examine_bucket(job, xml_text(bucket, "Name"));
+}
+
 /* Imports the named buckets, or all of the source's buckets if `count` is 0. `own` lists larder's
  * buckets. Returns false if the import could not begin. */
 static bool import_buckets(struct import_job *job, const struct xml *own, char *const *buckets,
@@ -248,6 +260,12 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
 
     void (*import_one)(struct import_job *, const char *) =
         job->import->is_policies_only ? import_policy : import_bucket;
+    bool are_recorded = true;
+    for (int i = 0; i < count; i++)
+        are_recorded &= import_consult_record(job, buckets[i]);
+    if (!are_recorded)
+        examine_store(job, own);
+
     for (int i = 0; i < count; i++)
         import_one(job, buckets[i]);
     if (count)
@@ -264,6 +282,15 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
     const struct xml *first = first_bucket(root);
     if (!first)
         output_error("warning: the source shows no buckets to this access key");
+
+    for (const struct xml *bucket = first; bucket; bucket = xml_next(bucket)) {
+        const char *name = xml_text(bucket, "Name");
+        if (name && *name)
+            are_recorded &= import_consult_record(job, name);
+    }
+    if (!are_recorded)
+        examine_store(job, own);
+
     for (const struct xml *bucket = first; bucket; bucket = xml_next(bucket))
         import_one(job, xml_text(bucket, "Name") ? xml_text(bucket, "Name") : "");
     compare_buckets(job, root, own);
@@ -313,6 +340,11 @@ static bool check_options(const struct import_command *command)
     else if (import->overwrites)
         other = "--overwrite";
 
+    if (command->adds_missing_users && !command->users) {
+        output_error("--add-missing-users needs --users");
+        return false;
+    }
+
     if (!import->is_policies_only || !other)
         return true;
     output_error("%s cannot be combined with --bucket-policies-only", other);
@@ -342,6 +374,11 @@ static int run(void *arg, char *const *args, int count)
     struct import *import = &command->import;
     import->client = client;
     import->replaces_settings |= import->overwrites_settings;
+    struct users_options users = {.path = command->users,
+                                  .is_dry_run = import->is_dry_run,
+                                  .trusts_source_ip = import->trusts_source_ip,
+                                  .adds_missing = command->adds_missing_users};
+
     bool ok = true;
     if (command->minio_data.count) {
         import->drives = drives_open(&command->minio_data);
@@ -350,14 +387,14 @@ static int run(void *arg, char *const *args, int count)
     if (ok)
         ok = describe_larder(&larder, client, command->endpoint, command->users != NULL);
     if (ok && command->users)
-        ok = import_users_check(client, command->users, import->trusts_source_ip);
+        ok = import_users_check(client, &users);
     if (ok)
         ok = import_objects(import, &source, &larder, args + 1, count - 1);
 
     /* The users are imported even if some objects have failed. */
     if (command->users && import->has_read_source && !interrupt_seen()) {
-        if (!import_users(client, command->users, import->is_dry_run,
-                          buf_text(&import->locked_buckets)))
+        users.follows_unrecorded = import->follows_unrecorded;
+        if (!import_users(client, &users, buf_text(&import->locked_buckets)))
             ok = false;
     } else if (command->users) {
         output_error("no users were imported, because the import ended early");
@@ -398,6 +435,9 @@ int import_run(int argc, char **argv)
          "also import the users, groups and policies in FILE, a ZIP file from 'mc admin cluster "
          "iam "
          "export'"},
+        {"add-missing-users", 0, OPTION_FLAG, &command.adds_missing_users, 0, 0, NULL, NULL,
+         "create missing users, groups and policies even if larder may have forgotten their "
+         "removal; the import says if it needs this"},
         {"minio-data", 0, OPTION_LIST, &command.minio_data, 0, 0, NULL, "DIR,...",
          "directories of MinIO's drives, to search for objects that MinIO does not list; the "
          "import says if it needs them"},
@@ -406,12 +446,11 @@ int import_run(int argc, char **argv)
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,
          "also replace objects that were changed or deleted in larder"},
         {"copy-deleted", 0, OPTION_FLAG, &import->copies_deleted, 0, 0, NULL, NULL,
-         "also copy objects and buckets that were deleted in larder"},
+         "also copy objects and buckets that were, or may have been, deleted in larder"},
         {"replace-settings", 0, OPTION_FLAG, &import->replaces_settings, 0, 0, NULL, NULL,
-         "also replace or remove bucket settings that differ"},
+         "also copy changes to bucket settings, except to those that were changed in larder"},
         {"overwrite-settings", 0, OPTION_FLAG, &import->overwrites_settings, 0, 0, NULL, NULL,
-         "like --replace-settings, but also undo changes to policies and lifecycle rules that were "
-         "made in larder after an import"},
+         "like --replace-settings, but also undo the changes that were made in larder"},
         {"bucket-policies-only", 0, OPTION_FLAG, &import->is_policies_only, 0, 0, NULL, NULL,
          "only copy the bucket policies; change no object, and create no bucket"},
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,

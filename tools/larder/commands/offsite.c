@@ -3,17 +3,16 @@
 
 #include "common/base/text.h"
 #include "tools/larder/offsite/options.h"
-#include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/passphrase.h"
 #include "tools/larder/offsite/token.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
+/* Scripts for release 1.7.0 may still call this. */
 static int resume(const struct offsite_options *options UNUSED)
 {
-    if (!offsite_resume())
-        return EXIT_FAILED;
-    say("The copy is not paused any more.\n");
+    say("There is nothing to resume, because a restore does not pause the copy.\n");
     return EXIT_OK;
 }
 
@@ -26,35 +25,35 @@ struct action {
 
 static const struct action actions[] = {
     {"token", offsite_token_command, 0, 0, "master|store|restore|without-tags"},
-    {"setup", offsite_setup, 1, 1, "master|store|local|nightly|keep|name|take-over"},
+    {"setup", offsite_setup, 1, 1,
+     "master|store|local|nightly|continuous|keep|name|take-over|passphrase-file"},
     {"status", offsite_status, 0, 0, "master|store|local"},
-    {"check", offsite_check, 0, 1, "from|at"},
+    {"check", offsite_check, 0, 1, "store|from|at|passphrase-file"},
     {"restore", offsite_restore, 0, 1,
-     "master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|without-settings|"
-     "without-tags|salvage"},
-    {"run", offsite_run_copy, 0, 0, "once|stamp|allow-deletions"},
+     "passphrase-file|master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|"
+     "without-settings|without-tags|salvage|to|root-password-file|without-keys"},
+    {"run", offsite_run_copy, 0, 0, "store|once|stamp|allow-deletions|supervised"},
     {"resume", resume, 0, 0, ""},
     {"remove|rm", offsite_remove, 0, 1, "master|store"},
 };
 
 static const char summary[] =
-    "Backs up the store's current objects and bucket settings with rclone, and restores them.\n"
-    "TARGET is a directory, or a remote from 'rclone config', such as vault: or remote:BUCKET.\n"
-    "A machine can run one copy, and a store can have several. A copy on a disk also keeps\n"
-    "each night's state, as plain files in TARGET/@larder/nights.\n\n"
+    "Backs up the store's objects, settings and access keys, and restores them. TARGET is a\n"
+    "directory, or a remote from 'rclone config', such as vault: or remote:BUCKET. The copy keeps\n"
+    "each night's state. A machine can run one copy, and a store can have several.\n\n"
     "  setup TARGET    Make the first copy into an empty TARGET, and keep it up to date.\n"
-    "  status          Show the last attempt and the nights, and check that the copy can run.\n"
+    "  status          Show the last attempt, and what each night has changed.\n"
     "  check [TARGET]  Read the copy, and name each file that is missing or corrupt.\n"
     "  restore [PATH]  Bring back what the store lacks of a bucket, a folder, an object, or\n"
-    "                  everything. Missing buckets get their settings, so do not create them.\n"
+    "                  everything. A missing or empty bucket gets its settings and history.\n"
     "  token           Print a secret token with which another machine can read the store.\n"
-    "  run             Keep copying in the foreground, as the package's service does.\n"
-    "  resume          Let the copy continue after a restore that you do not want to finish.\n"
+    "  run             Keep copying in the foreground, if 'setup' has asked for that.\n"
     "  remove [NAME]   Stop this machine's copy, or make the store forget the copy NAME.\n\n"
     "'setup' and 'restore' use the store on this machine, or the store whose token is piped in.\n"
-    "If they are interrupted, run them again. The copy has no old versions, tags, locks or access\n"
-    "keys. Save the access keys with 'larder key export FILE'. After a total loss, start an empty\n"
-    "store, and run 'larder offsite restore --from TARGET' and then 'larder key import FILE'.\n"
+    "If they are interrupted, run them again. After a total loss, start an empty store, and run\n"
+    "'larder offsite restore --from TARGET' there.\n"
+    "If --at names only a date or a minute, it includes the last night within that day or minute.\n"
+    "A time without a zone is in local time. To undo damage, name a day before the damage began.\n"
     "See larder-offsite(7).\n"
     "Exit status: 0 success, 1 failure or a failed, overdue or corrupt copy, 2 usage error.\n\n"
     "Examples:\n"
@@ -122,15 +121,23 @@ static bool select_store(const char *master, const char *store)
 int offsite_run(int argc, char **argv)
 {
     struct offsite_options o = {0};
-    char *master = NULL, *store = NULL;
+    char *master = NULL, *store = NULL, *passphrase_file = NULL;
     const struct option_spec options[] = {
         {"nightly", 0, OPTION_FLAG, &o.nightly, 0, 0, NULL, NULL,
          "with 'setup', copy at 03:00, instead of within seconds of each change"},
+        {"continuous", 0, OPTION_FLAG, &o.continuous, 0, 0, NULL, NULL,
+         "with 'setup', make a nightly copy continuous again"},
+        {"passphrase-file", 0, OPTION_TEXT, &passphrase_file, 0, 0, NULL, "FILE",
+         "with 'setup', encrypt an empty TARGET with the passphrase in FILE, which this machine "
+         "then remembers; elsewhere, open such a TARGET (default: no encryption)"},
         {"keep", 0, OPTION_TEXT, &o.keep, 0, 0, NULL, "AGE",
-         "with 'setup', how long a TARGET on a disk keeps each night's state, or 0 for no nights "
+         "with 'setup', how long TARGET keeps each night's state, or 0 for only the last two "
+         "nights "
          "(default: 30d for a new copy, otherwise unchanged)"},
         {"name", 0, OPTION_TEXT, &o.name, 0, 0, NULL, "NAME",
-         "with 'setup', the copy's name in the store's status (default: the host name)"},
+         "with 'setup', the copy's name in the store's status (default: the host name, with a "
+         "number "
+         "if another copy has that name)"},
         {"take-over", 0, OPTION_FLAG, &o.take_over, 0, 0, NULL, NULL,
          "with 'setup', continue a copy that was made by hand, or of the store that this store "
          "replaces"},
@@ -140,8 +147,9 @@ int offsite_run(int argc, char **argv)
          "restore or check this copy (default: this machine's copy)"},
         {"at", 0, OPTION_TEXT, &o.at, 0, 0, NULL, "TIME",
          "restore or check the state at a time such as 2030-01-31T12:00:00Z, or 2d for two days "
-         "ago; "
-         "on a disk, that is the last night before TIME (default: the latest state)"},
+         "ago; a nightly copy uses its last night before TIME (default: the latest state)"},
+        {"to", 0, OPTION_TEXT, &o.to, 0, 0, NULL, "DIR",
+         "with 'restore', write the objects as plain files into DIR (default: into the store)"},
         {"overwrite", 0, OPTION_FLAG, &o.overwrite, 0, 0, NULL, NULL,
          "also restore the objects that the store has, even if they are newer there"},
         {"salvage", 0, OPTION_FLAG, &o.salvage, 0, 0, NULL, NULL,
@@ -154,19 +162,27 @@ int offsite_run(int argc, char **argv)
          "restore the buckets and their settings, but no objects"},
         {"without-settings", 0, OPTION_FLAG, &o.without_settings, 0, 0, NULL, NULL,
          "restore the objects, and ignore the saved bucket settings"},
+        {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
+         "file with the copied store's root password, which opens its access keys and settings "
+         "(default: try this store's password, and then ask)"},
+        {"without-keys", 0, OPTION_FLAG, &o.without_keys, 0, 0, NULL, NULL,
+         "restore neither the access keys nor the store's own settings"},
         {"without-tags", 0, OPTION_FLAG, &o.without_tags, 0, 0, NULL, NULL,
-         "restore even if policies or lifecycle rules depend on objects' tags, which the copy "
+         "restore even if policies or lifecycle rules depend on objects' tags, which a mirror "
          "lacks"},
         {"copy-of", 0, OPTION_TEXT, &o.copy_of, 0, 0, NULL, "PATH",
-         "restore from a copy that was made by hand of only this bucket or folder (default: the "
+         "restore from a mirror of only this bucket or folder (default: the "
          "whole store)"},
         {"once", 0, OPTION_FLAG, &o.once, 0, 0, NULL, NULL,
          "with 'run', make one copy now, and exit"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &o.allow_deletions, 0, 0, NULL, "N",
-         "with 'run', make one copy that deletes up to N withheld objects from TARGET, and "
-         "overwrites all that differ (default: 0)"},
+         "with 'run', make one copy, and let the held states expire if the store lacks at most N "
+         "of their objects (default: 0)"},
         {"stamp", 0, OPTION_TEXT, &o.stamp, 0, 0, NULL, "FILE",
          "with 'run', keep FILE's modification time as old as the copy is behind (default: none)"},
+        {"supervised", 0, OPTION_TEXT, &o.supervised, 0, 0, NULL, "DIR",
+         "with 'run', use the job's files in DIR, and wait until a copy is due; 'larder server' "
+         "gives this option (default: none)"},
         {"local", 0, OPTION_FLAG, &o.local, 0, 0, NULL, NULL,
          "use the store on this machine, even if standard input is a pipe or a file"},
         MASTER_OPTION(master),
@@ -183,6 +199,8 @@ int offsite_run(int argc, char **argv)
 
     const struct action *action =
         parsed == OPTIONS_OK ? find_action(&program, argv + rest, argc - rest) : NULL;
+    if (action && passphrase_file && !passphrase_use_file(passphrase_file))
+        action = NULL;
     if (action && select_store(master, store)) {
         o.argument = argv[rest + 1];
         o.local |= master || store;

@@ -4,6 +4,7 @@
  */
 #include "tools/larder/commands/server.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,27 +19,29 @@
 #include "tools/larder/server/disks/index_move.h"
 #include "tools/larder/server/disks/private_tmp.h"
 #include "tools/larder/server/disks/state_file.h"
+#include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/sole_master.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/joining/founding.h"
 #include "tools/larder/server/joining/join.h"
-#include "tools/larder/server/monitor.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/listed_name.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/options/encrypted_disks.h"
-#include "tools/larder/server/options/erasure_option.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/options/minio_openid.h"
 #include "tools/larder/server/options/minio_options.h"
 #include "tools/larder/server/options/own_files.h"
-#include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/options/stray_words.h"
 #include "tools/larder/server/options/webhook_file.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/check.h"
+#include "tools/larder/server/settings/request.h"
+#include "tools/larder/server/settings/shared.h"
+#include "tools/larder/server/settings/table.h"
 #include "tools/larder/server/settings/unset.h"
-#include "tools/larder/server/settings/value.h"
 #include "tools/larder/server/supervisor.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -47,10 +50,11 @@
  * machine again. */
 enum {
     PORT_MAX = 65535,
-    EXIT_AGAIN = -1,   /* The machine has run, and must start again. */
-    EXIT_MOUNTED = -2, /* A disk was mounted before the start had written anything. */
-    EXIT_RETRY = -3,   /* The start was refused while it tried to drop a setting. */
-    NEXT_PHASE = -4    /* A phase has succeeded. */
+    EXIT_AGAIN = -1,     /* The machine has run, and must start again. */
+    EXIT_MOUNTED = -2,   /* A disk was mounted before the start had written anything. */
+    EXIT_RETRY = -3,     /* The start has dealt with a request, but has not run the machine. */
+    EXIT_TAKE_OVER = -4, /* The start has accepted a request to take over. */
+    NEXT_PHASE = -5      /* A phase has succeeded. */
 };
 
 /* --- Settings that the directories remember --- */
@@ -91,38 +95,32 @@ static bool parse_setting(enum setting setting, const char *typed, char value[DI
     return !why;
 }
 
-static bool parse_settings(struct machine *machine)
+static bool parse_settings(const struct server_options *options,
+                           char values[SETTINGS][DISK_PATH_SIZE])
 {
-    char *const *typed = machine->options->settings;
+    char *const *typed = options->settings;
     for (enum setting setting = 0; setting < SETTINGS; setting++)
-        if (typed[setting] &&
-            !parse_setting(setting, typed[setting], machine->members->settings[setting]))
+        if (typed[setting] && !parse_setting(setting, typed[setting], values[setting]))
             return false;
     return true;
 }
 
-/*
- * Applies the options that concern the whole store. It refuses them on a machine that has joined a
- * store whose options only the first machine can set.
- */
-static bool apply_store_options(struct machine *machine)
+/* Refuses the files that only the first machine can name, on a machine that has joined it. */
+static bool check_store_files(const struct machine *machine)
 {
     const struct server_options *options = machine->options;
-    struct membership *members = machine->members;
+    const struct membership *members = machine->members;
     bool follows_first_machine = members->joined && !options->sole_master &&
                                  !options->peers.count &&
                                  !(members->roster && members->roster->remembers_options);
-    if (follows_first_machine &&
-        (setting_choice(machine, "replicas") || options->settings[SETTING_CREDENTIALS] ||
-         (options->settings[SETTING_SECRET] && machine->is_new))) {
-        output_error("--replicas, --credentials and --secret apply to the whole store, so give "
-                     "them only on the first machine");
-        return false;
-    }
+    bool names_file = options->settings[SETTING_CREDENTIALS] ||
+                      (options->settings[SETTING_SECRET] && machine->is_new);
+    if (!follows_first_machine || !names_file)
+        return true;
 
-    shared_options_follow(machine);
-    monitor_choose_replicas(machine);
-    return true;
+    output_error("--credentials and --secret apply to the whole store, so give them only on the "
+                 "first machine");
+    return false;
 }
 
 /* --- The phases of a start. Each returns NEXT_PHASE, or the result of the start. --- */
@@ -139,12 +137,32 @@ static bool check_rebuild(const struct machine *machine)
     return false;
 }
 
+static bool accept_takeover(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const struct disk *home = directories_home(machine);
+    if (!home || !members->roster || role_of(members) == ROLE_SOLE || machine->options->sole_master)
+        return false;
+
+    SCOPED_BUF log = BUF_INIT;
+    buf_addf(&log, "%" PRIu64, members->roster->log);
+    return job_request_accept(home->path, JOB_REQUEST_TAKE_OVER, buf_text(&log));
+}
+
 /* Loads the record or makes a new one, and applies the options for disks and the settings to it. */
 static int load_directories(struct machine *machine)
 {
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine) ||
         !secrets_dir_load(machine))
         return EXIT_FAILED;
+
+    /* This start also serves a job that is waiting for a restart. */
+    const struct disk *home = directories_home(machine);
+    if (home)
+        (void)job_request_accept(home->path, JOB_REQUEST_RESTART, "");
+    if (accept_takeover(machine))
+        return EXIT_TAKE_OVER;
+
     if (!own_files_read(machine))
         return EXIT_TROUBLE;
 
@@ -152,8 +170,7 @@ static int load_directories(struct machine *machine)
     if (!security_keep_dropped_secret(machine))
         return EXIT_FAILED;
 
-    shared_options_begin(machine);
-    if (!erasure_option_check(machine) || !parse_settings(machine) ||
+    if (!parse_settings(machine->options, machine->members->settings) ||
         !private_tmp_check(machine->members))
         return EXIT_TROUBLE;
     return NEXT_PHASE;
@@ -171,18 +188,21 @@ static int find_store(struct machine *machine)
     enum founding_end end = asks_peers ? founding_decide(machine) : FOUNDING_DECIDED;
     if (end != FOUNDING_DECIDED)
         return results[end];
-    return join_load_token(machine) ? NEXT_PHASE : EXIT_TROUBLE;
+    if (!join_load_token(machine))
+        return EXIT_TROUBLE;
+    return join_check_releases(machine) ? NEXT_PHASE : EXIT_FAILED;
 }
 
 /* Chooses the store's options, then the addresses, and then the security that those addresses
  * require. It needs the token, and needs to know whether the machine has joined. */
 static int configure(struct machine *machine)
 {
-    if (!variables_apply(machine) || !apply_store_options(machine) ||
+    if (!variables_apply(machine) || !check_store_files(machine) ||
         !security_check_files(machine->members) || !provisions_choose(machine) ||
         !minio_options_apply(machine) || !encrypted_disks_check_variables(machine))
         return EXIT_TROUBLE;
-    shared_options_choose_client_keys(machine);
+    if (!shared_begin(machine) || !request_begin(machine))
+        return EXIT_TROUBLE;
 
     listed_name_follow(machine);
     if (!addresses_choose(machine))
@@ -205,35 +225,47 @@ static int check_start(struct machine *machine)
     return encrypted_disks_check_new(machine) ? NEXT_PHASE : EXIT_TROUBLE;
 }
 
-/* Writes the records, and then the other files. --sole-master follows, because it needs the
+/* Writes the files that need the records. --sole-master comes last, because it needs the
  * certificates to ask the other machines. */
+static bool write_other_files(struct machine *machine)
+{
+    if (!index_move_finish(machine))
+        return false;
+    if (!provisions_prepare(machine) || !security_prepare(machine) ||
+        !webhook_file_prepare(machine) || !sso_options_prepare(machine))
+        return false;
+    if (!master_client_open(machine))
+        return false;
+    return !machine->options->sole_master || sole_master_begin(machine);
+}
+
+/* Writes the records, and then the other files. */
 static int write_files(struct machine *machine)
 {
+    SCOPED_BUF loaded = BUF_INIT;
+    buf_assign(&loaded, &machine->saved);
     if (!index_move_copy(machine))
         return EXIT_FAILED;
     if (!directories_initialize(machine))
         return EXIT_FAILED;
-    if (!index_move_finish(machine))
-        return EXIT_FAILED;
 
-    if (!provisions_prepare(machine) || !security_prepare(machine) ||
-        !webhook_file_prepare(machine) || !sso_options_prepare(machine))
+    if (!write_other_files(machine)) {
+        shared_undo(machine, &loaded);
         return EXIT_FAILED;
-    if (!master_client_open(machine))
-        return EXIT_FAILED;
-    if (machine->options->sole_master && !sole_master_begin(machine))
-        return EXIT_FAILED;
+    }
 
+    request_delete_strays(machine);
     state_file_create(machine);
     founding_warn(machine);
-    erasure_option_choose(machine);
-    if (!machine->options->setup_only)
+    if (!machine->options->setup_only) {
+        job_requests_finish();
         return NEXT_PHASE;
+    }
 
-    shared_options_postpone(machine);
     if (!directories_save(machine))
         return EXIT_FAILED;
-    banner_print_setup(machine);
+    if (!job_requests_are_open()) /* The setup for a takeover is followed by a start. */
+        banner_print_setup(machine);
     return output_flush() ? EXIT_OK : EXIT_FAILED;
 }
 
@@ -280,11 +312,12 @@ static bool add_directories(struct option_list *dirs, char *const *args, size_t 
 }
 
 /* Takes the machine through one start, and returns an exit status or a reason to start again. */
-static int run_once(const struct server_options *options)
+static int try_start(const struct server_options *options)
 {
     struct machine machine = {.options = options, .port = options->port};
     network_host_name(machine.host_name);
 
+    job_requests_begin();
     int result = run_machine(&machine);
     if (result == EXIT_AGAIN && security_is_requested(&machine))
         say("\nThe store now has a credentials file, so it restarts to require access keys.\n");
@@ -292,6 +325,11 @@ static int run_once(const struct server_options *options)
         output_error("a disk has been mounted, so the directories are examined again");
     if (result > EXIT_OK && unset_cancel(&machine))
         result = EXIT_RETRY;
+    if (result > EXIT_OK && job_requests_refuse()) {
+        output_error("the change that a command has asked for is refused, so this machine starts "
+                     "without it");
+        result = EXIT_RETRY;
+    }
 
     given_free(machine.master_lines);
     given_free(machine.volume_lines);
@@ -302,6 +340,19 @@ static int run_once(const struct server_options *options)
     provisions_free(&machine);
     directories_close(&machine);
     return result;
+}
+
+/* Works like try_start(), but carries out a request to take over, in a setup of its own. */
+static int run_once(const struct server_options *options)
+{
+    int result = try_start(options);
+    if (result != EXIT_TAKE_OVER)
+        return result;
+
+    struct server_options setup = *options;
+    setup.setup_only = setup.sole_master = true;
+    result = try_start(&setup);
+    return result == EXIT_OK ? EXIT_RETRY : result;
 }
 
 /* Starts the machine as often as needed, and returns the exit status. A restart after the machine
@@ -365,8 +416,8 @@ static bool check_sole_master(int argc, char **argv)
     for (int i = 1; i < argc; i++)
         if (argv[i][0] == '-' && strncmp(argv[i] + strspn(argv[i], "-"), "so", 2) == 0)
             return true;
-    output_error("sole-master cannot be set in a configuration file. Give --sole-master on the "
-                 "command line, once");
+    output_error("sole-master cannot be set in a configuration file. Stop the server, and run "
+                 "it once with '--setup-only --sole-master' on the command line");
     return false;
 }
 
@@ -400,9 +451,8 @@ static const char summary[] =
     "one may fail. With --machines and --secret, all machines start with the same command, in\n"
     "any order. Ctrl-C or SIGTERM stops everything.\n\n"
     "The file of --config also accepts options of larder-master and larder-volume, such as\n"
-    "'cors' and 'scrub-days'. 'larder config' lists all settings. The store remembers many of\n"
-    "them, such as --replicas and --erasure, until you run 'larder config unset NAME'. See\n"
-    "larder-server(8), 'Options that are remembered'.\n\n"
+    "'cors' and 'scrub-days'. 'larder config' lists all settings. A setting of the store follows\n"
+    "its latest edit, on whichever machine; see larder-server(8), 'Settings'.\n\n"
     "Examples:\n"
     "  # Try larder on this machine, with everything in the directory 'data'.\n"
     "  larder server data\n"
@@ -432,7 +482,7 @@ static enum options_result parse(struct settings_parser *parser, struct server_o
               parse_number(options, "s3", "off", PORT_MAX, &options->s3_port) &&
               parse_number(options, "console", "off", PORT_MAX, &options->console_port) &&
               parse_number(options, "replicas", "auto", PLACEMENT_BEST_MAX, &options->replicas) &&
-              check_names(options);
+              check_names(options) && check_values(options->given);
     return ok ? OPTIONS_OK : OPTIONS_BAD;
 }
 
@@ -454,6 +504,14 @@ static bool prepare(struct server_options *options, int argc, char **argv)
     return false;
 }
 
+/* Makes those checks of the later phases that need no directory. */
+static bool check_as_a_start_would(const struct server_options *options)
+{
+    char values[SETTINGS][DISK_PATH_SIZE];
+    return parse_settings(options, values) &&
+           provisions_check_buckets(given_text(options->given, "buckets"));
+}
+
 static int parse_and_run(int argc, char **argv, bool only_parses)
 {
     struct settings_parser parser = {
@@ -465,7 +523,9 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
     /* NOLINTBEGIN(clang-analyzer-unix.Malloc): options_free() frees the directories. */
     enum options_result parsed = parse(&parser, &options, argc, argv);
     int result = parsed == OPTIONS_BAD ? EXIT_TROUBLE : EXIT_OK;
-    if (parsed == OPTIONS_OK && !only_parses)
+    if (parsed == OPTIONS_OK && only_parses)
+        result = check_as_a_start_would(&options) ? EXIT_OK : EXIT_TROUBLE;
+    else if (parsed == OPTIONS_OK)
         result = prepare(&options, argc, argv) ? run(&options) : EXIT_TROUBLE;
 
     options_free(&parser.program);

@@ -21,6 +21,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/server/settings/report.h"
+#include "tools/larder/service/service.h"
 #include "tools/larder/status/layouts.h"
 #include "tools/larder/status/leader.h"
 #include "tools/larder/terminal/arguments.h"
@@ -33,30 +34,6 @@ struct status_options {
     char *master;
     bool json, verbose;
 };
-
-/* --- The exit status --- */
-
-/* Returns true if no request is refused, no key is under-replicated or confined to one machine,
- * every volume is up, and no disk is down or foreign unless it was given up. */
-static bool is_healthy(const struct store_status *status, const struct volume_list *volumes)
-{
-    const struct status_problems *problems = &status->problems;
-    bool good = !status->census.below && !status->census.own_below && !status->survives.confined;
-    for (size_t i = 0; i < problems->count; i++)
-        good = good && problems->list[i].refuses == HEALTH_WARNING;
-
-    for (size_t i = 0; i < volumes->count; i++) {
-        const struct listed_volume *volume = &volumes->items[i];
-        good = good && volume->now.state == VOLUME_UP;
-        for (size_t n = 0; n < volume->disk_count; n++) {
-            const struct listed_disk *disk = &volume->disks[n];
-            good = good && (volume_readable(disk->now.state) || disk->given_up);
-        }
-    }
-    return good;
-}
-
-/* --- The command --- */
 
 /* Fetches `path` and copies the response into `body`, because the client's next request overwrites
  * its buffer. If the request fails, prints an error and returns false. */
@@ -187,7 +164,7 @@ static int print_status(const struct buf *master, const struct buf *volumes,
         result = EXIT_OK;
     } else {
         print_tables(&status, &list, options);
-        result = is_healthy(&status, &list) ? EXIT_OK : EXIT_FAILED;
+        result = report_is_healthy(&status, &list) ? EXIT_OK : EXIT_FAILED;
     }
 
     return output_flush() ? result : EXIT_FAILED;
@@ -227,9 +204,11 @@ static void warn_of_stopped_master(void)
     if (!is_stopped)
         return;
 
-    output_error("this machine's master is not running; 'journalctl -e -u larder-server' shows "
+    output_error("this machine's master is not running; %s shows "
                  "why. If that says that the index is corrupt or missing, run 'larder rebuild' on "
-                 "this machine, or 'larder restore' with a backup of the index");
+                 "this machine, or 'larder restore' with a backup of the index",
+                 service_has_unit() ? "'journalctl -e -u " SERVICE_UNIT "'"
+                                    : "the log of 'larder server'");
 }
 
 static void advise_on_secrets(void)

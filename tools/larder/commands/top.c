@@ -122,10 +122,6 @@ static int show_top(void *arg, char *const *args UNUSED, int count UNUSED)
 
     if (traffic_report_take(&report, json))
         ok = print_report(top, &report);
-    else if (!st && client_status(client) == 404)
-        output_error("the release of %s does not count requests. Upgrade it, or choose another "
-                     "master with --master",
-                     client_responder(client));
     else
         client_explain(client, st, "get the counts of requests", NULL);
 

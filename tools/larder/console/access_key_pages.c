@@ -216,7 +216,8 @@ void page_access_keys(struct console_page *page, const struct json *list,
     const struct json *accounts = json_member(list, "accounts");
 
     page_begin(page, "Access keys");
-    html(out, "<section id=place><h1>Access keys</h1></section>\n"
+    html(out, "<section id=place><h1>Access keys</h1>"
+              "<p><a class=button href=/links>Lasting links</a></p></section>\n"
               "<section id=accounts class='card stacked'><table><thead><tr><th>Name"
               "<th class=text>Permissions<th class=text>Buckets<th class=text>Expires"
               "<th aria-label=Actions><tbody>");
@@ -241,37 +242,58 @@ void page_access_keys(struct console_page *page, const struct json *list,
     html(out, "</main>\n");
 }
 
-/* Appends the fields of an existing access key, and their hidden copies. */
-static void add_stored_fields(struct buf *out, const struct json *list,
-                              const struct account_text *account)
+bool access_stored_values(const struct json *account, struct buf values[ACCESS_FIELDS])
 {
-    SCOPED_BUF words = BUF_INIT, buckets = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT text = {0};
     char time[ISO_TIME_TEXT];
-    char *const *details = account->details;
-    if (account->permissions != RIGHT_POLICY)
-        credentials_add_permissions(&words, account->permissions);
-    for (const char *at = buf_text(&account->prefixes); (at = strchr(at, ' ')); at++) {
+    char *const *details = text.details;
+    bool ok = account_text_parse_json(&text, account) == NULL;
+
+    if (text.permissions != RIGHT_POLICY)
+        credentials_add_permissions(&values[FIELD_PERMISSIONS], text.permissions);
+    struct buf *buckets = &values[FIELD_BUCKETS];
+    for (const char *at = buf_text(&text.prefixes); (at = strchr(at, ' ')); at++) {
         int len = (int)strcspn(at + strlen(" /"), " ");
-        buf_addf(&buckets, "%s%.*s%s", buckets.len ? ", " : "", len, at + strlen(" /"),
+        buf_addf(buckets, "%s%.*s%s", buckets->len ? ", " : "", len, at + strlen(" /"),
                  len ? "" : "/");
     }
 
-    const char *const values[ACCESS_FIELDS] = {
-        buf_text(&words),
-        buf_text(&buckets),
-        details[DETAIL_POLICIES] ? details[DETAIL_POLICIES] : "",
-        details[DETAIL_GROUPS] ? details[DETAIL_GROUPS] : "",
-        account->expires_ms ? account_text_time(account->expires_ms, time) : "",
-        details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED};
-    add_access_fields(out, list, values, details[DETAIL_PARENT] != NULL);
+    buf_adds(&values[FIELD_POLICIES], details[DETAIL_POLICIES] ? details[DETAIL_POLICIES] : "");
+    buf_adds(&values[FIELD_GROUPS], details[DETAIL_GROUPS] ? details[DETAIL_GROUPS] : "");
+    buf_adds(&values[FIELD_EXPIRES],
+             text.expires_ms ? account_text_time(text.expires_ms, time) : "");
+    buf_adds(&values[FIELD_STATUS], details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED);
+
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
+        ok &= buf_ok(&values[field]);
+    return ok;
+}
+
+/* Appends the fields of an existing access key, and hidden copies of their stored values. */
+static void add_stored_fields(struct buf *out, const struct json *list, const struct json *account,
+                              const struct access_edit *edit)
+{
+    struct buf stored[ACCESS_FIELDS] = {0};
+    const char *shown[ACCESS_FIELDS];
+    out->failed |= !access_stored_values(account, stored);
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
+        shown[field] =
+            buf_text(edit && edit->has_changed[field] ? &edit->values[field] : &stored[field]);
+
+    html(out, "<label><b>Status</b>");
+    page_add_status(out, strcmp(shown[FIELD_STATUS], STATUS_DISABLED) == 0);
+    html(out, "</label>");
+    add_access_fields(out, list, shown, *string_member(account, "parent"));
+
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         html(out, "<input type=hidden name=was-$t value='$t'>", access_field_names[field],
-             values[field]);
-    out->failed |= !buf_ok(&words) || !buf_ok(&buckets);
+             buf_text(&stored[field]));
+        buf_free(&stored[field]);
+    }
 }
 
 void page_edit_access_key(struct console_page *page, const struct json *list,
-                          const struct json *account)
+                          const struct json *account, const struct access_edit *edit)
 {
     struct buf *out = &page->out;
     SCOPED_ACCOUNT_TEXT text = {0};
@@ -281,13 +303,10 @@ void page_edit_access_key(struct console_page *page, const struct json *list,
     page_begin(page, name);
     html(out,
          "<section id=place><h1>$t</h1></section>\n<section><form id=edit class='card fields' "
-         "method=post action='/edit-access-key?name=$u'><input type=hidden name=token value=$t>"
-         "<label><b>Status</b>",
+         "method=post action='/edit-access-key?name=$u'><input type=hidden name=token value=$t>",
          name, name, page->token);
-    page_add_status(out, text.details[DETAIL_STATUS] != NULL);
-    html(out, "</label>");
 
-    add_stored_fields(out, list, &text);
+    add_stored_fields(out, list, account, edit);
     page_add_memberships(out, list, account);
     if (text.details[DETAIL_DOCUMENT])
         html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);
@@ -307,7 +326,8 @@ void page_open_store(struct console_page *page)
          "in with that access key, and create the others here.");
 }
 
-void page_confirm_access_key(struct console_page *page, const char *name, bool rotates)
+void page_confirm_access_key(struct console_page *page, const char *name, const char *settings,
+                             bool rotates)
 {
     const char *verb = rotates ? "Rotate" : "Remove";
     page_begin(page, verb);
@@ -323,11 +343,13 @@ void page_confirm_access_key(struct console_page *page, const char *name, bool r
     if (page->user && strcmp(name, page->user) == 0)
         html(&page->out, "<p>This is your own access key, so you will be signed out.</p>");
 
+    html(&page->out, "<form class=buttons method=post action='/$t-access-key?name=$u'>",
+         rotates ? "rotate" : "remove", name);
+    page_add_was(&page->out, settings);
     html(&page->out,
-         "<form class=buttons method=post action='/$t-access-key?name=$u'>"
          "<input type=hidden name=token value=$t><a href=/access-keys>Cancel</a>"
          "<button class='primary bad'>$t</button></form></section></main>\n",
-         rotates ? "rotate" : "remove", name, page->token, verb);
+         page->token, verb);
 }
 
 void page_secret_key(struct console_page *page, const char *name, const char *secret,

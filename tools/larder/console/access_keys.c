@@ -79,6 +79,21 @@ static void show_access(struct visit *visit, const char *name)
     wire_memory_free(&report.memory);
 }
 
+/* Appends the access key's settings, of which one that does not exist has none. */
+static void describe_settings(struct buf *out, const struct json *list, const char *name)
+{
+    const struct json *account = find_account(list, name);
+    struct buf values[ACCESS_FIELDS] = {0};
+    if (!account)
+        return;
+
+    out->failed |= !access_stored_values(account, values);
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
+        buf_addf(out, "%s\n", buf_text(&values[field]));
+        buf_free(&values[field]);
+    }
+}
+
 void route_access_keys(struct visit *visit)
 {
     char name[USER_KEY_SIZE];
@@ -94,12 +109,14 @@ void route_access_keys(struct visit *visit)
     } else if (visit_has(visit, "edit")) {
         const struct json *account = chosen_account(visit, list, "edit");
         if (account)
-            page_edit_access_key(&visit->page, list, account);
+            page_edit_access_key(&visit->page, list, account, NULL);
     } else if (!rotates && !visit_has(visit, "remove")) {
         page_access_keys(&visit->page, list,
                          &(struct access_key_form){.permissions = "read,write"});
     } else if (read_name(visit, rotates ? "rotate" : "remove", name)) {
-        page_confirm_access_key(&visit->page, name, rotates);
+        SCOPED_BUF settings = BUF_INIT;
+        describe_settings(&settings, list, name);
+        page_confirm_access_key(&visit->page, name, buf_text(&settings), rotates);
     }
 }
 
@@ -160,10 +177,20 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     return ok;
 }
 
-/* Adds a bucket or a folder. The final slash keeps "/photos" from covering "/photos-old/" too. */
-static bool add_folder(const struct option_list *item, struct account_text *wanted, struct buf *why)
+/* Adds a bucket or a folder. The final slash keeps "/photos" from covering "/photos-old/" too. A
+ * prefix that the access key has already stays as it is, even without that slash. */
+static bool add_folder(const struct option_list *item, const struct json *account,
+                       struct account_text *wanted, struct buf *why)
 {
     struct buf *prefixes = &wanted->prefixes;
+    SCOPED_BUF prefix = BUF_INIT;
+    buf_addf(&prefix, "/%s", item->items[0]);
+    wanted->failed |= !buf_ok(&prefix);
+    if (*item->items[0] && json_has_text(json_member(account, "prefixes"), buf_text(&prefix))) {
+        buf_addf(prefixes, " %s", buf_text(&prefix));
+        return true;
+    }
+
     if (!account_options_prefixes(item, !strchr(item->items[0], '/'), prefixes, why))
         return false;
     if (prefixes->len && prefixes->data[prefixes->len - 1] != '/')
@@ -171,19 +198,21 @@ static bool add_folder(const struct option_list *item, struct account_text *want
     return true;
 }
 
-static bool add_permission(const struct option_list *item, struct account_text *wanted,
-                           struct buf *why)
+static bool add_permission(const struct option_list *item, const struct json *account,
+                           struct account_text *wanted, struct buf *why)
 {
+    (void)account;
     return account_options_permissions(item, &wanted->permissions, why);
 }
 
-typedef bool item_parser(const struct option_list *item, struct account_text *wanted,
-                         struct buf *why);
+/* `account` is the access key that is being edited, or NULL. */
+typedef bool item_parser(const struct option_list *item, const struct json *account,
+                         struct account_text *wanted, struct buf *why);
 
 /* Parses a list whose items are separated by commas. A list of nothing but commas is invalid,
  * because it must not give access to all buckets. */
-static bool parse_list(const char *text, item_parser *add, struct account_text *wanted,
-                       struct buf *why)
+static bool parse_list(const char *text, item_parser *add, const struct json *account,
+                       struct account_text *wanted, struct buf *why)
 {
     SCOPED_BUF copy = BUF_INIT;
     bool ok = true, any = false;
@@ -201,7 +230,7 @@ static bool parse_list(const char *text, item_parser *add, struct account_text *
         if (!*item && (any || rest))
             continue;
         any = true;
-        ok = add(&list, wanted, why);
+        ok = add(&list, account, wanted, why);
     }
     return ok;
 }
@@ -235,7 +264,7 @@ static bool parse_access(const struct access_key_form *form, struct account_text
                          struct buf *why)
 {
     if (!form->policies.len && !form->groups.len)
-        return parse_list(form->permissions, add_permission, wanted, why);
+        return parse_list(form->permissions, add_permission, NULL, wanted, why);
 
     if (form->groups.len)
         account_text_set(wanted, DETAIL_GROUPS, form->groups.data);
@@ -284,7 +313,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
     buf_adds(&wanted->secret, form->secret);
     if (!parse_access(form, wanted, why))
         return false;
-    if (*form->buckets && !parse_list(form->buckets, add_folder, wanted, why))
+    if (*form->buckets && !parse_list(form->buckets, add_folder, NULL, wanted, why))
         return false;
     if (!*form->expires)
         return true;
@@ -325,6 +354,26 @@ void route_add_access_key(struct visit *visit)
     buf_free(&form.groups);
 }
 
+/* Returns whether the access key is as it was when the user was asked, or is gone. Otherwise, it
+ * renders a page. */
+static bool check_unchanged(struct visit *visit, const char *name, bool rotates)
+{
+    SCOPED_BUF settings = BUF_INIT;
+    SCOPED_JSON *list = access_keys_fetch(visit);
+    if (!list)
+        return false;
+
+    describe_settings(&settings, list, name);
+    if (!find_account(list, name) || !visit_is_stale(visit, buf_text(&settings)))
+        return true;
+
+    visit->request->status = 409;
+    visit->page.problem =
+        "Nothing was changed, because this access key was edited or replaced after you were asked.";
+    page_confirm_access_key(&visit->page, name, buf_text(&settings), rotates);
+    return false;
+}
+
 static void change_existing(struct visit *visit, enum account_action action)
 {
     char name[USER_KEY_SIZE];
@@ -332,6 +381,9 @@ static void change_existing(struct visit *visit, enum account_action action)
     SCOPED_BUF why = BUF_INIT;
     if (!read_name(visit, "name", name))
         return;
+    if (visit_has(visit, "was") && !check_unchanged(visit, name, action == ACCOUNT_UPDATE))
+        return;
+
     if (!apply(visit, action, name, &wanted, NULL, &why))
         visit_refuse_with(visit, visit->request->status, "The request failed", &why);
 }
@@ -348,11 +400,6 @@ void route_remove_access_key(struct visit *visit)
 
 /* --- Editing an access key --- */
 
-struct edit_form {
-    struct buf values[ACCESS_FIELDS];
-    bool has_changed[ACCESS_FIELDS];
-};
-
 /* Returns whether every name in the first list is also in the second. */
 static bool is_subset(const char *names, const char *others)
 {
@@ -363,23 +410,27 @@ static bool is_subset(const char *names, const char *others)
     return true;
 }
 
-static bool read_edit_form(struct visit *visit, const struct json *account, struct edit_form *form)
+static bool is_same(enum access_field field, const char *value, const char *other)
+{
+    if (field == FIELD_POLICIES || field == FIELD_GROUPS)
+        return is_subset(value, other) && is_subset(other, value);
+    return strcmp(value, other) == 0;
+}
+
+static bool read_edit_form(struct visit *visit, const struct json *account,
+                           struct access_edit *form)
 {
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         char name[32];
-        SCOPED_BUF sent = BUF_INIT, was = BUF_INIT;
+        SCOPED_BUF sent = BUF_INIT;
         (void)snprintf(name, sizeof name, "was-%s", access_field_names[field]);
         if (!visit_long_field(visit, access_field_names[field], &sent) ||
-            !visit_long_field(visit, name, &was))
+            !visit_long_field(visit, name, &form->was[field]))
             return false;
 
         const char *value = sent.len ? text_trim(sent.data) : "";
         buf_adds(&form->values[field], value);
-        if (field == FIELD_POLICIES || field == FIELD_GROUPS)
-            form->has_changed[field] =
-                !is_subset(value, buf_text(&was)) || !is_subset(buf_text(&was), value);
-        else
-            form->has_changed[field] = strcmp(value, buf_text(&was)) != 0;
+        form->has_changed[field] = !is_same(field, value, buf_text(&form->was[field]));
     }
 
     /* A form without the former policies always replaces them. */
@@ -389,9 +440,10 @@ static bool read_edit_form(struct visit *visit, const struct json *account, stru
 }
 
 /* Sets the permissions and buckets that have changed. An empty list stands for all buckets. */
-static bool parse_edited_permissions(const struct edit_form *form, bool had_policies,
+static bool parse_edited_permissions(const struct access_edit *form, const struct json *account,
                                      struct account_text *wanted, struct buf *why)
 {
+    bool had_policies = json_member(account, "policies") != NULL;
     const struct buf *values = form->values;
     if (values[FIELD_POLICIES].len || values[FIELD_GROUPS].len) {
         buf_adds(why, "policies and groups replace the permissions and buckets, so either untick "
@@ -400,17 +452,18 @@ static bool parse_edited_permissions(const struct edit_form *form, bool had_poli
     }
 
     if (form->has_changed[FIELD_PERMISSIONS] &&
-        !parse_list(buf_text(&values[FIELD_PERMISSIONS]), add_permission, wanted, why))
+        !parse_list(buf_text(&values[FIELD_PERMISSIONS]), add_permission, account, wanted, why))
         return false;
     if (wanted->permissions == RIGHT_METRICS || !(form->has_changed[FIELD_BUCKETS] || had_policies))
         return true;
     return parse_list(values[FIELD_BUCKETS].len ? values[FIELD_BUCKETS].data : "/", add_folder,
-                      wanted, why);
+                      account, wanted, why);
 }
 
-static bool parse_edit_form(const struct edit_form *form, bool had_policies,
+static bool parse_edit_form(const struct access_edit *form, const struct json *account,
                             struct account_text *wanted, struct buf *why)
 {
+    bool had_policies = json_member(account, "policies") != NULL;
     const struct buf *values = form->values;
     const bool *has_changed = form->has_changed;
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
@@ -426,7 +479,7 @@ static bool parse_edit_form(const struct edit_form *form, bool had_policies,
         return false;
 
     if (has_changed[FIELD_PERMISSIONS] || has_changed[FIELD_BUCKETS])
-        return parse_edited_permissions(form, had_policies, wanted, why);
+        return parse_edited_permissions(form, account, wanted, why);
     if (has_changed[FIELD_POLICIES] && values[FIELD_POLICIES].len)
         return parse_policies(&values[FIELD_POLICIES], wanted, why);
     if (has_changed[FIELD_POLICIES] || (has_changed[FIELD_GROUPS] && !had_policies))
@@ -444,35 +497,77 @@ static bool drops_buckets(const struct json *account, const struct account_text 
     return wanted->details[DETAIL_POLICIES] || strcmp(buf_text(&wanted->prefixes), " /") == 0;
 }
 
-static void edit_access_key(struct visit *visit, const struct json *account,
-                            const struct edit_form *form)
+/* Permissions and buckets replace policies and groups, and the other way round. */
+static bool is_replaced(const struct access_edit *form, enum access_field field)
+{
+    const bool *has_changed = form->has_changed;
+    if (has_changed[field])
+        return true;
+    if (field == FIELD_PERMISSIONS || field == FIELD_BUCKETS)
+        return has_changed[FIELD_POLICIES] || has_changed[FIELD_GROUPS];
+    if (field == FIELD_POLICIES || field == FIELD_GROUPS)
+        return has_changed[FIELD_PERMISSIONS] || has_changed[FIELD_BUCKETS];
+    return false;
+}
+
+/* Appends a sentence for each field that the edit would replace, and that has changed since the
+ * form was opened. */
+static void add_conflicts(struct visit *visit, const struct json *account,
+                          const struct access_edit *form, struct buf *problem)
+{
+    struct buf stored[ACCESS_FIELDS] = {0};
+    problem->failed |= !access_stored_values(account, stored);
+
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
+        char name[32];
+        (void)snprintf(name, sizeof name, "was-%s", access_field_names[field]);
+        const char *present = buf_text(&stored[field]);
+        if (is_replaced(form, field) && visit_has(visit, name) &&
+            !is_same(field, present, buf_text(&form->was[field])))
+            visit_add_conflict(problem, access_field_names[field], present);
+        buf_free(&stored[field]);
+    }
+}
+
+/* Saves the edit, asks first, or renders the form again with the problem. */
+static void edit_access_key(struct visit *visit, const struct json *list,
+                            const struct json *account, const struct access_edit *form)
 {
     SCOPED_ACCOUNT_TEXT wanted = {0};
     SCOPED_BUF why = BUF_INIT;
-    if (!parse_edit_form(form, json_member(account, "policies") != NULL, &wanted, &why)) {
-        visit_refuse_with(visit, 400, "Nothing was changed", &why);
-        return;
+
+    add_conflicts(visit, account, form, &why);
+    if (why.len || !buf_ok(&why)) {
+        visit->request->status = 409;
+    } else if (!parse_edit_form(form, account, &wanted, &why)) {
+        visit->request->status = 400;
+    } else {
+        SCOPED_PREVIEW preview = access_guard(visit, drops_buckets(account, &wanted));
+        if (apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &preview,
+                  &why))
+            return;
+        if (preview.was_withheld) {
+            access_confirm(visit, &preview);
+            return;
+        }
     }
 
-    SCOPED_PREVIEW preview = access_guard(visit, drops_buckets(account, &wanted));
-    if (apply(visit, ACCOUNT_UPDATE, string_member(account, "access_key"), &wanted, &preview, &why))
-        return;
-    if (preview.was_withheld)
-        access_confirm(visit, &preview);
-    else
-        visit_refuse_with(visit, visit->request->status, "The request failed", &why);
+    visit->page.problem = visit_sentence(&why);
+    page_edit_access_key(&visit->page, list, account, form);
 }
 
 void route_edit_access_key(struct visit *visit)
 {
-    struct edit_form form = {0};
+    struct access_edit form = {0};
     SCOPED_JSON *list = access_keys_fetch(visit);
     const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
     if (account && read_edit_form(visit, account, &form))
-        edit_access_key(visit, account, &form);
+        edit_access_key(visit, list, account, &form);
 
-    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
+    for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         buf_free(&form.values[field]);
+        buf_free(&form.was[field]);
+    }
 }
 
 /* --- Policies --- */
@@ -492,6 +587,17 @@ void route_policy(struct visit *visit)
     page_policy(&visit->page, stored, name, &draft);
 }
 
+static void ask_to_remove_policy(struct visit *visit, const char *name, const struct json *stored)
+{
+    SCOPED_BUF title = BUF_INIT;
+    buf_addf(&title, "Remove the policy %s?", name);
+    visit_ask(visit, &(struct question){.title = buf_text(&title),
+                                        .consequence = "larder keeps no copy of it.",
+                                        .details = string_member(stored, "document"),
+                                        .button = "Remove",
+                                        .cancel_url = "/access-keys"});
+}
+
 void route_change_policy(struct visit *visit)
 {
     char name[FIELD_SIZE];
@@ -508,6 +614,19 @@ void route_change_policy(struct visit *visit)
     else if (visit_has(visit, "replace"))
         action = ACCOUNT_UPDATE;
 
+    const struct json *stored = action == ACCOUNT_ADD ? NULL : accounts_find_policy(list, name);
+    if (action != ACCOUNT_ADD && visit_is_stale(visit, string_member(stored, "document"))) {
+        visit->request->status = 409;
+        visit->page.problem = POLICY_HAS_CHANGED;
+        page_policy(&visit->page, stored, name,
+                    &(struct policy_draft){.document = buf_text(&document), .is_stale = true});
+        return;
+    }
+    if (action == ACCOUNT_REMOVE && stored && !visit_is_confirmed(visit)) {
+        ask_to_remove_policy(visit, name, stored);
+        return;
+    }
+
     SCOPED_PREVIEW preview = access_guard(visit, false);
     struct accounts_call call = {.preview = action == ACCOUNT_UPDATE ? &preview : NULL};
     SCOPED_JSON *result = NULL;
@@ -521,8 +640,8 @@ void route_change_policy(struct visit *visit)
     } else if (!result) {
         visit->request->status = call.was_unavailable ? 502 : 409;
         visit->page.problem = visit_sentence(&why);
-        page_policy(&visit->page, action == ACCOUNT_ADD ? NULL : accounts_find_policy(list, name),
-                    name, &(struct policy_draft){.document = buf_text(&document)});
+        page_policy(&visit->page, stored, name,
+                    &(struct policy_draft){.document = buf_text(&document)});
     } else if (action == ACCOUNT_REMOVE) {
         visit_redirect(visit, "/access-keys?done=delete");
     } else {

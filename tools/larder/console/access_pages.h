@@ -2,9 +2,11 @@
 #ifndef LARDER_TOOLS_CONSOLE_ACCESS_PAGES_H
 #define LARDER_TOOLS_CONSOLE_ACCESS_PAGES_H
 
+#include "common/base/buf.h"
 #include "tools/larder/api/access.h"
 
 struct console_page;
+struct json;
 struct visit;
 
 /* The fields that the forms for a new and for an existing access key share. The latter also sends
@@ -20,6 +22,15 @@ enum access_field {
     ACCESS_FIELDS
 };
 extern const char *const access_field_names[ACCESS_FIELDS];
+
+struct access_edit {
+    struct buf values[ACCESS_FIELDS], was[ACCESS_FIELDS];
+    bool has_changed[ACCESS_FIELDS];
+};
+
+/* Appends the value that each field has for one of the master's accounts. Returns false if the
+ * account is invalid, or if memory runs out. */
+bool access_stored_values(const struct json *account, struct buf values[ACCESS_FIELDS]) MUST_CHECK;
 
 void page_access(struct console_page *page, const struct access_report *report);
 

@@ -2,19 +2,13 @@
 #include <string.h>
 
 #include "tools/larder/console/handlers.h"
+#include "tools/larder/terminal/embed.h"
 
-/* Defines `name` as the NUL-terminated contents of `file`. The assembler resolves the path from the
- * root of the source tree. */
-#define EMBED(name, file)                                                                          \
-    __asm__(".pushsection .rodata\n.globl " name "\n" name ":\n"                                   \
-            ".incbin \"tools/larder/console/" file "\"\n.byte 0\n.popsection")
-
-EMBED("console_css", "console.css");
-EMBED("console_js", "console.js");
-EMBED("forms_js", "forms.js");
-EMBED("upload_js", "upload.js");
-EMBED("console_icon", "icon.svg");
-extern const char console_css[], console_js[], forms_js[], upload_js[], console_icon[];
+EMBED(console_css, "tools/larder/console/console.css");
+EMBED(console_js, "tools/larder/console/console.js");
+EMBED(forms_js, "tools/larder/console/forms.js");
+EMBED(upload_js, "tools/larder/console/upload.js");
+EMBED(console_icon, "tools/larder/console/icon.svg");
 
 const struct asset *asset_find(const char *path)
 {

@@ -280,6 +280,14 @@ static const char *public_state(const struct bucket_page *bucket)
     return object_acls_of(bucket) == OBJECT_ACLS_WITH_UPLOADS ? "partly" : "off";
 }
 
+void page_setting_value(struct buf *out, const struct bucket_page *bucket, enum bucket_field field)
+{
+    if (field == BUCKET_PUBLIC)
+        buf_adds(out, public_state(bucket));
+    else
+        bucket_values_format(out, &bucket->values, field);
+}
+
 static void add_setting(struct buf *out, const struct bucket_page *bucket,
                         const struct setting *setting)
 {
@@ -288,10 +296,7 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
     if (!bucket->values.has[field])
         return;
 
-    if (field == BUCKET_PUBLIC)
-        buf_adds(&present, public_state(bucket));
-    else
-        bucket_values_format(&present, &bucket->values, field);
+    page_setting_value(&present, bucket, field);
     describe_rules(&rules, bucket, field);
     const char *unset = rules.len && setting->example ? "as stated below" : "off";
 

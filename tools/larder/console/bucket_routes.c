@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/base/text.h"
+#include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_changes.h"
 #include "tools/larder/api/buckets/bucket_route.h"
@@ -118,27 +119,40 @@ static bool parse_bucket(struct visit *visit, char bucket[KEY_BUCKET_MAX + 1])
     return true;
 }
 
-/* `edits` are changes that could not be saved, or NULL. */
-static void show_settings(struct visit *visit, const char *bucket, const struct setting_edit *edits)
+/* Fills in `page`. On failure, it renders an error page and returns false. The caller must call
+ * free_settings() in either case. */
+static bool fetch_settings(struct visit *visit, const char *bucket, struct bucket_page *page)
 {
     struct client *client = visit->session.client;
-    struct bucket_page page = {.folder = visit->key, .edits = edits};
     SCOPED_BUF why = BUF_INIT;
     const char *doing = "read the bucket's settings";
 
-    if (!store_permissions(&visit->session, visit->key, &page.may))
+    if (!store_permissions(&visit->session, visit->key, &page->may))
         visit_fail(visit, doing);
-    else if (!settings_fetch(client, bucket, &page.documents))
-        visit_fail_with(visit, doing, &page.documents.why);
-    else if (!bucket_changes_read(client, bucket, &page.values, &why) ||
-             !summarize(client, bucket, &page.summary, &why))
+    else if (!settings_fetch(client, bucket, &page->documents))
+        visit_fail_with(visit, doing, &page->documents.why);
+    else if (!bucket_changes_read(client, bucket, &page->values, &why) ||
+             !summarize(client, bucket, &page->summary, &why))
         visit_fail_with(visit, doing, &why);
     else
-        page_bucket(&visit->page, &page);
+        return true;
+    return false;
+}
 
-    permissions_free(&page.may);
-    settings_free(&page.documents);
-    buckets_free(&page.summary);
+static void free_settings(struct bucket_page *page)
+{
+    permissions_free(&page->may);
+    settings_free(&page->documents);
+    buckets_free(&page->summary);
+}
+
+/* `edits` are changes that could not be saved, or NULL. */
+static void show_settings(struct visit *visit, const char *bucket, const struct setting_edit *edits)
+{
+    struct bucket_page page = {.folder = visit->key, .edits = edits};
+    if (fetch_settings(visit, bucket, &page))
+        page_bucket(&visit->page, &page);
+    free_settings(&page);
 }
 
 void route_bucket(struct visit *visit)
@@ -151,18 +165,35 @@ void route_bucket(struct visit *visit)
 /* Reads the form's settings. One counts as changed if it differs from its field "was-NAME". */
 static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIELDS])
 {
-    char was[FIELD_SIZE], was_name[32];
+    char was_name[32];
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
         if (field == BUCKET_NOTIFY) /* The form does not have it. */
             continue;
 
         const char *name = page_setting_name(field);
+        char *was = edits[field].was;
         (void)snprintf(was_name, sizeof was_name, "was-%s", name);
         if (!visit_field(visit, name, edits[field].text) || !visit_field(visit, was_name, was))
             return false;
         edits[field].changed = visit_has(visit, name) && strcmp(edits[field].text, was) != 0;
+        edits[field].has_was = visit_has(visit, was_name);
     }
     return true;
+}
+
+/* Appends a sentence for each edited setting that has changed since its form was opened. */
+static void add_conflicts(struct buf *problem, const struct bucket_page *present)
+{
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        const struct setting_edit *edit = &present->edits[field];
+        if (!edit->changed || !edit->has_was || !present->values.has[field])
+            continue;
+
+        SCOPED_BUF value = BUF_INIT;
+        page_setting_value(&value, present, field);
+        if (strcmp(buf_text(&value), *edit->was ? edit->was : "off") != 0)
+            visit_add_conflict(problem, bucket_field_title(field), buf_text(&value));
+    }
 }
 
 /* Parses the changed settings into `wanted`. An empty field means "off". */
@@ -185,28 +216,114 @@ static bool parse_edits(const struct setting_edit edits[BUCKET_FIELDS],
     return true;
 }
 
+/* Returns whether the new value can destroy objects, lock them or publish them. */
+static bool cannot_be_undone(const struct bucket_values *wanted,
+                             const struct bucket_values *present, enum bucket_field field)
+{
+    if (!wanted->has[field])
+        return false;
+    if (field == BUCKET_VERSIONING) {
+        const struct bucket_values *expiry = wanted->has[BUCKET_EXPIRE] ? wanted : present;
+        return !wanted->versioning && expiry->expire_days;
+    }
+    return bucket_values_is_on(wanted, field) &&
+           (field == BUCKET_RETENTION || field == BUCKET_EXPIRE || field == BUCKET_EXPIRE_OLD ||
+            field == BUCKET_PUBLIC);
+}
+
+/* Appends a sentence for each change that cannot be undone, followed by its effect. */
+static void add_consequences(struct buf *out, const struct bucket_values *wanted,
+                             const struct bucket_values *present)
+{
+    struct bucket_values result = *wanted;
+    if (!wanted->has[BUCKET_VERSIONING])
+        result.versioning = present->versioning;
+
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
+        if (!cannot_be_undone(wanted, present, field))
+            continue;
+
+        buf_addf(out, "%sYou are setting the %s to ", out->len ? " " : "",
+                 bucket_field_title(field));
+        bucket_values_format(out, &result, field);
+        buf_adds(out, ". ");
+        bucket_values_explain(out, &result, field);
+    }
+}
+
+/* Returns whether the user has accepted these consequences. Otherwise, it renders the question. */
+static bool check_accepted(struct visit *visit, const char *bucket, const struct buf *consequences)
+{
+    SCOPED_BUF title = BUF_INIT, cancel_url = BUF_INIT;
+    buf_addf(&title, "Change the bucket %s?", bucket);
+    buf_adds(&cancel_url, "/bucket");
+    url_put_text(&cancel_url, "prefix", visit->key);
+
+    const struct question question = {.title = buf_text(&title),
+                                      .consequence = buf_text(consequences),
+                                      .button = "Save changes",
+                                      .cancel_url = buf_text(&cancel_url)};
+    if (buf_ok(consequences) && visit_has_accepted(visit, &question))
+        return true;
+
+    visit_ask(visit, &question);
+    visit->page.out.failed |= !buf_ok(consequences);
+    return false;
+}
+
+static void refuse_edits(struct visit *visit, const struct bucket_page *present, int status,
+                         struct buf *problem)
+{
+    visit->request->status = status;
+    visit->page.problem = visit_sentence(problem);
+    page_bucket(&visit->page, present);
+}
+
+/* Saves the edits, or asks first. `present` has the settings as they are now. */
+static void save_edits(struct visit *visit, const char *bucket, const struct bucket_page *present)
+{
+    struct bucket_values wanted = {0};
+    SCOPED_BUF report = BUF_INIT, why = BUF_INIT, problem = BUF_INIT, consequences = BUF_INIT;
+
+    add_conflicts(&problem, present);
+    if (problem.len) {
+        refuse_edits(visit, present, 409, &problem);
+        return;
+    }
+    if (!parse_edits(present->edits, &wanted, &problem)) {
+        refuse_edits(visit, present, 400, &problem);
+        return;
+    }
+
+    add_consequences(&consequences, &wanted, &present->values);
+    bool has_consequences = consequences.len || !buf_ok(&consequences);
+    if (has_consequences && present->may.settings && !check_accepted(visit, bucket, &consequences))
+        return;
+
+    if (bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
+        visit_return(visit, "/bucket", "prefix", visit->key, "settings");
+        return;
+    }
+
+    /* Some changes may have been saved, so read the settings again. */
+    buf_addf(&problem, "Could not save %s%s", report.len ? "all changes" : "the changes",
+             buf_text(&why));
+    visit->request->status = 409;
+    visit->page.problem = visit_sentence(&problem);
+    show_settings(visit, bucket, present->edits);
+}
+
 void route_change_bucket(struct visit *visit)
 {
     struct setting_edit edits[BUCKET_FIELDS] = {0};
-    struct bucket_values wanted = {0};
-    SCOPED_BUF report = BUF_INIT, why = BUF_INIT, problem = BUF_INIT;
+    struct bucket_page present = {.folder = visit->key, .edits = edits};
     char bucket[KEY_BUCKET_MAX + 1];
     if (!parse_bucket(visit, bucket) || !read_edits(visit, edits))
         return;
 
-    bool valid = parse_edits(edits, &wanted, &problem);
-    if (valid) {
-        if (bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
-            visit_return(visit, "/bucket", "prefix", visit->key, "settings");
-            return;
-        }
-        buf_addf(&problem, "Could not save %s%s", report.len ? "all changes" : "the changes",
-                 buf_text(&why));
-    }
-
-    visit->request->status = valid ? 409 : 400;
-    visit->page.problem = visit_sentence(&problem);
-    show_settings(visit, bucket, edits);
+    if (fetch_settings(visit, bucket, &present))
+        save_edits(visit, bucket, &present);
+    free_settings(&present);
 }
 
 /* --- The policy --- */
@@ -219,7 +336,6 @@ void route_change_bucket(struct visit *visit)
 static bool fetch_policy(struct client *client, struct bucket_policy *policy, struct buf *why)
 {
     SCOPED_XML *root = NULL;
-    unsigned char digest[SHA256_SIZE];
     size_t len = 0;
 
     enum status st = bucket_route_get(client, policy->bucket, "policy", &root);
@@ -228,12 +344,9 @@ static bool fetch_policy(struct client *client, struct bucket_policy *policy, st
     bool is_known = http == 200 || bucket_route_is_unset(http, root);
 
     buf_add(&policy->document, text, len);
-    if (is_known) {
-        if (buf_ok(&policy->document) && crypto_digest(CRYPTO_SHA256, text, len, digest))
-            crypto_hex(digest, policy->digest);
-        else
-            st = ST_NO_MEMORY;
-    }
+    if (is_known &&
+        !(buf_ok(&policy->document) && page_digest(buf_text(&policy->document), policy->digest)))
+        st = ST_NO_MEMORY;
 
     policy->is_hidden = bucket_route_is_denied(http, root);
     bool ok = (is_known && !st) || policy->is_hidden;
@@ -257,6 +370,8 @@ void route_bucket_policy(struct visit *visit)
         page_confirm_bucket_policy(&visit->page, &policy);
     } else {
         draft.document = policy.document.len ? policy.document.data : NULL;
+        if (draft.document) /* A stored policy does not start from a template. */
+            *draft.template_name = 0;
         page_bucket_policy(&visit->page, &policy, &draft);
     }
     buf_free(&policy.document);
@@ -266,18 +381,17 @@ void route_bucket_policy(struct visit *visit)
  * the HTTP status for the browser, and appends the reason to `problem`. `policy` holds the digest
  * of the policy that the user has seen, and is then filled in with the present policy. */
 static int change_policy(struct client *client, struct bucket_policy *policy,
-                         const struct buf *document, struct buf *problem)
+                         const struct buf *document, bool *is_stale, struct buf *problem)
 {
     char was[sizeof policy->digest];
     SCOPED_BUF why = BUF_INIT;
 
     memcpy(was, policy->digest, sizeof was);
     bool fetched = fetch_policy(client, policy, &why);
-    policy->has_changed = *was && strcmp(was, policy->digest) != 0;
+    *is_stale = *was && strcmp(was, policy->digest) != 0;
 
-    if (policy->has_changed) {
-        buf_adds(problem, "Nothing was changed, because the policy has changed since you opened "
-                          "this page. Check the present policy, and then try again");
+    if (*is_stale) {
+        buf_adds(problem, POLICY_HAS_CHANGED);
         return 409;
     }
     if (document && !page_policy_is_complete(buf_text(document), problem))
@@ -300,8 +414,14 @@ void route_change_bucket_policy(struct visit *visit)
     if (!parse_bucket(visit, policy.bucket) || !visit_long_field(visit, "document", &document))
         return;
 
-    int status =
-        change_policy(visit->session.client, &policy, removes ? NULL : &document, &problem);
+    struct policy_draft draft = {0};
+    (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
+    if (strcmp(draft.template_name, "public") == 0)
+        page_policy_trim_folder(&document, policy.bucket);
+    draft.document = buf_text(&document);
+
+    int status = change_policy(visit->session.client, &policy, removes ? NULL : &document,
+                               &draft.is_stale, &problem);
     if (!status) {
         visit_return(visit, policy.is_hidden ? "/bucket-policy" : "/bucket", "prefix", visit->key,
                      removes ? "no_policy" : "policy");
@@ -311,8 +431,7 @@ void route_change_bucket_policy(struct visit *visit)
         if (removes)
             page_confirm_bucket_policy(&visit->page, &policy);
         else
-            page_bucket_policy(&visit->page, &policy,
-                               &(struct policy_draft){.document = buf_text(&document)});
+            page_bucket_policy(&visit->page, &policy, &draft);
     }
     buf_free(&policy.document);
 }

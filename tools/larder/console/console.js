@@ -13,6 +13,7 @@ const alike = (a, b) => a.nodeName === b.nodeName && a.id === b.id;
 // Changes `node` and its descendants in place to match `fresh`.
 function update(node, fresh) {
   if (node.isEqualNode(fresh)) return;
+  if (node.name === "form-id" && fresh.name === "form-id") return; // Both clicks of a double click need one ID.
   if (node.nodeType !== Node.ELEMENT_NODE) {
     node.data = fresh.data;
     return;
@@ -34,6 +35,15 @@ function update(node, fresh) {
   for (const old of rest) old.remove();
 }
 
+// Ticks the same rows again after `change`, because update() replaces the rows that another has overtaken.
+function keepingTicks(change) {
+  const boxes = () => [...main.querySelectorAll("[form=selection]")];
+  const nameOf = box => `${box.name}=${box.value}`;
+  const ticked = new Set(boxes().filter(box => box.checked).map(nameOf));
+  change();
+  for (const box of boxes()) box.checked = ticked.has(nameOf(box));
+}
+
 function showState(tone, text, stale = false) {
   if (live.textContent !== text) live.textContent = text;
   live.className = `state ${tone}`;
@@ -47,8 +57,12 @@ async function refresh() {
   try {
     const response = await fetch(location.href, {signal: AbortSignal.timeout(GIVE_UP_MS)});
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
-    if (page.getElementById("sign-in")) return location.reload();
-    update(main, page.querySelector("main"));
+    if (page.getElementById("sign-in")) {
+      if (!document.getElementById("uploads")) return location.reload();
+      showState("bad", "sign in again in another tab", true); // A reload would forget the uploads.
+      return true;
+    }
+    keepingTicks(() => update(main, page.querySelector("main")));
     document.title = page.title;
     if (response.ok) showState("good", "live");
     else showState("care", "trying again");

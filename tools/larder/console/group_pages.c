@@ -63,7 +63,7 @@ void page_add_groups(struct buf *out, const struct json *list)
     struct group_list all = {0};
     if (!group_list_read(&all, list)) {
         out->failed = true;
-    } else if (all.is_supported) {
+    } else {
         html(out, "<section id=groups><h2>Groups</h2><div class='card stacked'><table>");
         if (all.count)
             html(out, "<thead><tr><th>Name<th class=text>Members<th class=text>Policies<th "
@@ -106,7 +106,7 @@ void page_add_groups_field(struct buf *out, const struct json *list, const char 
     struct group_list all = {0};
     if (!group_list_read(&all, list)) {
         out->failed = true;
-    } else if (all.is_supported) {
+    } else {
         html(out, "<div role=group aria-label=Groups><b>Groups</b><div class=choices>");
         for (size_t i = 0; i < all.count; i++) {
             const char *name = all.groups[i].name;

@@ -10,7 +10,7 @@
 void group_sort_names(struct group *group);
 bool group_names_have(const struct group_names *sorted, const char *name);
 
-/* Appends the table of all groups, unless the master's release has none. */
+/* Appends the table of all groups. */
 void page_add_groups(struct buf *out, const struct json *list);
 /* Appends the row of an access key's form that links to its groups, if it has any. */
 void page_add_memberships(struct buf *out, const struct json *list, const struct json *account);

@@ -22,12 +22,10 @@ static bool fetch_groups(struct visit *visit, struct group_list *all)
 {
     struct json *list = access_keys_fetch(visit);
     bool is_read = list && group_list_read(all, list);
-    if (is_read && !all->is_supported)
-        visit_refuse(visit, 502, "The master has no groups", "Upgrade all masters first.");
     all->memory.json = list;
     if (!check_memory(visit, &all->memory))
         return false;
-    return all->is_supported;
+    return is_read;
 }
 
 static void show_group(struct visit *visit, const struct group_list *all, const char *name)

@@ -85,7 +85,8 @@ void route_create_folder(struct visit *visit);
 
 /* GET /object shows the details, preview, tags and newest versions of the object `key`. */
 void route_object(struct visit *visit);
-/* POST /tags replaces its tags with the pairs `name0` and `value0`, `name1` and so on. */
+/* POST /tags replaces its tags with the pairs `name0` and `value0`, `name1` and so on. Like
+ * POST /share, it responds with 409 if the object was replaced after its page was opened. */
 void route_tags(struct visit *visit);
 /* POST /share shows a link to it that works for `seconds`. */
 void route_share(struct visit *visit);
@@ -104,9 +105,10 @@ void route_events(struct visit *visit);
 
 /* GET /rename?key= and GET /rename?prefix= show the form. */
 void route_ask_new_name(struct visit *visit);
-/* POST /rename gives the object or the folder the new `name`. If that is taken, it asks first,
- * unless `replace` has the other object's ETag, or `merge` is given for a folder. A large folder
- * takes several requests, and each responds with a page that continues at `start`. */
+/* POST /rename gives the object or the folder the new `name`. It responds with 409 if the object
+ * has changed since `was`. If the name is taken, it asks first, unless `replace` has the other
+ * object's ETag, or `merge` is given for a folder. A large folder takes several requests, and each
+ * responds with a page that continues at `start`. */
 void route_rename(struct visit *visit);
 
 /* --- objects/version_routes.c --- */
@@ -133,6 +135,11 @@ void route_restore_folder(struct visit *visit);
  * the key exists, it responds with 412 unless `replace` is given, or with 409 if the master does
  * not overwrite. An empty object is stored at once, with the status 201.
  *
+ * A 412 page has the object's MD5 in the attribute data-md5. If `replace` has a value, only an
+ * object with that MD5 is replaced. With `existing-bucket`, the response is 428 if the upload would
+ * create a bucket. With `versioned`, it is a 412 page with the attribute data-unversioned, unless
+ * the bucket keeps versions.
+ *
  * If the browser chooses the `id` itself, it can repeat any request whose response was lost. The
  * status 503 means that a later attempt may succeed. */
 void edit_begin_upload(struct visit *visit);
@@ -146,10 +153,12 @@ void edit_cancel_upload(struct visit *visit);
 
 /* GET /delete?key= and GET /delete?prefix= ask for confirmation. */
 void route_confirm_delete(struct visit *visit);
-/* POST /delete deletes the object `key`, or the folder or bucket `prefix`. */
+/* POST /delete deletes the object `key`, or the folder or bucket `prefix`. It asks again, with 409,
+ * if their summary differs from `was`, if it meets an object that is newer than `until` (seen.h),
+ * or if the consequence differs from `asked`. */
 void route_delete(struct visit *visit);
 /* POST /delete-selected?prefix= asks for confirmation, or deletes the selection (selection.h) if
- * `deleted`, the count so far, is given. */
+ * `deleted`, the count so far, is given. It heeds `was`, `until` and `asked` like POST /delete. */
 void route_delete_selected(struct visit *visit);
 
 /* --- sign_in.c --- */

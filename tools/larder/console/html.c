@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -106,14 +107,36 @@ static void add_date(struct buf *out, uint64_t ms)
     if (!ms || !localtime_r(&seconds, &parts))
         return;
 
+    /* A past time needs its seconds, because a restore to it must include what was stored then. */
+    bool has_passed = seconds <= time(NULL) + 1;
+
     /* Show the zone as an offset, because abbreviations such as IST are ambiguous. */
     long minutes = labs(parts.tm_gmtoff) / 60;
-    buf_add(out, text, strftime(text, sizeof text, "<time>%Y-%m-%d %H:%M ", &parts));
+    buf_add(out, text, strftime(text, sizeof text, "<time>%Y-%m-%d %H:%M", &parts));
+    if (has_passed)
+        buf_addf(out, ":%02d", parts.tm_sec);
+    buf_addc(out, ' ');
     if (minutes)
         buf_addf(out, "%c%02ld:%02ld", parts.tm_gmtoff < 0 ? '-' : '+', minutes / 60, minutes % 60);
     else
         buf_adds(out, "UTC");
     buf_adds(out, "</time>");
+}
+
+/* Appends literal markup, and adds a field with a new form ID before each CSRF token in it. */
+static void add_with_form_ids(struct buf *out, const char *markup, size_t len)
+{
+    static const char tag[] = "<input type=hidden name=token";
+    static _Atomic uint64_t forms;
+    const char *end = markup + len;
+
+    for (const char *field; (field = memmem(markup, (size_t)(end - markup), tag, strlen(tag)));) {
+        buf_add(out, markup, (size_t)(field - markup));
+        buf_addf(out, "<input type=hidden name=" HTML_FORM_ID " value=%" PRIu64 ">%s",
+                 atomic_fetch_add(&forms, 1), tag);
+        markup = field + strlen(tag);
+    }
+    buf_add(out, markup, (size_t)(end - markup));
 }
 
 /* Appends literal markup, and adds autocomplete=off to each form in it. After Back or a reload, a
@@ -125,11 +148,11 @@ static void add_markup(struct buf *out, const char *markup, size_t len)
     const char *end = markup + len;
 
     for (const char *form; (form = memmem(markup, (size_t)(end - markup), tag, strlen(tag)));) {
-        buf_add(out, markup, (size_t)(form - markup));
+        add_with_form_ids(out, markup, (size_t)(form - markup));
         buf_adds(out, "<form autocomplete=off");
         markup = form + strlen(tag);
     }
-    buf_add(out, markup, (size_t)(end - markup));
+    add_with_form_ids(out, markup, (size_t)(end - markup));
 }
 
 void html(struct buf *out, const char *markup, ...)
@@ -182,4 +205,13 @@ void html(struct buf *out, const char *markup, ...)
 
     va_end(args);
     add_markup(out, markup, strlen(markup));
+}
+
+bool html_looks_same(const char *text, const char *other)
+{
+    SCOPED_BUF shown = BUF_INIT, other_shown = BUF_INIT;
+    add_text(&shown, text, strlen(text));
+    add_text(&other_shown, other, strlen(other));
+    return buf_ok(&shown) && buf_ok(&other_shown) &&
+           strcmp(buf_text(&shown), buf_text(&other_shown)) == 0;
 }

@@ -5,7 +5,11 @@
 #ifndef LARDER_TOOLS_HTML_H
 #define LARDER_TOOLS_HTML_H
 
+#include <stdbool.h>
+
 struct buf;
+
+#define HTML_FORM_ID "form-id"
 
 /*
  * Appends `markup`, replacing each of these placeholders with the next argument:
@@ -18,13 +22,19 @@ struct buf;
  *   $i  a uint64_t, as in 1234567
  *   $n  a uint64_t, as in 1,234,567
  *   $b  a uint64_t number of bytes, as in 1.2 MiB
- *   $d  a uint64_t Unix time in milliseconds, shown in local time with its zone
+ *   $d  a uint64_t Unix time in milliseconds, shown in local time with its zone, as past_time.h
+ * reads it
  *
  * $p takes no argument. It appends a plural "s" unless the previous number was 1.
  *
  * Every <form> gets autocomplete=off, so that the browser restores no ticks or choices in it. A
- * control that belongs to no form needs that attribute itself.
+ * control that belongs to no form needs that attribute itself. A form with the CSRF token also
+ * gets an ID, in the field HTML_FORM_ID, so that it acts only once (once.h).
  */
 void html(struct buf *out, const char *markup, ...);
+
+/* Returns whether $t shows both texts alike. A field that the user has not edited comes back as it
+ * was shown, which need not be the stored text. */
+bool html_looks_same(const char *text, const char *other);
 
 #endif

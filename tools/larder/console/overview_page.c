@@ -178,6 +178,11 @@ static void add_health(struct console_page *page, const struct store_status *sta
     add_if_any(out, "<p id=erasure-warning>$s.</p>", &text);
     report_describe_encryption(&text, volumes);
     add_if_any(out, "<p id=encryption><b>Encryption:</b> $t.</p>", &text);
+
+    report_advise_backup(&text, status);
+    add_if_any(out, "<p id=no-backup><b>Advice:</b> $t.</p>", &text);
+    report_advise_alerts(&text, status);
+    add_if_any(out, "<p id=no-alerts><b>Advice:</b> $t.</p>", &text);
     html(out, "</section>\n");
 
     if (status->has_availability)

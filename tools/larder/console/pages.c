@@ -155,6 +155,27 @@ void page_add_checkbox(struct buf *out, const char *name, const char *value, con
          checked ? " checked" : "", label);
 }
 
+bool page_digest(const char *text, char hex[SHA256_HEX + 1])
+{
+    unsigned char digest[SHA256_SIZE];
+    if (!crypto_digest(CRYPTO_SHA256, text, strlen(text), digest))
+        return false;
+    crypto_hex(digest, hex);
+    return true;
+}
+
+void page_add_digest(struct buf *out, const char *name, const char *text)
+{
+    char digest[SHA256_HEX + 1] = "";
+    out->failed |= !page_digest(text, digest);
+    html(out, "<input type=hidden name=$t value='$t'>", name, digest);
+}
+
+void page_add_was(struct buf *out, const char *stored)
+{
+    page_add_digest(out, "was", stored);
+}
+
 void page_add_copyable(struct buf *out, const char *label, const char *text)
 {
     html(out,

@@ -16,9 +16,11 @@
 #include "tools/larder/api/object_properties.h"
 #include "tools/larder/console/objects/folder_list.h"
 #include "tools/larder/console/objects/preview.h"
+#include "tools/larder/console/objects/seen.h"
 #include "tools/larder/console/objects/selection.h"
 #include "tools/larder/console/store.h"
 
+struct access_edit;
 struct restore;
 struct share;
 
@@ -73,6 +75,16 @@ void page_add_select(struct buf *out, const char *name, const struct choice *cho
 void page_add_status(struct buf *out, bool is_disabled);
 void page_add_checkbox(struct buf *out, const char *name, const char *value, const char *label,
                        bool checked);
+/* Writes the SHA-256 of `text`. Returns false if memory runs out. */
+bool page_digest(const char *text, char hex[SHA256_HEX + 1]) MUST_CHECK;
+/* Appends a hidden field with the digest of `text`, for visit_differs(). */
+void page_add_digest(struct buf *out, const char *name, const char *text);
+/* Appends the hidden field "was", with the digest of the stored text that the form replaces. */
+void page_add_was(struct buf *out, const char *stored);
+/* This field has the digest of the consequence that a question has stated. */
+#define PAGE_ASKED "asked"
+/* This field has the digest of the ETag of the object that a page has shown. */
+#define PAGE_WAS_OBJECT "was-object"
 /* Appends a read-only field with a button that copies it. */
 void page_add_copyable(struct buf *out, const char *label, const char *text);
 /* Appends the parameter "back" to a URL that has a query, if the page belongs to a search. */
@@ -109,6 +121,7 @@ struct folder {
     struct permissions may;
     struct folder_list listing; /* It is empty unless may.list is set. */
     enum bucket_versioning versioning;
+    bool hides_versions, hides_settings; /* The access key's policies do not allow them. */
 };
 
 void page_folder(struct console_page *page, const struct folder *folder);
@@ -121,23 +134,28 @@ void page_new_folder(struct console_page *page, const char *parent, const char *
 struct deletion {
     const char *key; /* The key, or the prefix of the folder. */
     bool folder;
-    enum bucket_versioning versioning; /* It is set only for the confirmation. */
-    char bucket[KEY_BUCKET_MAX + 1];   /* If the folder is a bucket, its name. */
-    /* The objects that are in the folder or, during the deletion, that have been deleted. */
-    uint64_t objects, bytes;
-    bool more;                   /* The folder has more objects than that. */
-    const struct json *examples; /* The first objects of the folder, from a listing. */
+    enum bucket_versioning versioning;
+    char bucket[KEY_BUCKET_MAX + 1]; /* If the folder is a bucket, its name. */
+    struct seen seen;                /* What the confirmation covers. */
+    const struct json *examples;     /* The first objects of the folder, from a listing. */
+    /* These members describe a deletion in progress. */
+    uint64_t until_ms; /* No object that was stored later may be deleted. */
+    uint64_t deleted;
+    bool more; /* Some objects are left for the next round. */
 };
 
 /* Writes the prefix of the folder that contains what is to be deleted. */
 void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY + 1]);
+/* Returns the sentences that say whether the deletion can be undone. */
+const char *deletion_consequence(const struct deletion *deletion);
 void page_confirm_delete(struct console_page *page, const struct deletion *deletion);
 /* Renders the progress of a folder's deletion, with a form that continues it. */
 void page_deleting(struct console_page *page, const struct deletion *deletion);
 void page_confirm_selection(struct console_page *page, struct selection selection,
-                            enum bucket_versioning versioning);
+                            const struct deletion *deletion);
 /* Like page_deleting(), for the rows of a selection that are left. */
-void page_deleting_selection(struct console_page *page, struct selection left, uint64_t deleted);
+void page_deleting_selection(struct console_page *page, struct selection left,
+                             const struct deletion *deletion);
 
 /* --- Versions (version_pages.c) --- */
 
@@ -180,6 +198,8 @@ struct object_page {
     struct buf text;
 };
 
+/* Appends a text that changes whenever the object's tags do. */
+void page_describe_tags(struct buf *out, const struct object_properties *properties);
 void page_object(struct console_page *page, const struct object_page *object);
 /* Says that there is no such object, below the links to its folders. */
 void page_missing_object(struct console_page *page, const char *key);
@@ -190,6 +210,8 @@ void page_share(struct console_page *page, const struct share *share);
 struct setting_edit {
     bool changed;
     char text[FIELD_SIZE];
+    bool has_was;
+    char was[FIELD_SIZE]; /* The value that the form began with. */
 };
 
 struct bucket_page {
@@ -205,6 +227,8 @@ struct bucket_page {
 void page_buckets(struct console_page *page, const struct bucket_list *list,
                   const struct permissions *may, const char *typed);
 void page_bucket(struct console_page *page, const struct bucket_page *bucket);
+/* Appends a setting's present value as its form field shows it. */
+void page_setting_value(struct buf *out, const struct bucket_page *bucket, enum bucket_field field);
 /* Returns the name of a setting's form field. */
 const char *page_setting_name(enum bucket_field field);
 
@@ -219,13 +243,16 @@ struct access_key_form {
 /* `list` is the master's list of accounts. */
 void page_access_keys(struct console_page *page, const struct json *list,
                       const struct access_key_form *form);
-/* Shows the form for the policies and the status of one of that list's accounts. */
+/* Shows the form for the policies and the status of one of that list's accounts. `edit` is
+ * what could not be saved, or NULL. */
 void page_edit_access_key(struct console_page *page, const struct json *list,
-                          const struct json *account);
+                          const struct json *account, const struct access_edit *edit);
 /* Explains how a store without credentials gets its first access key. */
 void page_open_store(struct console_page *page);
 /* Asks whether to rotate, or else to remove, an access key. */
-void page_confirm_access_key(struct console_page *page, const char *name, bool rotates);
+/* `settings` describes the access key. The form acts only if that text is still the same. */
+void page_confirm_access_key(struct console_page *page, const char *name, const char *settings,
+                             bool rotates);
 /* `endpoint` is the S3 endpoint, or "" if it is not known. `missing` names the access key's
  * buckets that do not exist. */
 void page_secret_key(struct console_page *page, const char *name, const char *secret,
@@ -233,10 +260,15 @@ void page_secret_key(struct console_page *page, const char *name, const char *se
 
 /* --- Policies (policy_pages.c) --- */
 
+#define POLICY_HAS_CHANGED                                                                         \
+    "Nothing was changed, because the policy has changed since you opened this page. Check the "   \
+    "present policy, and then try again."
+
 /* What an editor starts from. Only a policy that does not exist yet can start from a template. */
 struct policy_draft {
     const char *document;   /* The stored or the refused text, or NULL to use a template. */
     char template_name[16]; /* If there is no such template, the first one is used. */
+    bool is_stale;          /* The stored policy differs from the one that the user has edited. */
 };
 
 struct bucket_policy {
@@ -244,7 +276,6 @@ struct bucket_policy {
     struct buf document;         /* It is empty if there is no policy, or if it was not read. */
     char digest[SHA256_HEX + 1]; /* The SHA-256 of `document`, or "" if that is not known. */
     bool is_hidden;              /* The access key may not read the policy. */
-    bool has_changed;            /* The policy differs from the one that the user has edited. */
 };
 
 /* Shows the form for a policy of access keys. `stored` is its entry in the master's list of
@@ -255,6 +286,9 @@ void page_bucket_policy(struct console_page *page, const struct bucket_policy *p
                         const struct policy_draft *draft);
 /* Asks whether to remove a bucket's policy. */
 void page_confirm_bucket_policy(struct console_page *page, const struct bucket_policy *policy);
+/* Removes the slashes that the user has entered around the folder in the template "A public
+ * folder", which has its own. */
+void page_policy_trim_folder(struct buf *document, const char *bucket);
 /* Returns false, and appends the reason to `why`, if a template's placeholder is left. */
 bool page_policy_is_complete(const char *document, struct buf *why) MUST_CHECK;
 

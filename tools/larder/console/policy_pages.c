@@ -79,6 +79,28 @@ bool page_policy_is_complete(const char *document, struct buf *why)
     return !found;
 }
 
+void page_policy_trim_folder(struct buf *document, const char *bucket)
+{
+    SCOPED_BUF resource = BUF_INIT, trimmed = BUF_INIT;
+    buf_addf(&resource, "\"arn:aws:s3:::%s/", bucket);
+    const char *text = buf_text(document), *found = strstr(text, buf_text(&resource));
+    if (!found || !buf_ok(&resource))
+        return;
+
+    const char *begin = found + resource.len, *folder = begin + strspn(begin, "/");
+    const char *rest = folder + strcspn(folder, "\"") - strlen("/*");
+    if (rest <= folder || strncmp(rest, "/*\"", 3) != 0) /* Never open the whole bucket instead. */
+        return;
+
+    const char *end = rest;
+    while (end[-1] == '/')
+        end--;
+    buf_addf(&trimmed, "%.*s%.*s%s", (int)(begin - text), text, (int)(end - folder), folder, rest);
+    buf_clear(document);
+    buf_adds(document, buf_text(&trimmed));
+    document->failed |= !buf_ok(&trimmed);
+}
+
 /* Appends a link for each template, and returns the chosen template. If the editor already has a
  * document, it returns NULL. `bucket` is NULL for the policy of access keys. */
 static const struct policy_template *add_templates(struct buf *out, const char *bucket,
@@ -126,6 +148,13 @@ static void add_document(struct buf *out, const char *document, const char *buck
 
 /* --- The editors --- */
 
+static void add_present(struct buf *out, const char *document)
+{
+    html(out,
+         "<details open><summary>The policy that is now in force</summary><pre>$j</pre></details>",
+         document);
+}
+
 void page_policy(struct console_page *page, const struct json *stored, const char *name,
                  const struct policy_draft *draft)
 {
@@ -136,6 +165,10 @@ void page_policy(struct console_page *page, const struct json *stored, const cha
          "<form id=policy class=panel method=post action='/policy$t'><input type=hidden name=token "
          "value=$t><h1>$t</h1>",
          stored ? "?replace" : "", page->token, stored ? "Policy" : "New policy");
+    if (stored)
+        page_add_was(out, string_member(stored, "document"));
+    if (draft->is_stale)
+        add_present(out, stored ? string_member(stored, "document") : "The policy was removed.");
 
     const struct policy_template *chosen = NULL;
     if (!stored)
@@ -179,16 +212,16 @@ void page_bucket_policy(struct console_page *page, const struct bucket_policy *p
     if (policy->is_hidden)
         html(out, "<p class='problem care'>Your access key may not read this bucket's policy. If "
                   "the bucket has a policy, saving replaces it.</p>");
-    if (policy->has_changed)
-        html(out,
-             "<details open><summary>The policy that is now in force</summary><pre>$j</pre>"
-             "</details>",
-             policy->document.len ? policy->document.data : "The bucket has no policy.");
+    if (draft->is_stale)
+        add_present(out,
+                    policy->document.len ? policy->document.data : "The bucket has no policy.");
 
     const struct policy_template *chosen = NULL;
     if (!policy->document.len)
         chosen = add_templates(out, bucket, draft);
     add_document(out, chosen ? chosen->document : draft->document, chosen ? bucket : NULL);
+    html(out, "<input type=hidden name=template value='$t'>",
+         chosen ? chosen->name : draft->template_name);
 
     html(out, "<p class=buttons>");
     if (policy->document.len || policy->is_hidden)

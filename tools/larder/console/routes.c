@@ -25,6 +25,7 @@
 #include "tools/larder/api/disk_checks.h"
 #include "tools/larder/console/callback.h"
 #include "tools/larder/console/handlers.h"
+#include "tools/larder/console/objects/lasting_links.h"
 #include "tools/larder/console/traffic_section.h"
 #include "tools/larder/console/visit.h"
 #include "tools/larder/terminal/access_key.h"
@@ -52,7 +53,8 @@ static const char *const notices[][2] = {
     {"settings", "The settings were saved."},  {"tags", "The tags were saved."},
     {"folder", "The folder was created."},     {"policy", "The policy was saved."},
     {"no_policy", "The policy was removed."},  {"group", "The group was saved."},
-    {"no_group", "The group was removed."},    {"rename", "Renamed."}};
+    {"no_group", "The group was removed."},    {"rename", "Renamed."},
+    {"revoke", "The link was revoked."}};
 
 /* --- Pages --- */
 
@@ -97,9 +99,7 @@ static void show_traffic(struct visit *visit)
         visit->page.kind = PAGE_LIST;
 
     store_survey_traffic(&visit->session, &survey);
-
-    /* A master that is too old to count requests responds with 404, which the page explains. */
-    if (survey.why_no_traffic && visit->session.status != 404)
+    if (!survey.has_traffic)
         visit_fail(visit, "get the counts of requests");
     else
         page_traffic(&visit->page, &survey);
@@ -126,11 +126,25 @@ static bool send_change(struct session *session, const struct change *change, co
     return store_request(session, "POST", change->master_path, *volume ? volume : NULL);
 }
 
+static void ask_to_drain(struct visit *visit, const char *volume)
+{
+    visit_ask(visit, &(struct question){
+                         .title = "Drain this volume?",
+                         .consequence =
+                             "It gets no new objects, and all its replicas move to other volumes. "
+                             "Stopping the drain does not bring them back at once.",
+                         .details = volume,
+                         .button = "Drain",
+                         .cancel_url = "/"});
+}
+
 static void apply_change(struct visit *visit, const struct change *change)
 {
     char volume[VOLUME_NAME_MAX + 1];
     if (!visit_parameter(visit, "volume", volume, sizeof volume))
         visit_refuse(visit, 400, "Nothing was changed", "The name of the volume is invalid.");
+    else if (strcmp(change->path, "/drain") == 0 && !visit_is_confirmed(visit))
+        ask_to_drain(visit, volume);
     else if (send_change(&visit->session, change, volume))
         visit_redirect(visit, change->location);
     else
@@ -172,6 +186,11 @@ static const struct {
     {HTTP_POST, TAB_OBJECTS, "/rename", route_rename},
     {HTTP_POST, TAB_OBJECTS, "/tags", route_tags},
     {HTTP_POST, TAB_OBJECTS, "/share", route_share},
+    {HTTP_GET, TAB_OBJECTS, "/add-link", route_ask_for_link},
+    {HTTP_POST, TAB_OBJECTS, "/add-link", route_add_link},
+    {HTTP_GET, TAB_ACCESS_KEYS, "/links", route_links},
+    {HTTP_GET, TAB_ACCESS_KEYS, "/revoke-link", route_confirm_revoke_link},
+    {HTTP_POST, TAB_ACCESS_KEYS, "/revoke-link", route_revoke_link},
     {HTTP_POST, TAB_OBJECTS, "/upload", edit_begin_upload},
     {HTTP_PUT, TAB_OBJECTS, "/upload", edit_continue_upload},
     {HTTP_POST, TAB_OBJECTS, "/cancel-upload", edit_cancel_upload},
@@ -282,7 +301,7 @@ void routes_respond(void *arg, struct web_request *request)
     struct console *console = arg;
     struct visit visit = {.console = console, .request = request, .page.token = console->token};
     const struct asset *asset = asset_find(buf_text(&request->path));
-    if (asset) {
+    if (asset && request->method == HTTP_GET) {
         request->type = asset->type;
         buf_adds(&request->body, asset->text);
         return;

@@ -236,9 +236,6 @@ static void try_key(struct visit *visit)
                     "Could not check the access key, because the master is unavailable.");
     } else if (!valid && session->status == 200) {
         sign_in_ask(visit, 403, "The store has no access keys. Run the console without --login.");
-    } else if (session->status == 404) {
-        sign_in_ask(visit, 502,
-                    "The master is too old to check access keys for the console. Upgrade it.");
     } else if (!valid) {
         sign_in_ask(visit, 403, "The access key or the secret key is wrong.");
     } else if (sign_in_add(visit)) {

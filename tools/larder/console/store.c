@@ -23,6 +23,7 @@
 #include "common/http/client/http_signing.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_keys.h"
+#include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -193,6 +194,13 @@ struct json *store_json(struct session *session, const char *path)
     return json;
 }
 
+bool store_lacks_bucket(struct session *session, const char *key, char bucket[KEY_BUCKET_MAX + 1])
+{
+    return settings_bucket_of(key, bucket) &&
+           settings_versioning(session->client, key) == BUCKET_ABSENT &&
+           client_status(session->client) == 404;
+}
+
 bool store_permissions(struct session *session, const char *prefix, struct permissions *may)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -209,7 +217,7 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
 
     /*
      * Without a response about the account, assume that everything is allowed. A 4xx status is no
-     * failure, because the master may be too old, or may have refused the credentials.
+     * failure, because the master may have refused the credentials.
      */
     may->authenticated = *report->name;
     may->admin = !account || report->admin;
@@ -218,7 +226,7 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
     may->write = !account || report->may.write;
     may->settings = !account || report->may.settings;
     may->overwrite = !account || report->overwrite;
-    may->keys = report->has_keys ? report->keys : may->admin;
+    may->keys = !account || report->keys;
     return account || session->status / 100 == 4;
 }
 
@@ -377,10 +385,7 @@ static bool fetch_leader_status(struct session *session, struct store_status *st
 
 void store_survey_traffic(struct session *session, struct survey *survey)
 {
-    if (!traffic_report_take(&survey->traffic, store_json(session, ROUTE_TRAFFIC)))
-        survey->why_no_traffic = session->status == 404
-                                     ? "The master's release does not count requests."
-                                     : "The master has not sent its counts.";
+    survey->has_traffic = traffic_report_take(&survey->traffic, store_json(session, ROUTE_TRAFFIC));
     for (size_t i = 0; i < TRAFFIC_GROUPS; i++)
         traffic_rows_rank(&survey->traffic.groups[i], TRAFFIC_REQUESTS, SURVEY_TRAFFIC_ROWS);
 }

@@ -10,6 +10,7 @@
 
 #include "common/access/session.h"
 #include "common/base/buf.h"
+#include "common/format/objects/key.h"
 #include "common/protocol/reports/account_report.h"
 #include "common/protocol/reports/scrub_report.h"
 #include "common/protocol/reports/store_status.h"
@@ -72,6 +73,9 @@ bool store_request(struct session *session, const char *method, const char *path
 bool store_send(struct session *session, const struct http_call_spec *spec, const char *path);
 /* Sends a GET and returns the parsed response, or NULL on failure. Free it with json_free(). */
 struct json *store_json(struct session *session, const char *path) MUST_CHECK;
+/* Returns whether the master says that the bucket of `key`, whose name it writes, does not exist.
+ * Storing the key would then create that bucket. */
+bool store_lacks_bucket(struct session *session, const char *key, char bucket[KEY_BUCKET_MAX + 1]);
 /* Starts a scrub on each available volume server, and the master's audit, which compares the index
  * with the files on the volumes. Returns false if any of them failed to start. */
 bool store_scrub(struct session *session) MUST_CHECK;
@@ -79,7 +83,7 @@ bool store_scrub(struct session *session) MUST_CHECK;
 /* What the session may do with the keys that start with some prefix. It only shapes the pages,
  * because the master checks every request itself. */
 struct permissions {
-    /* If the master is too old to say, or refuses the credentials, `known` and `authenticated` are
+    /* If the master refuses the credentials, `known` and `authenticated` are
      * false and everything else is true. */
     bool known;
     bool authenticated; /* The master has verified the access key. */
@@ -115,12 +119,12 @@ struct survey {
     size_t count;
     struct survey_volume *volumes;
     struct traffic_report traffic; /* Its rows are ranked. */
-    const char *why_no_traffic;    /* A sentence, or NULL if `traffic` is valid. */
+    bool has_traffic;
 };
 
 /* Fills in `survey`. The caller must call survey_free() even if this returns false. */
 bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
-/* Fills in only `traffic` and `why_no_traffic`. */
+/* Fills in only `traffic` and `has_traffic`. */
 void store_survey_traffic(struct session *session, struct survey *survey);
 void survey_free(struct survey *survey);
 

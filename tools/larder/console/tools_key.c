@@ -115,8 +115,7 @@ void route_tools_key(struct visit *visit)
     } else if (!*visit->login.tools.name) {
         visit_refuse(visit, 404, "You have no temporary access key",
                      "S3 clients need a policy, because the admin permission applies only in the "
-                     "console. Ask an administrator to grant you a policy, and sign in again. If "
-                     "you already have a policy, the master needs an upgrade.");
+                     "console. Ask an administrator to grant you a policy, and sign in again.");
     } else if (!store_permissions(&visit->session, "/", &may)) {
         visit_fail(visit, "find the S3 endpoint");
     } else {

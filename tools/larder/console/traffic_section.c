@@ -87,8 +87,8 @@ static bool begin_section(struct buf *out, const struct survey *survey)
 {
     const struct traffic_report *report = &survey->traffic;
     html(out, "<section id=traffic><h2>Requests in the last hour</h2><div class=card>");
-    if (survey->why_no_traffic) {
-        html(out, "<p class=empty>$t</p></div></section>\n", survey->why_no_traffic);
+    if (!survey->has_traffic) {
+        html(out, "<p class=empty>The master has not sent its counts.</p></div></section>\n");
         return false;
     }
 

@@ -86,9 +86,9 @@ function randomId() {
 
 // Begins an upload, sends the file piece by piece, and returns the last response. Canceling takes
 // effect between requests, so that a file that is reported as canceled has not been stored.
-async function transferOnce(item, replace) {
+async function transferOnce(item, options) {
   const {file, token} = item, id = randomId();
-  const query = `key=${item.key}&id=${id}&size=${file.size}${replace ? "&replace" : ""}`;
+  const query = `key=${item.key}&id=${id}&size=${file.size}${options}`;
   batch.open = {id, token};
   showProgress(item, 0);
   let response = await send("POST", query, item, new Blob([], {type: file.type}));
@@ -107,51 +107,92 @@ async function transferOnce(item, replace) {
   return {...response, mayBeStored: offset >= file.size && [0, 503].includes(response.status)};
 }
 
-async function transfer(item, replace) {
+// `options` are further parameters for the request that begins the upload.
+async function transfer(item, options) {
   for (let restarts = 0; ; restarts++) {
-    const response = await transferOnce(item, replace);
+    const response = await transferOnce(item, options);
     if (response.status !== 404 || restarts === RESTARTS) return response;
     await pause(item, response, 2 ** restarts);
     if (batch.canceled) return response;
   }
 }
 
+const pageOf = text => new DOMParser().parseFromString(text, "text/html");
+
 function reason(response) {
   if (response.isUnreadable) return "The browser could not read the file. If it has changed, choose it again.";
   if (!response.status) return "The connection to the console was lost.";
-  const page = new DOMParser().parseFromString(response.text, "text/html");
-  return page.querySelector("#verdict p, .problem")?.textContent ??
+  return pageOf(response.text).querySelector("#verdict p, .problem")?.textContent ??
     (response.status === 401 ? "You are no longer signed in." : `HTTP status ${response.status}.`);
+}
+
+// Shows a question, and returns whether the user has chosen the button `yes`.
+async function ask(title, no, yes, ...content) {
+  const dialog = element("dialog", {className: "panel"}, element("h1", {}, title), ...content,
+    element("form", {method: "dialog", className: "buttons"},
+      element("button", {autofocus: true}, no),
+      element("button", {value: yes.toLowerCase(), className: "primary bad"}, yes)));
+  document.body.append(dialog);
+  dialog.showModal();
+  await new Promise(resolve => { dialog.onclose = resolve; });
+  dialog.remove();
+  return dialog.returnValue === yes.toLowerCase();
 }
 
 async function mayReplace(item) {
   if (batch.replace !== undefined) return batch.replace;
   const all = element("input", {type: "checkbox"});
-  const effect = document.querySelector("[data-versioned]") ? "Its content is kept as an old version."
+  batch.promisesVersions = !batch.lostVersioning && document.querySelector("[data-versioned]") !== null;
+  const effect = batch.promisesVersions ? "Its content is kept as an old version."
     : "Replacing it cannot be undone without versioning.";
-  const dialog = element("dialog", {className: "panel"},
-    element("h1", {}, "Replace this object?"),
+  const replace = await ask("Replace this object?", "Skip", "Replace",
     element("p", {}, element("b", {}, item.name), " already exists. " + effect),
-    ...queue.length > 1 ? [element("label", {}, all, " Do the same for the remaining files")] : [],
-    element("form", {method: "dialog", className: "buttons"},
-      element("button", {autofocus: true}, "Skip"),
-      element("button", {value: "replace", className: "primary bad"}, "Replace")));
-  document.body.append(dialog);
-  dialog.showModal();
-  await new Promise(resolve => { dialog.onclose = resolve; });
-  dialog.remove();
-  const replace = dialog.returnValue === "replace";
+    ...batch.lostVersioning ? [element("p", {}, "The bucket no longer keeps versions.")] : [],
+    ...queue.length > 1 ? [element("label", {}, all, " Do the same for the remaining files")] : []);
   if (all.checked) batch.replace = replace;
   return replace;
 }
 
+// Asks, and replaces the object with this MD5. Returns undefined if the user has declined. If the question
+// has promised an old version that the bucket would no longer keep, it asks again.
+async function transferReplacement(item, md5) {
+  if (!await mayReplace(item)) return undefined;
+  const response = await transfer(item, `&replace=${md5}${batch.promisesVersions ? "&versioned" : ""}`);
+  if (response.status !== 412 || !pageOf(response.text).querySelector("[data-unversioned]")) return response;
+
+  batch.lostVersioning = true;
+  batch.replace = undefined;
+  return transferReplacement(item, md5);
+}
+
+// Sends a file that replaces nothing, and asks first if it would create a bucket. Returns undefined if the
+// user has declined that. Each bucket is checked only until the batch knows whether it may be used.
+async function transferNew(item) {
+  const bucket = item.key.match(/^\/(.*?)(\/|%2F)/)?.[1]; // It is undefined for an object outside buckets.
+  if (!batch.mayUse.has(bucket)) {
+    const response = await transfer(item, "&existing-bucket");
+    if (response.status === 201) batch.mayUse.set(bucket, true);
+    if (response.status !== 428) return response;
+
+    const question = element("p", {}, reason(response));
+    batch.mayUse.set(bucket, await ask("Create a bucket?", "Cancel", "Create", question));
+  }
+  return batch.mayUse.get(bucket) ? transfer(item, "") : undefined;
+}
+
 // Uploads one file, and returns the outcome, its tone and its description.
 async function upload(item) {
-  let response = await transfer(item, false);
+  item.token = await item.newToken ?? item.token;
+  let response = await transferNew(item);
+  if (!response) return ["canceled", "plain", "Canceled"];
+
   if (response.status === 412) {
-    if (!await mayReplace(item)) return ["skipped", "plain", "Skipped"];
-    response = await transfer(item, true);
+    const md5 = pageOf(response.text).querySelector("[data-md5]")?.dataset.md5 ?? "";
+    response = await transferReplacement(item, md5);
+    if (!response) return ["skipped", "plain", "Skipped"];
   }
+
+  if (response.status === 412) return ["failed", "bad", "Another client has changed the object."];
   if (response.status === 201) return ["uploaded", "good", "Uploaded"];
   if (response.mayBeStored) return ["failed", "bad", reason(response) + " The file may have been stored."];
   if (batch.canceled) return ["canceled", "plain", "Canceled"];
@@ -164,7 +205,7 @@ function follow(item) {
 }
 
 async function work() {
-  batch = {counts: {uploaded: 0, skipped: 0, canceled: 0, failed: 0}};
+  batch = {counts: {uploaded: 0, skipped: 0, canceled: 0, failed: 0}, mayUse: new Map()};
   while (queue.length) {
     const item = queue[0];
     showSummary();
@@ -182,8 +223,20 @@ async function work() {
   batch = undefined;
 }
 
+// Returns the page's present CSRF token, which changes with each sign-in, or undefined.
+async function fetchToken() {
+  try {
+    const response = await fetch(location.href, {signal: AbortSignal.timeout(REQUEST_MS)});
+    return pageOf(await response.text()).querySelector("[name=token]")?.value;
+  } catch {
+    return undefined;
+  }
+}
+
 function retry() {
+  const newToken = fetchToken();
   for (const item of failures.splice(0)) {
+    item.newToken = newToken;
     showResult(item, "plain", "Waiting");
     queue.push(item);
   }

@@ -8,11 +8,85 @@
 #include "common/format/network/query.h"
 #include "common/format/network/url.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/console/html.h"
+
+#define CONFIRMED "confirmed"
+
+/* Such a parameter belongs in a form's URL, because a browser would alter line breaks and invalid
+ * UTF-8 in a field. */
+static bool names_objects(const struct parameter *field)
+{
+    return text_choice("key|prefix|start", field->name, field->name_len) >= 0;
+}
+
+/* Appends a hidden input for each other field of the form that was sent. `omitted` has the
+ * names of fields to leave out, separated by '|', or is NULL. */
+static void repeat_fields(struct buf *out, const struct buf *form, const char *omitted)
+{
+    struct parameter field;
+    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
+        if (names_objects(&field))
+            continue;
+        if (omitted && text_choice(omitted, field.name, field.name_len) >= 0)
+            continue;
+
+        SCOPED_BUF name = BUF_INIT, value = BUF_INIT;
+        buf_add(&name, field.name, field.name_len);
+        for (size_t i = 0; i < field.value_len; i++)
+            buf_addc(&value, field.value[i] == '+' ? ' ' : field.value[i]);
+        long len = value.len ? key_decode(value.data, value.len, value.data, value.len) : 0;
+        out->failed |= len < 0 || !buf_ok(&name) || !buf_ok(&value);
+
+        /* The value must come back unchanged, whereas html() would replace unprintable bytes. */
+        html(out, "<input type=hidden name='$t' value='", buf_text(&name));
+        for (long i = 0; i < len; i++)
+            if (strchr("&<>'\"", value.data[i]))
+                buf_addf(out, "&#%d;", value.data[i]);
+            else
+                buf_addc(out, value.data[i]);
+        html(out, "'>");
+    }
+}
+
+/* Begins a form for the request's URL. `flag` is an additional parameter, or "". */
+static void begin_repetition(struct visit *visit, const char *flag)
+{
+    struct buf *out = &visit->page.out;
+    const struct buf *form = &visit->request->form;
+    struct parameter field;
+
+    html(out, "<form class=buttons method=post action='$t?$t", buf_text(&visit->request->path),
+         flag);
+    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
+        if (!names_objects(&field))
+            continue;
+
+        SCOPED_BUF pair = BUF_INIT;
+        buf_addf(&pair, "&%.*s=", (int)field.name_len, field.name);
+        if (field.value_len)
+            buf_add(&pair, field.value, field.value_len);
+        html(out, "$t", buf_text(&pair));
+        out->failed |= !buf_ok(&pair);
+    }
+    html(out, "'>");
+}
 
 void visit_refuse(struct visit *visit, int status, const char *title, const char *text)
 {
+    const struct web_request *request = visit->request;
+    struct buf *out = &visit->page.out;
     visit->request->status = status;
-    page_error(&visit->page, title, text);
+    if (status < 500 || request->method != HTTP_POST || !visit_has(visit, HTML_FORM_ID)) {
+        page_error(&visit->page, title, text);
+        return;
+    }
+
+    /* The form was not at fault, so keep what the user has entered. */
+    page_begin_health(&visit->page, "bad", title);
+    html(out, "<p>$s</p>", text);
+    begin_repetition(visit, "");
+    repeat_fields(out, &request->form, NULL);
+    html(out, "<button>Try again</button></form></section></main>\n");
 }
 
 const char *visit_sentence(struct buf *why)
@@ -34,7 +108,7 @@ static int failure_status(const struct visit *visit)
     bool is_temporary = !status || status == 409 || status == 503;
     if (is_temporary && strcmp(buf_text(&visit->request->path), "/upload") == 0)
         return 503; /* upload.js then tries again. */
-    return status == 404 ? 404 : 502;
+    return status == 403 || status == 404 ? status : 502;
 }
 
 void visit_fail(struct visit *visit, const char *doing)
@@ -82,6 +156,75 @@ void visit_return(struct visit *visit, const char *path, const char *name, const
     visit_redirect(visit, path);
     url_put_text(&visit->request->location, name, value);
     url_put_text(&visit->request->location, "done", done);
+}
+
+/* Appends the parts of a question that depend on the state of the store. */
+static void describe_outcome(struct buf *out, const struct question *question)
+{
+    buf_addf(out, "%s\n%s", question->consequence, question->details ? question->details : "");
+}
+
+void visit_ask(struct visit *visit, const struct question *question)
+{
+    struct buf *out = &visit->page.out;
+    SCOPED_BUF outcome = BUF_INIT;
+    describe_outcome(&outcome, question);
+    out->failed |= !buf_ok(&outcome);
+
+    visit->request->status = 200;
+    if (visit_is_confirmed(visit)) {
+        visit->request->status = 409;
+        visit->page.problem = "The effect of this action has changed since you were asked. Read "
+                              "the question again.";
+    }
+
+    page_begin(&visit->page, "Confirm");
+    html(out, "<section id=confirm class=panel><h1>$t</h1><p>$t Nothing has been changed yet.</p>",
+         question->title, question->consequence);
+    if (question->details && *question->details)
+        html(out, "<pre>$l</pre>", question->details);
+
+    begin_repetition(visit, CONFIRMED);
+    repeat_fields(out, &visit->request->form, CONFIRMED "|" PAGE_ASKED);
+    page_add_digest(out, PAGE_ASKED, buf_text(&outcome));
+    html(out,
+         "<a href='$t'>Cancel</a><button class='primary bad'>$t</button></form></section></main>\n",
+         question->cancel_url, question->button);
+}
+
+bool visit_is_confirmed(const struct visit *visit)
+{
+    return visit_has(visit, CONFIRMED);
+}
+
+bool visit_has_accepted(const struct visit *visit, const struct question *question)
+{
+    SCOPED_BUF outcome = BUF_INIT;
+    describe_outcome(&outcome, question);
+    return visit_is_confirmed(visit) && buf_ok(&outcome) &&
+           !visit_differs(visit, PAGE_ASKED, buf_text(&outcome));
+}
+
+bool visit_differs(const struct visit *visit, const char *name, const char *present)
+{
+    char was[SHA256_HEX + 1], digest[SHA256_HEX + 1];
+    if (!visit_has(visit, name))
+        return false;
+    return !visit_parameter(visit, name, was, sizeof was) || !page_digest(present, digest) ||
+           strcmp(was, digest) != 0;
+}
+
+bool visit_is_stale(const struct visit *visit, const char *present)
+{
+    return visit_differs(visit, "was", present);
+}
+
+void visit_add_conflict(struct buf *problem, const char *what, const char *present)
+{
+    if (!problem->len)
+        buf_adds(problem, "Nothing was saved, because something has changed since you opened this "
+                          "page. To replace it with your entries, save them again.");
+    buf_addf(problem, " The present value of the %s is: %s.", what, *present ? present : "none");
 }
 
 bool visit_begin_stream(struct visit *visit, atomic_uint *count)
@@ -132,6 +275,12 @@ bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE])
     const char *trimmed = text_trim(to);
     memmove(to, trimmed, strlen(trimmed) + 1);
     return true;
+}
+
+bool visit_is_unedited(const struct visit *visit, const char *name, const char *stored)
+{
+    char sent[3 * FIELD_SIZE]; /* A page shows an unprintable byte as three characters. */
+    return visit_parameter(visit, name, sent, sizeof sent) && html_looks_same(sent, stored);
 }
 
 bool visit_long_field(struct visit *visit, const char *name, struct buf *to)

@@ -53,7 +53,7 @@ struct visit {
     bool streaming;             /* The response headers have been sent. */
 };
 
-/* Renders an error page. */
+/* Renders an error page. If a form has failed with a 5xx status, the page can send it again. */
 void visit_refuse(struct visit *visit, int status, const char *title, const char *text);
 /* Renders an error page that explains why the session's last request failed. */
 void visit_fail(struct visit *visit, const char *doing);
@@ -69,6 +69,30 @@ void visit_redirect(struct visit *visit, const char *location);
 void visit_return(struct visit *visit, const char *path, const char *name, const char *value,
                   const char *done);
 
+/* What the console asks before it does something that cannot be undone. */
+struct question {
+    const char *title, *consequence;
+    const char *details; /* Lines to show as they are, or NULL. */
+    const char *button, *cancel_url;
+};
+
+/* Renders the question, with a button that sends the same form again as confirmed. If the form is
+ * confirmed already, the page says that the consequence has changed. */
+void visit_ask(struct visit *visit, const struct question *question);
+/* Returns whether the user has confirmed a question whose text cannot change. */
+bool visit_is_confirmed(const struct visit *visit);
+/* Returns whether the user has confirmed a question with this consequence and these details. */
+bool visit_has_accepted(const struct visit *visit, const struct question *question);
+
+/* Returns whether the form has the field `name`, and page_add_digest() made it from another text.
+ */
+bool visit_differs(const struct visit *visit, const char *name, const char *present);
+/* Returns whether `present` differs from the text that the form began with (page_add_was()). */
+bool visit_is_stale(const struct visit *visit, const char *present);
+/* Appends to a form's problem that `what` has changed since the form was opened. `present` is its
+ * value now. The caller responds with 409 and the user's draft, which can then be saved. */
+void visit_add_conflict(struct buf *problem, const char *what, const char *present);
+
 /* Counts a stream in `count`, which the caller decrements at the stream's end. If there are too
  * many, renders an error page and returns false instead. */
 bool visit_begin_stream(struct visit *visit, atomic_uint *count) MUST_CHECK;
@@ -82,6 +106,9 @@ bool visit_parameter(const struct visit *visit, const char *name, char *to, size
 /* Reads a text field without the white space around it. If it is invalid, renders an error page and
  * returns false. */
 bool visit_field(struct visit *visit, const char *name, char to[FIELD_SIZE]);
+/* Returns whether a text field still has `stored`, as the page has shown it. The caller then keeps
+ * `stored`, with its white space and its unprintable bytes. */
+bool visit_is_unedited(const struct visit *visit, const char *name, const char *stored);
 /* Appends every value of a field that may be long or repeated, such as a document or a group of
  * checkboxes, separated by commas. Line breaks become "\n". It fails like visit_field(). */
 bool visit_long_field(struct visit *visit, const char *name, struct buf *to);

@@ -367,6 +367,8 @@ bool outage_explains(const struct outage *outage, const struct status_problem *p
     case PROBLEM_CODE_NONE:
     case PROBLEM_CODE_REPLICAS_LOST:
     case PROBLEM_CODE_EVENTS_HOLD_SHARD:
+    case PROBLEM_CODE_LOSS_ACKNOWLEDGED:
+    case PROBLEM_CODE_ALERTS_FAIL:
         break;
     }
     return false;

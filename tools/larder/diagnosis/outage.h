@@ -51,8 +51,7 @@ struct outage {
     bool failed; /* Memory ran out. */
 };
 
-/* Returns true if it has found a cause. An older master's status has none, because its problems
- * lack codes. The outage must be freed in either case. */
+/* Returns true if it has found a cause. The outage must be freed in either case. */
 bool outage_find(struct outage *outage, const struct store_status *status,
                  const struct volume_list *volumes) MUST_CHECK;
 void outage_free(struct outage *outage);

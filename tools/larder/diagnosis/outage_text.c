@@ -282,8 +282,8 @@ static void tell_machine_down(struct outage_text_item *item, const struct writer
         buf_adds(&item->advice, ", or run 'larder verify --repair --without MACHINE,...' to "
                                 "continue without those disks");
     else if (writer->supervised)
-        buf_adds(&item->advice, ", or run 'larder join' on a replacement; see "
-                                "'Replace a machine' in larder-disks(7)");
+        buf_adds(&item->advice, ", or see 'Replace a machine' in larder-disks(7) (without systemd: "
+                                "'The jobs' in larder-by-hand(7))");
     else
         buf_adds(&item->advice, ", or see 'Replace a machine' in larder-disks(7)");
 
@@ -303,9 +303,7 @@ static void tell_server_down(struct outage_text_item *item, const struct writer 
     add_list(&item->problem, writer, CAUSE_SERVER_DOWN, add_directory);
     buf_adds(&item->problem, several ? " have been down" : " has been down");
     add_since(&item->problem, writer, CAUSE_SERVER_DOWN);
-    buf_addf(&item->advice,
-             "Start the volume server%s, or see 'A volume is down, full or read-only' in "
-             "larder-recovery(7)",
+    buf_addf(&item->advice, "Start the volume server%s, or see 'Disk states' in larder-disks(7)",
              several ? "s" : "");
 }
 

@@ -29,7 +29,7 @@ struct outage_text {
     bool needs_availability; /* The status's "availability" reports something else as well. */
 };
 
-/* Returns false if there is no outage, if the master is too old to tell, or if memory runs out.
+/* Returns false if there is no outage, or if memory runs out.
  * The caller then shows the problems as they are. The text must be freed in either case. */
 bool outage_text_compose(struct outage_text *outage_text, const struct store_status *status,
                          const struct volume_list *volumes, time_t now) MUST_CHECK;

@@ -14,6 +14,17 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/buf.h"
+
+enum { PORTION_BYTES = 2 * 1024 * 1024 };
+
+/* Some of the names in a directory, and usually all. */
+struct portion {
+    struct buf names; /* Each name is followed by a NUL. */
+    char **sorted;    /* These point into `names`. */
+    size_t count;
+};
+
 struct walk {
     /* The current path. A name is appended only after opendir() has accepted the path, which is
      * then shorter than PATH_MAX. The name therefore always fits. */
@@ -34,6 +45,65 @@ static bool is_dots(const char *name, size_t len)
     return (len == 1 || len == 2) && name[0] == '.' && name[len - 1] == '.';
 }
 
+/* Appends the name and a NUL. A directory's name gets a slash, so that it sorts like the paths
+ * below it. If the file system does not report the type, only the order suffers. */
+static void add_name(struct buf *names, const struct dirent *found)
+{
+    buf_adds(names, found->d_name);
+    if (found->d_type == DT_DIR)
+        buf_addc(names, '/');
+    buf_addc(names, 0);
+}
+
+static int by_bytes(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* Reads and sorts the next names of a directory. Returns an errno value, or 0. The names that were
+ * read before an error are kept. */
+static int read_portion(DIR *dir, struct portion *portion)
+{
+    size_t count = 0;
+    int error = 0;
+    while (portion->names.len < PORTION_BYTES && buf_ok(&portion->names)) {
+        errno = 0;
+        const struct dirent *found = readdir(dir);
+        if (!found) {
+            error = errno;
+            break;
+        }
+        if (!is_dots(found->d_name, strlen(found->d_name))) {
+            add_name(&portion->names, found);
+            count++;
+        }
+    }
+
+    portion->sorted = calloc(count + 1, sizeof *portion->sorted);
+    if (!portion->sorted || !buf_ok(&portion->names))
+        return ENOMEM;
+
+    char *name = portion->names.data;
+    for (; portion->count < count; name += strlen(name) + 1)
+        portion->sorted[portion->count++] = name;
+    qsort(portion->sorted, count, sizeof *portion->sorted, by_bytes);
+    return error;
+}
+
+static bool walk_directory(struct walk *walk);
+
+/* Visits one name of a portion, after writing it to `end`, which points into `walk->path`. */
+static bool walk_name(struct walk *walk, char *end, const char *name)
+{
+    if (snprintf(end, NAME_MAX + 1, "%.*s", (int)strcspn(name, "/"), name) > NAME_MAX)
+        return report(walk, ENAMETOOLONG);
+    if (lstat(walk->path, &walk->entry.stat) != 0)
+        return report(walk, errno);
+    if (S_ISDIR(walk->entry.stat.st_mode))
+        return walk_directory(walk);
+    return report(walk, 0);
+}
+
 /*
  * Visits everything below `walk->path`, to which it appends each name in place. Returns false if
  * the visitor has ended the walk.
@@ -44,36 +114,29 @@ static bool walk_directory(struct walk *walk)
     if (!dir)
         return report(walk, errno);
 
-    char *name = strchr(walk->path, 0);
-    if (name[-1] != '/')
-        *name++ = '/';
+    char *end = strchr(walk->path, 0);
+    if (end[-1] != '/')
+        *end++ = '/';
     if (!walk->entry.relative)
-        walk->entry.relative = name;
+        walk->entry.relative = end;
 
     bool more = true;
-    while (more) {
-        errno = 0;
-        const struct dirent *found = readdir(dir);
-        if (!found) {
-            *name = 0;
-            if (errno)
-                more = report(walk, errno);
-            break;
-        }
-        if (is_dots(found->d_name, strlen(found->d_name)))
-            continue;
+    int error = 0;
+    for (bool is_full = true; is_full && more && !error;) {
+        struct portion portion = {.names = BUF_INIT};
+        error = read_portion(dir, &portion);
+        is_full = portion.names.len >= PORTION_BYTES;
 
-        if (snprintf(name, NAME_MAX + 1, "%s", found->d_name) > NAME_MAX)
-            more = report(walk, ENAMETOOLONG);
-        else if (lstat(walk->path, &walk->entry.stat) != 0)
-            more = report(walk, errno);
-        else if (S_ISDIR(walk->entry.stat.st_mode))
-            more = walk_directory(walk);
-        else
-            more = report(walk, 0);
+        for (size_t i = 0; more && i < portion.count; i++)
+            more = walk_name(walk, end, portion.sorted[i]);
+        free(portion.sorted);
+        buf_free(&portion.names);
     }
-
     (void)closedir(dir);
+
+    *end = 0;
+    if (more && error)
+        more = report(walk, error);
     return more;
 }
 

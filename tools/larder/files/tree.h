@@ -22,9 +22,11 @@ struct tree_entry {
 /* Called for each entry. Returns false to end the walk. */
 typedef bool tree_visit(void *arg, const struct tree_entry *entry);
 
-/* Calls `visit` for everything below `top` that is not a directory, in no particular order. A
- * directory is passed to `visit` only if it cannot be read. Memory use depends only on the depth of
- * the tree. */
+/* Calls `visit` for everything below `top` that is not a directory. A directory is passed to
+ * `visit` only if it cannot be read.
+ *
+ * The paths usually come in bytewise order, as keys do in a listing. A huge directory is sorted in
+ * several portions, so memory use depends only on the depth of the tree. */
 void tree_walk(const char *top, tree_visit *visit, void *arg);
 
 /* Creates a directory and its parents, like `mkdir -p`. Returns its descriptor, or -1 with errno

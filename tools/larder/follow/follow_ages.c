@@ -20,7 +20,6 @@ struct difference {
 
 struct ages {
     const struct age_evidence *evidence;
-    const struct rclone_target_list *list; /* May be NULL. */
     uint64_t seed;
     struct buf differences; /* Sorted. Of several with one hash, find() always returns the same. */
     size_t count;
@@ -50,8 +49,7 @@ static void on_target_object(void *arg, const char *name, time_t stored)
     if (!difference)
         return;
 
-    time_t listed = ages->list ? ages->list->stored_at(ages->list->arg, name) : 0;
-    difference->copied = listed ? listed : stored;
+    difference->copied = stored;
     difference->is_withheld = ages->evidence->is_withheld(ages->evidence->arg, name);
 }
 
@@ -76,7 +74,6 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
                          size_t *count)
 {
     struct ages ages = {.evidence = evidence,
-                        .list = remotes->list,
                         .seed = hash_seed(),
                         .began = evidence->may_be_stranger ? LONG_MAX : 0};
     bool good = rclone_list_differences(remotes, on_difference, &ages);
@@ -92,9 +89,8 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
         qsort(list, ages.count, sizeof *list, hash_order);
         if (ages.began)
             rclone_list_buckets(remotes->source, note_age, &ages);
-        good = rclone_list_times(remotes->target, ages.list && ages.list->is_on_disk,
-                                 on_target_object, &ages) &&
-               rclone_list_times(remotes->source, false, on_source_object, &ages);
+        good = rclone_list_times(remotes->target, on_target_object, &ages) &&
+               rclone_list_times(remotes->source, on_source_object, &ages);
     }
 
     *count = 0;

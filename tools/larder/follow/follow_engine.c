@@ -24,7 +24,6 @@
  * - The source is in *doubt* while its history is not known to be unbroken.
  * - A *survey* is the master's own listing of the source, which each comparison takes.
  * - The *stamp* is the file of --stamp. The target has every change up to its modification time.
- * - A *job* is another command that runs the copy, such as `larder offsite`.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -49,7 +48,6 @@
 #include "tools/larder/follow/follow_engine.h"
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/follow_history.h"
-#include "tools/larder/follow/follow_job.h"
 #include "tools/larder/follow/follow_source.h"
 #include "tools/larder/follow/follow_withheld.h"
 #include "tools/larder/follow/rclone.h"
@@ -89,14 +87,13 @@ struct news {
     bool has_encoded_name;   /* A key has changed that only a comparison can copy. */
     bool has_impossible_key; /* An object was written that rclone cannot copy. */
     bool has_freed_key;      /* Such an object may have been removed. */
-    bool has_ended;          /* The watch has ended for good, or the job must end. */
+    bool has_ended;          /* The watch has ended for good. */
     struct timespec time;    /* When the last event or heartbeat arrived, or zero. */
 };
 
 struct follower {
     char *master, *stamp; /* The options. */
     bool once;
-    const struct follow_job *job; /* This is NULL unless another command runs the copy. */
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
@@ -116,7 +113,6 @@ struct follower {
     bool listings_disagree;    /* As found by the last survey. */
     bool is_accepted;          /* The source was accepted after that survey. */
     struct news unapplied;     /* The changes that were not made, and the writes since then. */
-    size_t outside_keys;       /* The objects in no bucket, as found by the last survey. */
     uint64_t rest_until_ms;    /* A needed comparison waits until this time. */
     uint64_t daily_ms;         /* When the daily comparison is due, or 0 before the first one. */
     unsigned retry_ms;         /* The last pause after a failed comparison, or 0 after a success. */
@@ -124,25 +120,6 @@ struct follower {
     bool is_source_failing;    /* The last check of its history has failed. */
     bool has_encrypted; /* The last comparison saw encrypted objects, so batches check labels. */
 };
-
-/* --- The command that runs the copy --- */
-
-static const char *command_name(const struct follower *follower)
-{
-    return follower->job ? follower->job->command : "this command";
-}
-
-static bool job_may_begin(const struct follower *follower)
-{
-    return !follower->job || follower->job->may_begin(follower->job->arg);
-}
-
-static void job_before_copy(const struct follower *follower, const struct buf *names,
-                            bool is_trusted)
-{
-    if (follower->job)
-        follower->job->before_copy(follower->job->arg, names, is_trusted);
-}
 
 /* --- The watch's thread --- */
 
@@ -269,8 +246,6 @@ static void resume(struct follower *follower)
 {
     follower->retry_ms = 0;
     follower->rest_until_ms = 0;
-    if (follower->job)
-        follower->job->forget_errors();
 }
 
 /* Checks the history before a decision that depends on it, and returns false if that is impossible
@@ -300,9 +275,6 @@ static bool update_history(struct follower *follower)
 static bool may_change(void *arg, bool is_running)
 {
     struct follower *follower = arg;
-    if (follower->job && !follower->job->may_continue(follower->job->arg))
-        return false;
-
     struct follow_history *history = &follower->history;
     struct buf epochs = BUF_INIT;
 
@@ -371,11 +343,9 @@ static void apply_batch(struct follower *follower, const char *const *events, si
 
         if (!has_deleted && !only_adds && buf_ok(&deleted))
             has_deleted = rclone_delete(&follower->remotes, &deleted);
-        if (!has_copied && buf_ok(&written)) {
-            job_before_copy(follower, &written, !only_adds);
+        if (!has_copied && buf_ok(&written))
             has_copied = rclone_copy(&follower->remotes, &written,
                                      only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
-        }
     }
 
     /* If the source has encrypted objects, their copies must have their labels too. */
@@ -559,17 +529,15 @@ static size_t advised_count(const struct follower *follower, size_t count)
 static enum comparison refuse_empty(const struct follower *follower, size_t count)
 {
     const char *about_allow_empty = " or --allow-empty";
-    if (follower->job)
-        about_allow_empty = "";
-    else if (current_verdict(follower) == HISTORY_BROKEN)
+    if (current_verdict(follower) == HISTORY_BROKEN)
         about_allow_empty = ". --allow-empty does not apply to a replaced or restored store";
     else if (follower->history.is_empty_spent)
         about_allow_empty = ". --allow-empty has been used up";
 
     output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
                  "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
-                 "objects in TARGET, run %s once with --allow-deletions %zu%s",
-                 command_name(follower), advised_count(follower, count), about_allow_empty);
+                 "objects in TARGET, run this command once with --allow-deletions %zu%s",
+                 advised_count(follower, count), about_allow_empty);
     return COMPARISON_REFUSED;
 }
 
@@ -628,8 +596,8 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             "Either the store has lost them, or clients have deleted them. To bring back a lost "
             "object, run 'larder offsite restore PATH'. Without PATH, deleted objects return too; "
             "see larder-offsite(7), 'Withheld deletions'. To delete them all, and to overwrite all "
-            "that differ, run %s once with --allow-deletions %zu or more\"",
-            count, doubt, command_name(follower), advised_count(follower, count));
+            "that differ, run this command once with --allow-deletions %zu or more\"",
+            count, doubt, advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
 
     bool is_same = true;
@@ -642,9 +610,10 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             LOG_ERROR, "follow",
             "event=overwrites_withheld why=\"%s. Either clients have overwritten the objects "
             "logged as 'differs', or they are newer in TARGET. To bring back a newer one, see "
-            "larder-offsite(7), 'Withheld deletions'. To overwrite them all in TARGET, run %s once "
+            "larder-offsite(7), 'Withheld deletions'. To overwrite them all in TARGET, run this "
+            "command once "
             "with --allow-deletions %zu\"",
-            doubt, command_name(follower), advised_count(follower, 1));
+            doubt, advised_count(follower, 1));
     return is_same && !count;
 }
 
@@ -702,11 +671,8 @@ static bool examine_source(struct follower *follower, struct extras *extras,
 
     follower->has_encrypted = survey->encrypted->len > 0;
     follower->has_impossible_key = survey->impossible_keys > 0;
-    follower->outside_keys = survey->outside_keys;
     follower->listings_disagree = survey->disagrees;
     follower->is_accepted = false;
-    if (!follow_history_is_reported(&follower->history))
-        follow_history_doubt(&follower->history);
     return true;
 }
 
@@ -745,7 +711,6 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     bool only_adds = has_too_many || suspects ||
                      (current_verdict(follower) == HISTORY_BROKEN && !extras->allowed);
     if (only_adds) {
-        job_before_copy(follower, NULL, false);
         if (!add_missing(follower, extras))
             return COMPARISON_FAILED;
         return accept_source(follower, extras) ? COMPARED : COMPARISON_FAILED;
@@ -758,7 +723,6 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
     if (!accept_source(follower, extras))
         return COMPARISON_FAILED;
 
-    job_before_copy(follower, NULL, true);
     bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
                        rclone_delete(&follower->remotes, &extras->unseen);
     bool has_copied = true;
@@ -784,21 +748,15 @@ static void explain_clash(const struct key *clash)
 static enum comparison run_comparison(struct follower *follower, struct extras *extras,
                                       struct source_survey *survey)
 {
-    const struct follow_job *job = follower->job;
-    if (!examine_source(follower, extras, survey))
-        return COMPARISON_FAILED;
-
-    bool is_in_doubt = current_verdict(follower) != HISTORY_UNBROKEN;
-    if (job && !job->begin_comparison(job->arg, &follower->remotes, is_in_doubt))
+    enum rclone_target_use use = rclone_check_target(&follower->remotes);
+    if (use == RCLONE_TARGET_IS_BACKUP)
+        return COMPARISON_REFUSED;
+    if (use == RCLONE_TARGET_IS_UNREADABLE || !examine_source(follower, extras, survey))
         return COMPARISON_FAILED;
 
     enum comparison result = make_equal(follower, extras, survey);
     if (result == COMPARISON_FAILED && follower->remotes.is_local && survey->clash.len)
         explain_clash(&survey->clash);
-    if (!job || result == COMPARISON_REFUSED)
-        return result;
-    if (!job->end_comparison(job->arg, &follower->remotes, result == COMPARED))
-        return COMPARISON_FAILED;
     return result;
 }
 
@@ -868,21 +826,6 @@ static bool update_stamp(struct follower *follower)
     return is_updated;
 }
 
-/* Tells the job how far the copy is, unless the source is in doubt. Returns false if the job could
- * not do its part. */
-static bool end_round(const struct follower *follower)
-{
-    if (!follower->job || interrupt_seen() || current_verdict(follower) != HISTORY_UNBROKEN)
-        return true;
-
-    bool is_complete = !follower->needs_comparison && !follower->has_impossible_key;
-    const struct follow_round round = {.complete_at = is_complete ? follower->unstamped.tv_sec : 0,
-                                       .outside_keys = follower->outside_keys,
-                                       .has_impossible_key = follower->has_impossible_key,
-                                       .target_seal = buf_text(&follower->history.saved)};
-    return follower->job->end_round(follower->job->arg, &round);
-}
-
 /* Does steps 1 and 2 at the top of this file, and returns the news without its events. */
 static struct news apply_news(struct follower *follower)
 {
@@ -891,12 +834,7 @@ static struct news apply_news(struct follower *follower)
     follower->news = (struct news){0};
     pthread_mutex_unlock(&follower->lock);
 
-    if (news.has_gap && !follow_history_is_reported(&follower->history))
-        follow_history_doubt(&follower->history);
-
-    if (news.count && !job_may_begin(follower))
-        news.has_ended = true;
-    else if (news.count)
+    if (news.count)
         apply_events(follower, &news);
     buf_free(&news.events);
 
@@ -940,15 +878,11 @@ static int copy_once(struct follower *follower)
                                  "'larder status'");
 
     for (unsigned tries = 1;; tries++) {
-        if (!job_may_begin(follower))
-            return EXIT_FAILED;
         (void)clock_gettime(CLOCK_REALTIME, &follower->unstamped);
         if (compare(follower) == COMPARISON_REFUSED)
             return EXIT_TROUBLE;
 
         bool is_checked = update_history(follower);
-        if (is_checked && !end_round(follower))
-            return EXIT_FAILED;
         if (is_checked && !follower->needs_comparison && !interrupt_seen())
             break;
 
@@ -984,8 +918,6 @@ static int keep_up(struct follower *follower)
         if (news.has_gap && !follower->retry_ms)
             follower->rest_until_ms = 0;
         bool compares = is_comparison_due(follower);
-        if (compares && !job_may_begin(follower))
-            return EXIT_FAILED;
         if (compares && compare(follower) == COMPARISON_REFUSED)
             return EXIT_TROUBLE;
 
@@ -994,8 +926,6 @@ static int keep_up(struct follower *follower)
         if (news.time.tv_sec || compares) {
             /* This also remembers a point in the history that includes all that was just copied. */
             if (!update_history(follower))
-                follower->unstamped = (struct timespec){0};
-            if (follower->unstamped.tv_sec && !end_round(follower))
                 follower->unstamped = (struct timespec){0};
         }
 
@@ -1013,8 +943,9 @@ static int watch_and_keep_up(struct follower *follower)
     pthread_t thread;
     struct watch_stream *stream = &follower->stream;
 
-    if (follower->job)
-        follow_history_apply_target_seal(&follower->history, follower->job->target_seal);
+    /* Batches can precede the first comparison, which also checks this. */
+    if (rclone_check_target(&follower->remotes) == RCLONE_TARGET_IS_BACKUP)
+        return EXIT_TROUBLE;
     (void)rclone_settle(&follower->remotes); /* The source may be gone for good. */
 
     key_encode(&stream->prefix, follower->prefix.data, follower->prefix.len);
@@ -1029,9 +960,6 @@ static int watch_and_keep_up(struct follower *follower)
     }
 
     int result = follower->once ? copy_once(follower) : keep_up(follower);
-    if (follower->job && follower->once && result == EXIT_FAILED && !interrupt_seen())
-        follower->job->give_up(follower->job->arg);
-
     if (!interrupt_seen())
         (void)raise(SIGTERM); /* This ends the watch. */
     pthread_join(thread, NULL);
@@ -1075,8 +1003,7 @@ static int follow(struct follower *follower, const char *path, const char *targe
         return EXIT_TROUBLE;
     }
 
-    /* A job of `larder offsite` has prepared rclone's environment already. */
-    if (!follower->job && !rclone_trust_extend(NULL))
+    if (!rclone_trust_extend(NULL))
         return EXIT_FAILED;
 
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
@@ -1085,8 +1012,6 @@ static int follow(struct follower *follower, const char *path, const char *targe
 
     follower->remotes = (struct rclone_remotes){
         .source = buf_text(&source), .target = target, .may_change = may_change, .arg = follower};
-    follower->remotes.counts = follower->job ? follower->job->counts : NULL;
-    follower->remotes.list = follower->job ? follower->job->list : NULL;
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,
@@ -1097,8 +1022,8 @@ static int follow(struct follower *follower, const char *path, const char *targe
     bool is_ready = buf_ok(&source) && rclone_check_version(&follower->remotes) &&
                     rclone_find_prefix(&follower->remotes, &follower->prefix);
     if (is_ready)
-        is_ready = follow_history_open(&follower->history, follower->master, &follower->prefix,
-                                       target, follower->job ? follower->job->target_id : "");
+        is_ready =
+            follow_history_open(&follower->history, follower->master, &follower->prefix, target);
     if (is_ready)
         result = watch_and_keep_up(follower);
     else if (interrupt_seen() && !follower->once)
@@ -1114,18 +1039,6 @@ static int follow(struct follower *follower, const char *path, const char *targe
     buf_free(&follower->remotes.epochs);
     buf_free(&follower->remotes.staging);
     return result;
-}
-
-int follow_job_run(const struct follow_job *job)
-{
-    struct follower follower = {.master = job->masters,
-                                .stamp = job->stamp,
-                                .once = job->once,
-                                .job = job,
-                                .lock = PTHREAD_MUTEX_INITIALIZER,
-                                .is_starting = true,
-                                .history.allow_deletions = job->allow_deletions};
-    return follow(&follower, job->source, job->target);
 }
 
 int follow_engine_run(const struct follow_options *options, const char *source, const char *target)

@@ -1,4 +1,4 @@
-/* Runs the copy of `larder follow`. Other commands run it through follow_job.h. */
+/* Runs the copy of `larder follow`. */
 #ifndef LARDER_TOOLS_FOLLOW_ENGINE_H
 #define LARDER_TOOLS_FOLLOW_ENGINE_H
 

@@ -96,7 +96,7 @@ static void on_target_object(void *arg, const char *name)
 
 bool extras_list_target(struct extras *extras, const struct rclone_remotes *remotes)
 {
-    if (!rclone_list_target(remotes, on_target_object, extras))
+    if (!rclone_list(remotes->target, on_target_object, extras))
         return false;
     return check_memory(&extras->seen) && check_memory(&extras->unseen);
 }

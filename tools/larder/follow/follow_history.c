@@ -15,39 +15,28 @@
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
-#include "common/format/network/url.h"
 #include "common/format/objects/key.h"
-#include "common/http/client/http_client.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/lineage.h"
 #include "tools/larder/terminal/output.h"
 
 /* A change in the set of shards is trusted only if the checks before and after it are at most this
  * far apart. In a longer gap, a shard could have been restored after it joined, or before it left.
  * The watch's heartbeat causes a check every 15 seconds. */
 enum { ATTENDED_MS = 60 * 1000 };
-enum { REQUEST_MS = 15 * 1000 };
 
 static const char *const verdicts[] = {"unbroken", "unknown", "broken"};
 
-static const struct json *shards_of(const struct json *response)
+/* Returns whether a check has succeeded, or the loaded file has had a lineage. */
+static bool has_lineage(const struct follow_history *history)
 {
-    return json_member(response, "lineage");
-}
-
-bool follow_history_is_reported(const struct follow_history *history)
-{
-    return json_count(shards_of(history->last)) > 0;
-}
-
-static const char *store_of(const struct json *response)
-{
-    return string_member(json_item(shards_of(response), 0), "store");
+    return json_count(lineage_in(history->last)) > 0;
 }
 
 void follow_history_add_epochs(const struct follow_history *history, struct buf *out)
 {
     const struct json *shard;
-    for (size_t i = 0; (shard = json_item(shards_of(history->last), i)); i++) {
+    for (size_t i = 0; (shard = json_item(lineage_in(history->last), i)); i++) {
         if (!*string_member(shard, "epoch")) {
             buf_clear(out);
             return;
@@ -58,7 +47,7 @@ void follow_history_add_epochs(const struct follow_history *history, struct buf 
 
 bool follow_history_may_be_stranger(const struct follow_history *history)
 {
-    return !history->store.len || !follow_history_is_reported(history);
+    return !history->store.len || !has_lineage(history);
 }
 
 bool follow_history_has_spent(const struct follow_history *history, size_t deletions)
@@ -194,9 +183,9 @@ static void save(struct follow_history *history)
     json_put_text(&text, "store", buf_text(&history->store));
     json_put_bool(&text, "allow_empty", history->is_empty_spent);
     json_put_text(&text, "allow_deletions", buf_text(&history->spent_deletions));
-    if (follow_history_is_reported(history)) {
+    if (has_lineage(history)) {
         buf_adds(&text, ",\"lineage\":");
-        json_add_value(&text, shards_of(history->last));
+        json_add_value(&text, lineage_in(history->last));
     }
     buf_adds(&text, "}\n");
 
@@ -215,71 +204,56 @@ static void save(struct follow_history *history)
     history->saved = text;
 }
 
-/* Appends the ID to the file's name. If that file is missing, it begins as a copy of the file
- * without an ID, which has the history from before the target got its ID. */
-static void select_id(struct follow_history *history, const char *id)
+/* Appends the file's name, which has a digest of the prefix and the target. */
+static void add_file_name(struct buf *name, const struct buf *prefix, const char *target)
 {
-    SCOPED_BUF inherited = BUF_INIT;
-    int directory = open_directory(history->directory.data);
-    if (directory < 0)
-        return;
+    unsigned char digest[MD5_SIZE] = {0};
+    SCOPED_BUF canonical = BUF_INIT;
+    add_canonical_target(&canonical, target);
+    if (!buf_ok(&canonical) ||
+        md5_pair(prefix->data, prefix->len + 1, canonical.data, canonical.len, digest))
+        name->failed = true;
 
-    enum status st = durable_read(directory, history->name.data, &inherited);
-    buf_addf(&history->name, "-%s", id);
-    const char *name = buf_text(&history->name);
-    if (st != ST_NOT_FOUND && faccessat(directory, name, F_OK, 0))
-        (void)!durable_write(directory, name, buf_text(&inherited), inherited.len);
-    (void)close(directory);
+    char hex[MD5_HEX + 1];
+    md5_hex(digest, hex);
+    buf_addf(name, "follow-%s", hex);
+}
+
+bool follow_history_path(struct buf *path, const struct buf *prefix, const char *target)
+{
+    find_directory(path);
+    add_file_name(path, prefix, target);
+    return buf_ok(path);
+}
+
+void follow_history_boot_id(struct buf *boot)
+{
+    if (!durable_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", boot))
+        buf_truncate(boot, strcspn(buf_text(boot), "\n"));
 }
 
 bool follow_history_open(struct follow_history *history, const char *masters,
-                         const struct buf *prefix, const char *target, const char *target_id)
+                         const struct buf *prefix, const char *target)
 {
-    /* The file is named after a digest of the prefix and the target. */
-    unsigned char digest[MD5_SIZE] = {0};
-    char hex[MD5_HEX + 1];
-    SCOPED_BUF name = BUF_INIT;
-    add_canonical_target(&name, target);
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&name))
-        st = md5_pair(prefix->data, prefix->len + 1, name.data, name.len, digest);
-
-    if (!durable_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &history->boot))
-        buf_truncate(&history->boot, strcspn(buf_text(&history->boot), "\n"));
-
-    md5_hex(digest, hex);
-    buf_addf(&history->name, "follow-%s", hex);
+    follow_history_boot_id(&history->boot);
+    add_file_name(&history->name, prefix, target);
     find_directory(&history->directory);
-    key_encode(&history->request, prefix->data, prefix->len);
-    buf_adds(&history->request, "?list&limit=1&lineage");
-    if (st || !buf_ok(&history->name) || !buf_ok(&history->directory) ||
-        !buf_ok(&history->request)) {
+    key_encode(&history->prefix, prefix->data, prefix->len);
+    if (!buf_ok(&history->name) || !buf_ok(&history->directory) || !buf_ok(&history->prefix)) {
         output_error("cannot load the history of SOURCE: out of memory");
         return false;
     }
 
-    if (*target_id)
-        select_id(history, target_id);
     load(history);
     history->client = client_new(masters);
     return history->client != NULL;
-}
-
-void follow_history_apply_target_seal(struct follow_history *history, const char *target_seal)
-{
-    if (!*target_seal || !history->has_rebooted ||
-        strcmp(target_seal, buf_text(&history->saved)) != 0)
-        return;
-
-    history->has_rebooted = false;
-    save(history);
 }
 
 void follow_history_close(struct follow_history *history)
 {
     client_free(history->client);
     json_free(history->last);
-    buf_free(&history->request);
+    buf_free(&history->prefix);
     buf_free(&history->directory);
     buf_free(&history->name);
     buf_free(&history->boot);
@@ -290,101 +264,23 @@ void follow_history_close(struct follow_history *history)
 
 /* --- Checks --- */
 
-/*
- * Returns the source's lineage, or NULL. With an `epoch`, each shard also reports how far it had
- * come in that earlier epoch.
- */
-static struct json *fetch(const struct follow_history *history, const char *epoch, bool is_quiet)
-{
-    SCOPED_BUF path = BUF_INIT;
-    buf_adds(&path, history->request.data);
-    if (epoch)
-        url_put_text(&path, "epoch", epoch);
-
-    struct client *client = history->client;
-    const struct http_call_spec spec = {.method = "GET", .timeout_ms = REQUEST_MS};
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path))
-        st = client_send(client, &spec, path.data);
-    struct json *response = !st && client_status(client) == 200 ? client_json(client) : NULL;
-
-    if (!response && !is_quiet)
-        client_explain(client, st, "check the history of SOURCE", NULL);
-    if (!st && client_status(client) == 503)
-        client_skip_master(client); /* This one may be cut off from the others. */
-    return response;
-}
-
-static bool same_text(const struct json *a, const struct json *b, const char *name)
-{
-    return !strcmp(string_member(a, name), string_member(b, name));
-}
-
-static const struct json *find_same_shard(const struct json *response, const struct json *shard)
-{
-    const struct json *item;
-    for (size_t i = 0; (item = json_item(shards_of(response), i)); i++)
-        if (json_unsigned(item, "shard") == json_unsigned(shard, "shard"))
-            break;
-    return item;
-}
-
-/* Sets *is_broken unless a shard still has all the changes that it had `before`. Returns false if
- * the master cannot be asked. */
-static bool judge_shard(const struct follow_history *history, const struct json *before,
-                        const struct json *now, bool is_quiet, bool *is_broken)
-{
-    const char *epoch = string_member(before, "epoch");
-    int64_t reached = json_int(json_member(now, "sequence"), -1);
-
-    /* If a new epoch has begun, ask how far the shard had come in the one that was seen before. */
-    if (*epoch && !same_text(before, now, "epoch")) {
-        SCOPED_JSON *response = fetch(history, epoch, is_quiet);
-        const struct json *shard = find_same_shard(response, before);
-        if (!shard)
-            return false;
-        reached = json_int(json_member(shard, "reached"), -1);
-    }
-
-    *is_broken = !same_text(before, now, "index") ||
-                 json_unsigned(before, "reconciled") != json_unsigned(now, "reconciled") ||
-                 reached < json_int(json_member(before, "sequence"), 0);
-    return true;
-}
-
-static bool is_restored(const struct json *response)
-{
-    for (size_t i = 0; i < json_count(shards_of(response)); i++)
-        if (json_bool(json_member(json_item(shards_of(response), i), "restored"), false))
-            return true;
-    return false;
-}
-
 /* Judges the step from the last lineage to that in `response`, and returns false if the master
  * cannot be asked. Sets *continues if the new lineage continues the last one. The verdict can be
  * HISTORY_UNKNOWN even then: if this machine and the master have both restarted, they may have
  * returned from one snapshot, and the file with them. */
-static bool judge(const struct follow_history *history, const struct json *response, bool is_quiet,
-                  enum history_verdict *verdict, bool *continues)
+static bool judge(const struct follow_history *history, const struct lineage_source *source,
+                  const struct json *lineage, enum history_verdict *verdict, bool *continues)
 {
-    const struct json *old = shards_of(history->last), *new = shards_of(response);
-    size_t old_count = json_count(old), new_count = json_count(new), common = 0;
-    const char *store = old_count ? store_of(history->last) : buf_text(&history->store);
-    bool is_broken = *store && new_count && strcmp(store, store_of(response)) != 0;
-    bool may_share_snapshot = false;
+    struct lineage_step step;
+    if (!lineage_compare(source, lineage_in(history->last), lineage, &step))
+        return false;
 
-    for (size_t i = 0; i < old_count && !is_broken; i++) {
-        const struct json *before = json_item(old, i), *now = find_same_shard(response, before);
-        if (now && !judge_shard(history, before, now, is_quiet, &is_broken))
-            return false;
-        common += now != NULL;
-        may_share_snapshot |= history->has_rebooted && !same_text(before, now, "epoch");
-    }
-
+    bool is_other_store = !has_lineage(history) && history->store.len &&
+                          strcmp(history->store.data, lineage_store(lineage)) != 0;
+    bool is_broken = step.is_broken || is_other_store;
+    bool may_share_snapshot = history->has_rebooted && step.has_new_epoch;
     bool was_attended = history->checked_ms && loop_now_ms() - history->checked_ms < ATTENDED_MS;
-    is_broken |= is_restored(response);
-    bool has_same_shards = common == old_count && common == new_count;
-    *continues = !is_broken && (has_same_shards || (common && was_attended));
+    *continues = !is_broken && (step.has_same_shards || (step.has_common_shard && was_attended));
 
     if (is_broken)
         *verdict = HISTORY_BROKEN;
@@ -395,10 +291,14 @@ static bool judge(const struct follow_history *history, const struct json *respo
 
 bool follow_history_check(struct follow_history *history, bool is_quiet)
 {
+    const struct lineage_source source = {.client = history->client,
+                                          .prefix = history->prefix.data,
+                                          .action =
+                                              is_quiet ? NULL : "check the history of SOURCE"};
     enum history_verdict step;
     bool continues;
-    struct json *response = fetch(history, NULL, is_quiet);
-    if (!response || !judge(history, response, is_quiet, &step, &continues)) {
+    struct json *response = lineage_fetch(&source);
+    if (!response || !judge(history, &source, lineage_in(response), &step, &continues)) {
         json_free(response);
         return false;
     }
@@ -424,12 +324,13 @@ bool follow_history_check(struct follow_history *history, bool is_quiet)
     history->last = response;
     save(history);
 
-    if (is_restored(response) && !is_quiet)
+    bool is_restored = lineage_is_restored(lineage_in(response));
+    if (is_restored && !is_quiet)
         output_error(
             "cannot copy SOURCE, because its index was restored or is outdated. If "
             "'larder status' on that store still asks for it, run 'larder verify --repair' "
             "there");
-    return !is_restored(response);
+    return !is_restored;
 }
 
 void follow_history_doubt(struct follow_history *history)
@@ -454,9 +355,9 @@ void follow_history_spend(struct follow_history *history)
 
 void follow_history_accept(struct follow_history *history)
 {
-    if (follow_history_is_reported(history)) {
+    if (has_lineage(history)) {
         buf_clear(&history->store);
-        buf_adds(&history->store, store_of(history->last));
+        buf_adds(&history->store, lineage_store(lineage_in(history->last)));
     }
 
     if (!history->allow_empty && !history->allow_deletions) {

@@ -3,7 +3,7 @@
  * clients made every difference between source and target, and nothing in the target is a last copy
  * of what the source has lost.
  *
- * Each check compares the source's lineage (master/api/lineage_route.c) with the one before. The
+ * Each check compares the source's lineage (api/lineage.h) with the one before. The
  * last lineage and the verdict are kept in a file; see larder-files(5).
  */
 #ifndef LARDER_TOOLS_FOLLOW_HISTORY_H
@@ -40,7 +40,7 @@ struct follow_history {
     struct buf store;           /* The ID of the store that was copied, if it was ever known. */
 
     struct client *client;
-    struct buf request;  /* The path and query that fetch the lineage. */
+    struct buf prefix;   /* The source's prefix, percent-encoded. */
     struct json *last;   /* The last response, or the content of the file, or NULL. */
     uint64_t checked_ms; /* When a check last succeeded, or 0. */
     /* The file's directory and name, and the text that was last loaded or saved. */
@@ -51,22 +51,18 @@ struct follow_history {
 };
 
 /* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed, except
- * for the options. Each `target_id` other than "" has a history of its own. Prints an error and
- * returns false on failure. */
+ * for the options. Prints an error and returns false on failure. */
 bool follow_history_open(struct follow_history *history, const char *masters,
-                         const struct buf *prefix, const char *target,
-                         const char *target_id) MUST_CHECK;
+                         const struct buf *prefix, const char *target) MUST_CHECK;
 void follow_history_close(struct follow_history *history);
-/* A *target seal* is the text `saved`, which the target has kept only for as long as it was
- * unchanged. If the loaded file has that text, no snapshot can have hidden a change of the target,
- * so a reboot is no reason for doubt. Call this before the first check. */
-void follow_history_apply_target_seal(struct follow_history *history, const char *target_seal);
+/* Appends the path of the file that has this history. Returns false if memory runs out. */
+bool follow_history_path(struct buf *path, const struct buf *prefix, const char *target) MUST_CHECK;
+/* Appends the kernel's boot ID, as that file has it. */
+void follow_history_boot_id(struct buf *boot);
 
 /* Updates the verdict. Returns false if the master cannot be asked, or its index awaits
  * reconciliation, and prints why unless `is_quiet`. */
 bool follow_history_check(struct follow_history *history, bool is_quiet) MUST_CHECK;
-/* Returns false if the master is too old to report its lineage. */
-bool follow_history_is_reported(const struct follow_history *history) MUST_CHECK;
 
 /* Fills `out` with the epochs of the last check, each after a space, unless a shard has none. */
 void follow_history_add_epochs(const struct follow_history *history, struct buf *out);

@@ -83,7 +83,6 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         count += kind == SOURCE_KEY_VERBATIM || kind == SOURCE_KEY_ENCODED;
         /* rclone spells an encoded name differently, so such a name is assumed to be listed. */
         common += kind == SOURCE_KEY_ENCODED || extras_source_has(listed, name);
-        survey->outside_keys += kind == SOURCE_KEY_OUTSIDE;
 
         if (kind == SOURCE_KEY_VERBATIM)
             find_clash(object.key, prefix->len, listed, &survey->clash);

@@ -30,7 +30,7 @@ void source_log_skipped(const struct buf *prefix, const char *name, const char *
 struct source_survey {
     /* The master and rclone list mostly different keys, so they may not mean the same store. */
     bool disagrees;
-    size_t impossible_keys, outside_keys;
+    size_t impossible_keys;
     struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
     bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
     struct key clash; /* The first object that has the name of a folder, if `len` is not 0. */

@@ -121,14 +121,51 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
     remotes->drops_metadata =
         !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
     remotes->is_local = json_bool(json_member(json_member(target, "Features"), "IsLocal"), false);
-    remotes->has_buckets =
-        json_bool(json_member(json_member(target, "Features"), "BucketBased"), false);
     if (target && needs_staging(target)) {
         bool is_root = !strcmp(remotes->target + strcspn(remotes->target, ":/"), ":");
         buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target, is_root ? "" : "/");
     }
 
     return target && !problem && buf_ok(prefix) && buf_ok(&remotes->staging);
+}
+
+/* Sets *is_backup if the remote has the marker of a copy that is no mirror. Returns false if the
+ * remote cannot be read. */
+static bool find_marker(const char *remote, bool *is_backup)
+{
+    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    bool needs_slash = !strchr(":/", remote[strlen(remote) - 1]);
+    buf_addf(&path, "%s%s" RCLONE_RESERVED "/copy.json", remote, needs_slash ? "/" : "");
+
+    struct rclone_run run = {.output = &text, .noise = "directory not found"};
+    bool is_read = rclone_run(&run, RCLONE_WORDS("cat", "--head=65536", "--", buf_text(&path)));
+    SCOPED_JSON *marker = json_parse(buf_text(&text), text.len, NULL);
+    *is_backup = json_member(marker, "copy_of") != NULL;
+    return (is_read || run.found_no_directory) && buf_ok(&path) && buf_ok(&text);
+}
+
+enum rclone_target_use rclone_check_target(const struct rclone_remotes *remotes)
+{
+    bool is_backup, is_mirrored = false;
+    if (!find_marker(remotes->target, &is_backup)) {
+        if (!interrupt_seen())
+            output_error("rclone cannot read TARGET; " RCLONE_CHECK_ADVICE);
+        return RCLONE_TARGET_IS_UNREADABLE;
+    }
+
+    /* If the source is a bucket with such a copy, the target has the marker as an object. */
+    if (is_backup && !find_marker(remotes->source, &is_mirrored)) {
+        output_error(
+            "cannot tell whether the copy of 'larder offsite' in TARGET comes from SOURCE, "
+            "because rclone cannot read SOURCE. If it does not, choose another TARGET");
+        return RCLONE_TARGET_IS_UNREADABLE;
+    }
+    if (!is_backup || is_mirrored)
+        return RCLONE_TARGET_IS_FREE;
+
+    output_error("stopped, because TARGET has a copy of 'larder offsite', whose files this command "
+                 "would delete. Choose another TARGET");
+    return RCLONE_TARGET_IS_BACKUP;
 }
 
 /* --- Listings --- */
@@ -148,28 +185,17 @@ static void on_listed_line(void *arg, const char *line)
         listing->each(listing->arg, line);
 }
 
-static bool list_names(const char *remote, bool skips_reserved, rclone_listed *each, void *arg)
+bool rclone_list(const char *remote, rclone_listed *each, void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {.output = &line,
                              .noise = "directory not found",
-                             .skips_reserved = skips_reserved,
                              .on_line = on_listed_line,
                              .arg = &listing};
     bool listed =
         rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--", remote));
     return buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
-}
-
-bool rclone_list(const char *remote, rclone_listed *each, void *arg)
-{
-    return list_names(remote, false, each, arg);
-}
-
-bool rclone_list_target(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
-{
-    return list_names(remotes->target, remotes->list && remotes->list->is_on_disk, each, arg);
 }
 
 struct timed_listing {
@@ -216,17 +242,14 @@ static void on_timed_line(void *arg, const char *line)
     listing->each(listing->arg, name, stored);
 }
 
-bool rclone_list_times(const char *remote, bool skips_reserved, rclone_timed *each, void *arg)
+bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
     /* In rclone's syntax, a colon before any slash ends the name of a remote. */
     bool is_local = remote[strcspn(remote, ":/")] != ':';
     struct timed_listing listing = {
         .directory = is_local ? remote : NULL, .each = each, .arg = arg};
-    struct rclone_run run = {.output = &line,
-                             .on_line = on_timed_line,
-                             .arg = &listing,
-                             .skips_reserved = skips_reserved};
+    struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
 
     /* The kept time of an imported object would make a new store look like an old one. */
     const char *stored_times = "--header=" HEADER_STORED_TIMES ":true";
@@ -268,9 +291,11 @@ static void on_logged_line(void *arg, const char *line)
         output_error("rclone cannot compare SOURCE and TARGET: %s", line);
 }
 
-/* rclone's log arrives through a pipe, so its complaint about seeking is noise. */
-bool rclone_compare(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
-                    void *arg)
+/* Calls `each` for every object that the target lacks, or has with another size, or with another
+ * MD5 or time, as `by_md5` chooses. rclone's log arrives through a pipe, so its complaint about
+ * seeking is noise. */
+static bool rclone_compare(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
+                           void *arg)
 {
     SCOPED_BUF line = BUF_INIT;
     struct listing listing = {.each = each, .arg = arg};
@@ -509,21 +534,10 @@ static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names
     return good && has_memory;
 }
 
-static bool announce(const struct rclone_remotes *remotes, const struct buf *names)
-{
-    if (!remotes->list || !names->len)
-        return true;
-    if (!remotes->may_change(remotes->arg, false))
-        return false;
-    return remotes->list->announce(remotes->list->arg, names);
-}
-
 bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
                  enum rclone_existing existing)
 {
     if (!rclone_settle(remotes))
-        return false;
-    if (existing == RCLONE_OVERWRITE && !announce(remotes, names))
         return false;
 
     if (remotes->staging.len && existing == RCLONE_OVERWRITE)
@@ -542,8 +556,6 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
     if (!rclone_settle(remotes))
         return false;
 
-    /* Ignore a failure to announce the deletions, so that they can free a full target. */
-    (void)announce(remotes, names);
     return run_by_level(remotes, names,
                         RCLONE_WORDS("sync", "--ignore-existing", "--metadata",
                                      "--no-unicode-normalization", "--", remotes->source,
@@ -658,8 +670,6 @@ bool rclone_reads_ciphertext(const struct rclone_remotes *remotes)
 
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each, void *arg)
 {
-    if (remotes->list)
-        remotes->list->name_differences(remotes->list->arg, false, each, arg);
     return rclone_compare(remotes, false, each, arg) && rclone_compare(remotes, true, each, arg) &&
            search_labels(remotes, &remotes->encrypted, (struct label_search){false, each, arg});
 }
@@ -711,35 +721,10 @@ static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_exi
     return by_time && by_md5;
 }
 
-/* Copies what the target lacks, and what its list says is due. With RCLONE_KEEP, the files may be
- * all that is left, so both the list and rclone must find them equal. */
-static bool copy_by_list(struct rclone_remotes *remotes, enum rclone_existing existing)
-{
-    SCOPED_BUF names = BUF_INIT;
-    remotes->list->name_differences(remotes->list->arg, existing == RCLONE_OVERWRITE, add_name,
-                                    &names);
-    if (!buf_ok(&names))
-        return false;
-    if (existing == RCLONE_KEEP)
-        return copy_by_time_and_md5(remotes, existing) && !names.len;
-
-    bool good = copy_missing(remotes);
-    good &= rclone_copy(remotes, &names, existing);
-    if (!good || !remotes->has_buckets)
-        return good;
-
-    /* Also replace what others have changed in a bucket, which takes only a listing to find. */
-    buf_clear(&names);
-    if (!rclone_compare(remotes, true, add_name, &names) || !buf_ok(&names))
-        return false;
-    return rclone_copy(remotes, &names, existing);
-}
-
 bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
 {
     SCOPED_BUF stale = BUF_INIT;
-    bool good =
-        remotes->list ? copy_by_list(remotes, existing) : copy_by_time_and_md5(remotes, existing);
+    bool good = copy_by_time_and_md5(remotes, existing);
 
     /*
      * Compare the labels too, because an object that is encrypted again with a new key keeps its

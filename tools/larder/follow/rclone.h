@@ -14,30 +14,7 @@
 #include "common/base/buf.h"
 #include "tools/larder/follow/rclone_names.h"
 
-struct rclone_counts {
-    uint64_t copied, deleted;
-    /* These lines name the first few objects that the target's file system cannot hold. Each begins
-     * and ends with a newline. The owner frees the buffer. */
-    struct buf misfits;
-    bool lacks_space;          /* An object did not fit on the target's disk. */
-    struct progress *progress; /* Unless this is NULL, it shows the copied objects. */
-};
-
 typedef void rclone_listed(void *arg, const char *name);
-
-/* A record of what the target holds, which a job keeps. With such a list, a comparison need not
- * read the target's files, and no file is ever changed in place. */
-struct rclone_target_list {
-    /* Names the files that differed from their objects when the comparison began. With `all_due`,
-     * it also names those that must be copied again for another reason. */
-    void (*name_differences)(void *arg, bool all_due, rclone_listed *each, void *each_arg);
-    /* Returns when the target stored a file, or 0 if the list does not say. */
-    time_t (*stored_at)(void *arg, const char *name);
-    /* Precedes the overwriting or deletion of `names`. It prints why if it returns false. */
-    bool (*announce)(void *arg, const struct buf *names);
-    void *arg;
-    bool is_on_disk; /* The target may have nights, which listings must skip. */
-};
 
 /* Both are paths as rclone accepts them. They may contain secrets, so they are not logged. */
 struct rclone_remotes {
@@ -56,12 +33,9 @@ struct rclone_remotes {
     struct buf staging;
     bool is_settled;     /* That folder is known not to exist. */
     bool drops_metadata; /* rclone knows that the target keeps no user metadata. */
-    bool has_buckets;    /* The target is an object store, which knows any MD5s without reading. */
     bool is_local;       /* The target is a directory of this machine. */
     /* During a comparison, these lines include the names of all encrypted objects in the source. */
     struct buf encrypted;
-    struct rclone_counts *counts;          /* Unless this is NULL, the changes are added to it. */
-    const struct rclone_target_list *list; /* May be NULL. */
 };
 
 /* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
@@ -70,6 +44,15 @@ bool rclone_check_version(struct rclone_remotes *remotes) MUST_CHECK;
 /* Appends the prefix of the keys that the source contains, such as "/" or "/photos/". Prints an
  * error and returns false if the remotes cannot be used. */
 bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix) MUST_CHECK;
+
+/* Finds out whether `larder offsite` keeps a copy in the target, whose files would all seem to be
+ * extras. It prints an error unless the target is free. */
+enum rclone_target_use {
+    RCLONE_TARGET_IS_FREE,
+    RCLONE_TARGET_IS_UNREADABLE,
+    RCLONE_TARGET_IS_BACKUP
+};
+enum rclone_target_use rclone_check_target(const struct rclone_remotes *remotes) MUST_CHECK;
 
 /* Finishes any interrupted renames, and removes the staging folder. It does not need the source. */
 bool rclone_settle(struct rclone_remotes *remotes);
@@ -86,15 +69,11 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names) MUST
 
 /* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
 bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;
-bool rclone_list_target(const struct rclone_remotes *remotes, rclone_listed *each,
-                        void *arg) MUST_CHECK;
 
 /* Works like rclone_list(), and also reports when the remote stored each object. If the remote is
- * neither S3 nor a local path, that may be the modification time instead. See rclone_run.h for
- * `skips_reserved`. */
+ * neither S3 nor a local path, that may be the modification time instead. */
 typedef void rclone_timed(void *arg, const char *name, time_t stored);
-bool rclone_list_times(const char *remote, bool skips_reserved, rclone_timed *each,
-                       void *arg) MUST_CHECK;
+bool rclone_list_times(const char *remote, rclone_timed *each, void *arg) MUST_CHECK;
 /* Lists the buckets of the source's store with their creation times, if its access key may. */
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg);
 
@@ -105,10 +84,6 @@ bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf 
  * access key has the permission `ciphertext`. */
 bool rclone_reads_ciphertext(const struct rclone_remotes *remotes) MUST_CHECK;
 
-/* Calls `each` for every object that the target lacks, or has with another size, or with another
- * MD5 or time, as `by_md5` chooses. */
-bool rclone_compare(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
-                    void *arg) MUST_CHECK;
 /* Calls `each`, at least once, for every object that rclone_copy_all() would copy. */
 bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each,
                              void *arg) MUST_CHECK;

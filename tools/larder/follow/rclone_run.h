@@ -8,8 +8,8 @@
 #define RCLONE_ODD_KEY "Entry doesn't belong in directory"
 
 #define RCLONE_CHECK_ADVICE                                                                        \
-    "check it with 'rclone lsd', as the same user. For a larder store with its own CA, add "       \
-    "--ca-cert with that store's ca.pem"
+    "check it with 'rclone lsd', as the same user. For a larder store with its own CA, name "      \
+    "that store's ca.pem in the variable SSL_CERT_FILE"
 
 #define RCLONE_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
@@ -22,10 +22,8 @@ struct rclone_run {
     /* In a listing, this function consumes the lines of `output` as they arrive. */
     void (*on_line)(void *arg, const char *line);
     void *arg;
-    const char *noise;      /* Errors that contain this text are not copied. */
-    const char *file_owner; /* The value of HEADER_FILE_OWNER in a restore, unless it is empty. */
-    bool is_immutable;      /* An object that differs is an error, and is not overwritten. */
-    bool skips_reserved; /* A listing omits RCLONE_RESERVED. That would slow an S3 remote down. */
+    const char *noise;       /* Errors that contain this text are not copied. */
+    bool is_immutable;       /* An object that differs is an error, and is not overwritten. */
     bool found_no_directory; /* Set by rclone_run(). */
 };
 

@@ -15,10 +15,17 @@
 #include "tools/larder/terminal/output.h"
 
 static char noted_store[PATH_MAX];
+static struct buf noted_files;
 
 void rclone_trust_note_store(const char *dir)
 {
     (void)snprintf(noted_store, sizeof noted_store, "%s", dir);
+}
+
+void rclone_trust_note_files(const char *paths)
+{
+    buf_clear(&noted_files);
+    buf_adds(&noted_files, paths);
 }
 
 /* Returns false if `path` is NULL, or if the file cannot be read. */
@@ -43,10 +50,10 @@ static void add_store(struct buf *bundle, const char *dir)
     (void)add_file(bundle, buf_text(&path));
 }
 
-/* Adds the file that a variable names. Newer versions of rclone also accept a list with commas. */
-static void add_variable(struct buf *bundle, const char *name)
+/* Adds the file that a variable's value names, unless that is NULL. Newer versions of rclone also
+ * accept a list with commas. */
+static void add_value(struct buf *bundle, const char *value)
 {
-    const char *value = getenv(name);
     if (!value || add_file(bundle, value))
         return;
 
@@ -54,6 +61,14 @@ static void add_variable(struct buf *bundle, const char *name)
     buf_adds(&list, value);
     for (char *rest = list.data; rest;)
         (void)add_file(bundle, strsep(&rest, ","));
+}
+
+static void add_noted_files(struct buf *bundle)
+{
+    SCOPED_BUF lines = BUF_INIT;
+    buf_adds(&lines, buf_text(&noted_files));
+    for (char *rest = lines.data; rest && *rest;)
+        add_value(bundle, strsep(&rest, "\n"));
 }
 
 /* Sets the variable to the path of a file with the bundle. Child processes inherit that file. */
@@ -80,8 +95,9 @@ bool rclone_trust_extend(const char *other_file)
     (void)add_file(&bundle, other_file);
     add_store(&bundle, noted_store);
     add_store(&bundle, getenv("LARDER_STORE"));
-    add_variable(&bundle, name);
-    add_variable(&bundle, "AWS_CA_BUNDLE");
+    add_noted_files(&bundle);
+    add_value(&bundle, getenv(name));
+    add_value(&bundle, getenv("AWS_CA_BUNDLE"));
     (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
 
     if (!buf_ok(&bundle)) {

@@ -5,20 +5,22 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/base/loop.h"
 #include "common/format/lifecycle/rules.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/drives.h"
 #include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
+#include "tools/larder/import/journal.h"
 #include "tools/larder/import/key_search.h"
 #include "tools/larder/import/object.h"
 #include "tools/larder/import/page.h"
 #include "tools/larder/import/remote.h"
 #include "tools/larder/import/settings.h"
-#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
+
+/* So many keys are searched for a trace of an import if the source lacks their bucket. */
+enum { TRACE_SAMPLE = 1000 };
 
 typedef void entry_handler(struct import_job *job, const struct import_page_entry *entry);
 
@@ -199,14 +201,51 @@ static void end_search(struct import_job *job)
     job->search = NULL;
 }
 
+/* Announces the entries in `batch`, which is an array, hands them to the workers, and clears it. */
+static void submit_batch(struct import_job *job, struct workers *workers, struct buf *batch)
+{
+    struct import *import = job->import;
+    const struct import_page_entry *entries = (const void *)batch->data;
+    size_t count = batch->len / sizeof *entries, announced = 0;
+    uint64_t digests[NUMBER_LIST_MAX];
+    SCOPED_BUF why = BUF_INIT;
+    if (!buf_ok(batch))
+        give_up(job);
+    if (import_is_stopping(import))
+        return;
+
+    for (size_t i = 0; i < count; i++) {
+        digests[announced] = import_digest_to_announce(import, &entries[i]);
+        announced += digests[announced] != 0;
+    }
+    if (announced && !journal_announce(import->journal, digests, announced, &why)) {
+        output_error("could not save the journal of the imports into /%s/%s", job->bucket,
+                     buf_text(&why));
+        import->counts[COUNT_ERRORS]++;
+        import->has_given_up = true;
+        return;
+    }
+
+    /* Submit the entries even if the import is stopping, because the workers withdraw them. */
+    for (size_t i = 0; i < count; i++)
+        submit(job, workers, import_object, &entries[i]);
+    buf_clear(batch);
+}
+
 static void copy_objects(struct import_job *job, struct workers *workers)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
+    SCOPED_BUF batch = BUF_INIT;
     while (advance(job, &listing)) {
         if (job->search)
             key_search_add_listed(job->search, listing.entry.key);
-        submit(job, workers, import_object, &listing.entry);
+
+        buf_add(&batch, &listing.entry, sizeof listing.entry);
+        if (batch.len == NUMBER_LIST_MAX * sizeof listing.entry)
+            submit_batch(job, workers, &batch);
     }
+    submit_batch(job, workers, &batch);
+
     if (listing.has_failed)
         end_search(job); /* The bucket may be too large for it. */
     s3_listing_free(&listing);
@@ -341,16 +380,30 @@ static bool survey(struct import_job *job, uint64_t *bytes)
 static bool check_not_deleted(struct import_job *job)
 {
     struct import *import = job->import;
-    bool was_deleted = import->record.fields[RECORD_NEWEST_MS] != 0;
-    if (was_deleted && !import->overwrites && !import->copies_deleted) {
-        import_print(job, "kept", "", ": the bucket was deleted in larder");
-        import->counts[COUNT_KEPT]++;
-        return false;
-    }
+    bool was_deleted = import->record.past != PAST_UNEXAMINED;
+    if ((!was_deleted && !import->follows_unrecorded) || import->overwrites ||
+        import->copies_deleted)
+        return true;
 
-    /* The record describes the former bucket. */
-    for (enum record_field field = 0; field < RECORD_NUMBER; field++)
-        import_record_set(&import->record, field, 0);
+    import_print(job, "kept", "",
+                 was_deleted ? ": the bucket was deleted in larder"
+                             : ": the bucket " MAY_BE_DELETED);
+    import->counts[COUNT_KEPT]++;
+    return false;
+}
+
+/* Sets `was_empty`, and returns whether larder's bucket could be listed. */
+static bool probe_bucket(struct import_job *job)
+{
+    struct remote *larder = &job->larder;
+    SCOPED_XML *root = NULL;
+    job->was_empty = true;
+    if (!remote_get(larder, job->bucket, NULL, "versions=&max-keys=1&encoding-type=url"))
+        return false;
+
+    job->was_empty = !xml_parse(&root, buf_text(&larder->body), larder->body.len) &&
+                     !xml_child(root, "Version") && !xml_child(root, "DeleteMarker") &&
+                     xml_has_text(root, "IsTruncated", "false");
     return true;
 }
 
@@ -358,23 +411,96 @@ static bool check_not_deleted(struct import_job *job)
 static bool prepare_bucket(struct import_job *job)
 {
     struct remote *larder = &job->larder;
+    struct import_record *record = &job->import->record;
     const struct remote_request create = {.method = "PUT", .bucket = job->bucket};
-    if (remote_get(larder, job->bucket, NULL, "versions=&max-keys=1&encoding-type=url")) {
-        SCOPED_XML *root = NULL;
-        job->was_empty = !xml_parse(&root, buf_text(&larder->body), larder->body.len) &&
-                         !xml_child(root, "Version") && !xml_child(root, "DeleteMarker") &&
-                         xml_has_text(root, "IsTruncated", "false");
+    if (probe_bucket(job))
         return true;
-    }
 
-    job->was_empty = true;
     if (larder->http != 404)
         return import_fail(job, "create", "", larder);
     if (!check_not_deleted(job))
         return false;
-    if (job->import->is_dry_run || remote_send(larder, &create))
+    if (!job->import->is_dry_run && !remote_send(larder, &create))
+        return import_fail(job, "create", "", larder);
+
+    /* Any record describes a former bucket. */
+    *record = (struct import_record){.past = PAST_RECORDED, .stored = record->stored};
+    return true;
+}
+
+static void search_for_trace(struct import_job *job, struct workers *workers)
+{
+    struct s3_listing listing = {
+        .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
+
+    /* Each key costs two requests, which is too much for a large bucket that is unrelated. */
+    const struct remote_request head = {.method = "HEAD", .bucket = job->bucket};
+    bool is_unrelated = !remote_send(&job->source, &head) && job->source.http / 100 == 4;
+    uint64_t remaining = is_unrelated ? TRACE_SAMPLE : UINT64_MAX;
+
+    while (remaining && !job->import->has_found_trace && advance(job, &listing)) {
+        if (!listing.entry.is_latest)
+            continue;
+        submit(job, workers, import_check_trace, &listing.entry);
+        remaining--;
+    }
+    s3_listing_free(&listing);
+}
+
+/* Finds out, once for each bucket, whether an import has filled it without leaving a record.
+ * Releases up to 1.7.0 did that. Returns false after an error. */
+static bool examine_past(struct import_job *job)
+{
+    struct import *import = job->import;
+    if (import->record.past != PAST_UNEXAMINED)
         return true;
-    return import_fail(job, "create", "", larder);
+
+    uint64_t errors = import->counts[COUNT_ERRORS];
+    import->has_found_trace = false;
+    if (!job->was_empty)
+        run_pass(job, search_for_trace);
+    if (import->counts[COUNT_ERRORS] != errors || import_is_stopping(import))
+        return false;
+
+    bool is_unrecorded = import->has_found_trace || import->follows_unrecorded;
+    import->record.past = is_unrecorded ? PAST_UNRECORDED : PAST_RECORDED;
+    import->record.has_own_objects = !job->was_empty && !import->has_found_trace;
+    return true;
+}
+
+bool import_consult_record(struct import_job *job, const char *bucket)
+{
+    struct import *import = job->import;
+    job->bucket = bucket;
+    if (import_is_stopping(import))
+        return false;
+    if (!import_load_record(job)) {
+        import->has_given_up = true;
+        return false;
+    }
+
+    enum record_past past = import->record.past;
+    import->follows_unrecorded |= past == PAST_UNRECORDED || past == PAST_JOURNALED;
+    return past != PAST_UNEXAMINED;
+}
+
+void import_examine_bucket(struct import_job *job, const char *bucket)
+{
+    struct import *import = job->import;
+    if (import->follows_unrecorded || import_consult_record(job, bucket) ||
+        import_is_stopping(import))
+        return;
+
+    /* Skip a bucket whose policy refuses the listing, since its import may replace that policy. */
+    bool ok = true;
+    if (probe_bucket(job))
+        ok = examine_past(job);
+    else if (job->larder.http != 403 && job->larder.http != 404)
+        ok = import_fail(job, "list", "", &job->larder);
+
+    import->follows_unrecorded = import->record.past == PAST_UNRECORDED;
+    if (!ok)
+        import->has_given_up = true;
 }
 
 /* --- Comparing --- */
@@ -399,9 +525,14 @@ static void check_drives(struct import_job *job, const char *key)
     import->may_miss_objects = true;
 }
 
-/* Walks both listings in key order, and has the workers examine each key on which they disagree. A
- * source that sorts its keys differently therefore costs requests, but causes no wrong result. */
-static void compare_listings(struct import_job *job, struct workers *workers)
+/* Handles one key. An entry is NULL if that listing lacks the key. */
+typedef void key_visitor(struct import_job *job, struct workers *workers,
+                         const struct import_page_entry *original,
+                         const struct import_page_entry *copy);
+
+/* Walks both listings in key order. The workers examine each key on which they disagree, so a
+ * source that sorts its keys differently costs requests, but causes no wrong result. */
+static void walk_listings(struct import_job *job, struct workers *workers, key_visitor *visit)
 {
     struct s3_listing originals = {.remote = &job->source, .bucket = job->bucket};
     struct s3_listing copies = {.remote = &job->larder, .bucket = job->bucket};
@@ -413,24 +544,73 @@ static void compare_listings(struct import_job *job, struct workers *workers)
         /* This is negative if only the source lists the key, and positive if only larder does. */
         int order =
             has_original && has_copy ? strcmp(original->key, copy->key) : has_copy - has_original;
-        bool is_same =
-            !order && original->size == copy->size && !strcmp(original->etag, copy->etag);
-        if (order > 0)
-            submit(job, workers, import_check_copy, copy);
-        else if (!is_same && original->is_storable && !job->import->is_dry_run)
-            submit(job, workers, import_check_original, original);
+        visit(job, workers, order <= 0 ? original : NULL, order >= 0 ? copy : NULL);
 
-        if (order <= 0) {
-            if (original->is_storable)
-                check_drives(job, original->key);
+        if (order <= 0)
             has_original = advance(job, &originals);
-        }
         if (order >= 0)
             has_copy = advance(job, &copies);
     }
 
     s3_listing_free(&originals);
     s3_listing_free(&copies);
+}
+
+static bool are_same(const struct import_page_entry *original, const struct import_page_entry *copy)
+{
+    return original && copy && original->size == copy->size && !strcmp(original->etag, copy->etag);
+}
+
+static void compare_key(struct import_job *job, struct workers *workers,
+                        const struct import_page_entry *original,
+                        const struct import_page_entry *copy)
+{
+    if (!original)
+        submit(job, workers, import_check_copy, copy);
+    if (!original || !original->is_storable)
+        return;
+
+    if (!are_same(original, copy) && !job->import->is_dry_run)
+        submit(job, workers, import_check_original, original);
+    check_drives(job, original->key);
+}
+
+static void compare_listings(struct import_job *job, struct workers *workers)
+{
+    walk_listings(job, workers, compare_key);
+}
+
+static void check_ownership(struct import_job *job, struct workers *workers,
+                            const struct import_page_entry *original,
+                            const struct import_page_entry *copy)
+{
+    if (copy && !are_same(original, copy) && !job->import->has_found_own_object)
+        submit(job, workers, import_check_ownership, copy);
+}
+
+static void search_for_own_object(struct import_job *job, struct workers *workers)
+{
+    walk_listings(job, workers, check_ownership);
+
+    struct s3_listing listing = {
+        .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
+    while (!job->import->has_found_own_object && advance(job, &listing))
+        if (listing.entry.is_latest && listing.entry.is_marker)
+            submit(job, workers, import_check_ownership, &listing.entry);
+    s3_listing_free(&listing);
+}
+
+bool import_find_own_objects(struct import_job *job)
+{
+    struct import *import = job->import;
+    uint64_t errors = import->counts[COUNT_ERRORS];
+    if (import->record.has_own_objects)
+        return true;
+
+    import->has_found_own_object = false;
+    run_pass(job, search_for_own_object);
+    import->record.has_own_objects = import->has_found_own_object;
+    return import->counts[COUNT_ERRORS] == errors && !import_is_stopping(import);
 }
 
 /* Returns how many objects so far were written in larder, or exist only there. */
@@ -452,33 +632,10 @@ static bool lacks_history(struct import_job *job)
     return is_current && !listing.has_failed;
 }
 
-/* Waits until the second of the newest object is over. Most stores report only whole seconds, and
- * the record must not cover an object that is written after the listings were compared. */
-static void await_next_second(const struct import *import)
-{
-    uint64_t end_ms = (import->newest_ms / 1000 + 1) * 1000, now_ms = loop_wall_ms();
-    if (!import->is_dry_run && now_ms < end_ms && end_ms - now_ms <= 1000)
-        interrupt_sleep(end_ms - now_ms);
-}
-
 /* Returns how many objects so far may not have arrived. */
 static uint64_t count_doubts(const struct import *import)
 {
     return import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT];
-}
-
-/* Returns how many of those objects a later import could still copy. */
-static uint64_t count_missed(const struct import *import)
-{
-    return count_doubts(import) - import->counts[COUNT_IMPOSSIBLE];
-}
-
-/* Notes that the bucket's import has finished, so that a later one recognizes deletions. */
-static void advance_record(struct import *import)
-{
-    import_record_set(&import->record, RECORD_NEWEST_MS, import->newest_ms);
-    if (!import->may_miss_objects)
-        import_record_set(&import->record, RECORD_HIDDEN_MS, import->newest_ms);
 }
 
 /* Compares the listings, and notes whether larder's bucket has data of its own. `own_objects` is
@@ -493,6 +650,7 @@ static void compare_contents(struct import_job *job, uint64_t own_objects)
         run_pass(job, compare_listings);
     end_search(job);
     job->has_only_imports = count_own_objects(import) == own_objects;
+    import->record.has_own_objects |= import->has_found_own_object;
 
     /* The source's lifecycle rules would also delete what the comparison has not seen. */
     bool is_complete = count_doubts(import) == doubts;
@@ -501,61 +659,92 @@ static void compare_contents(struct import_job *job, uint64_t own_objects)
         may_get_rules && job->has_only_imports && is_complete && lacks_history(job);
 }
 
-static void copy_bucket(struct import_job *job)
+/* Returns the number of errors so far that a later import may not have. */
+static uint64_t count_transient_errors(const struct import *import)
+{
+    return import->counts[COUNT_ERRORS] - import->counts[COUNT_IMPOSSIBLE];
+}
+
+/* Copies the listed and the hidden objects, whose sizes add up to about `bytes`. */
+static void copy_contents(struct import_job *job, uint64_t bytes)
 {
     struct import *import = job->import;
-    const char *bucket = job->bucket;
-    uint64_t bytes = 0, own_objects = count_own_objects(import);
-    job->has_only_imports = job->has_checked_permissions = job->lacks_versioning = false;
-    buf_clear(&job->settings);
-    history_begin(job);
-
-    if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
-        !import_prepare_rules(job) || !import_settings(job, BEFORE_OBJECTS) ||
-        !import_check_versioning(job))
-        return;
-
+    uint64_t errors = count_transient_errors(import);
     if (job->source.endpoint.is_minio && !import->drives) {
-        job->search = key_search_new(&job->source, bucket);
+        job->search = key_search_new(&job->source, job->bucket);
         if (!job->search)
             give_up(job);
     }
 
-    /* A finished import leaves a time in the record, even if the bucket is empty. */
-    uint64_t missed = count_missed(import), recorded_ms = import->record.fields[RECORD_NEWEST_MS];
-    import->newest_ms = recorded_ms ? recorded_ms : 1;
-
-    import->progress = progress_new_bytes(bucket, bytes);
+    import->progress = progress_new_bytes(job->bucket, bytes);
     run_pass(job, copy_objects);
     progress_free(import->progress);
     import->progress = NULL;
+    import->counts[COUNT_ERRORS] += !journal_save(import->journal);
 
     if (job->has_versions)
         run_pass(job, count_versions);
-    if ((import->drives || job->search) && !import_is_stopping(import))
+    if ((import->drives || job->search) && !import_is_stopping(import)) {
         run_pass(job, copy_hidden_objects);
+        import->counts[COUNT_ERRORS] += !journal_save(import->journal);
+    }
     import->may_miss_objects |= import->drives && !drives_are_enough(import->drives);
 
-    await_next_second(import);
+    /* Once the journal has all of the source's objects, any other object must be a new one. */
+    bool has_seen_all = count_transient_errors(import) == errors && !import->may_miss_objects &&
+                        !import_is_stopping(import);
+    if (has_seen_all && import->record.past == PAST_UNRECORDED)
+        import->record.past = PAST_JOURNALED;
+}
+
+static void copy_bucket(struct import_job *job)
+{
+    struct import *import = job->import;
+    uint64_t bytes = 0, own_objects = count_own_objects(import);
+    job->was_empty = job->has_only_imports = false;
+    job->has_checked_permissions = job->lacks_versioning = false;
+    import->has_found_own_object = false;
+    buf_clear(&job->settings);
+    history_begin(job);
+
+    if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
+        !examine_past(job))
+        return;
+    if (!import_prepare_rules(job) || !import_settings(job, BEFORE_OBJECTS) ||
+        !import_check_versioning(job))
+        return;
+
+    /* Without a record, the next import would take this one's objects for an earlier release's. */
+    if (!import_save_record(job))
+        return;
+
+    copy_contents(job, bytes);
     compare_contents(job, own_objects);
-    if (count_missed(import) == missed && !import_is_stopping(import))
-        advance_record(import);
 
     history_end(job);
     (void)import_settings(job, AFTER_OBJECTS);
-    buf_addf(&import->buckets, "  /%s/%s\n", bucket, buf_text(&job->settings));
+    buf_addf(&import->buckets, "  /%s/%s\n", job->bucket, buf_text(&job->settings));
     output_transient("");
 }
 
 void import_bucket(struct import_job *job, const char *bucket)
 {
+    struct import *import = job->import;
     job->bucket = bucket;
-    if (import_is_stopping(job->import) || !import_load_record(job))
+    if (import_is_stopping(import) || !import_load_record(job))
         return;
 
-    copy_bucket(job);
-    import_save_record(job);
+    import->journal = journal_load(import->client, bucket);
+    if (!import->journal) {
+        import->counts[COUNT_ERRORS]++;
+        return;
+    }
 
+    copy_bucket(job);
+    (void)import_save_record(job);
+
+    journal_free(import->journal);
+    import->journal = NULL;
     lifecycle_free(job->rules.source);
     lifecycle_free(job->rules.larder);
     job->rules = (struct import_rules){NULL, NULL};

@@ -101,6 +101,7 @@ static bool read_headers(struct description *object, struct remote *remote)
     const char *storage = remote_header(remote, "x-amz-storage-class");
 
     object->exists = true;
+    object->has_version_id = *remote_header(remote, "x-amz-version-id") != '\0';
     etag_unquote(object->etag, remote_header(remote, "ETag"));
     (void)snprintf(object->modified, sizeof object->modified, "%s",
                    remote_header(remote, "Last-Modified"));

@@ -16,6 +16,7 @@ extern const char *const property_queries[PROPERTIES];
 
 struct description {
     bool exists, has_delete_marker;
+    bool has_version_id; /* Its bucket has versioning, so the key may have had newer versions. */
     uint64_t size;
     uint64_t origin; /* A digest of the URL of the store that was asked. */
     char etag[ETAG_SIZE], modified[64];

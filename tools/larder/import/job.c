@@ -20,13 +20,13 @@ bool import_load_record(struct import_job *job)
     return ok;
 }
 
-void import_save_record(struct import_job *job)
+bool import_save_record(struct import_job *job)
 {
     struct import *import = job->import;
-    if (import->is_dry_run || interrupt_seen())
-        return;
-    if (!import_record_save(&import->record, import->client, job->bucket))
-        import->counts[COUNT_ERRORS]++;
+    bool ok =
+        import->is_dry_run || import_record_save(&import->record, import->client, job->bucket);
+    import->counts[COUNT_ERRORS] += !ok;
+    return ok;
 }
 
 static const char *name_of(struct buf *name, const struct import_job *job, const char *key)
@@ -54,12 +54,8 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
     if (import_is_stopping(import))
         return false;
 
-    /* Release 1.1.0 refuses the import header with 501, and names it in the message. Any 501
-     * without a message counts as that too, because the response to a HEAD has no body. */
-    bool is_too_old = remote == &job->larder && remote->http == 501 &&
-                      (!remote->error || strstr(remote->why, IMPORT_HEADER));
     bool is_outage = remote_failed_temporarily(remote) || remote->http == 507;
-    if (is_too_old || remote->st == ST_UNAVAILABLE) {
+    if (remote->st == ST_UNAVAILABLE) {
         import->has_given_up = true;
     } else if (is_outage) {
         unsigned outages = ++import->outages;
@@ -67,11 +63,7 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
             import->has_given_up = true;
     }
 
-    const char *advice = "";
-    if (is_too_old)
-        advice = ". Upgrade every master before you import";
-    else if (remote->http == 301)
-        advice = ". Use the URL of the bucket's region";
+    const char *advice = remote->http == 301 ? ". Use the URL of the bucket's region" : "";
     import->counts[COUNT_ERRORS]++;
     output_error("could not %s %s: %s%s", action, name_of(&name, job, key), remote->why, advice);
     return false;

@@ -8,6 +8,8 @@
 #include "tools/larder/import/remote.h"
 #include "tools/larder/terminal/output.h"
 
+#define MAY_BE_DELETED "is missing, and may have been deleted in larder, or never copied"
+
 enum import_count {
     COUNT_COPIED,
     COUNT_BYTES,
@@ -40,6 +42,7 @@ struct import {
     bool is_policies_only, copies_deleted, overwrites_settings;
     bool trusts_source_ip; /* larder sees the same client addresses as the source did. */
     bool is_from_minio;
+    bool follows_unrecorded;   /* An import without a record may have filled any bucket. */
     bool has_read_source;      /* The source has accepted the access key. */
     bool may_miss_objects;     /* The source is MinIO, and too few of its drives were searched. */
     struct drives *drives;     /* NULL without --minio-data. */
@@ -47,11 +50,13 @@ struct import {
     struct buf buckets;        /* The imported buckets and their settings, as lines. */
     struct buf locked_buckets; /* The buckets that may have object lock, each with a comma. */
     struct buf omissions;      /* What was not carried, as lines. Only the main thread uses it. */
-    struct client *client;     /* Reaches larder's master. Only the main thread uses it. */
-    /* The current bucket's record, which does not change while the workers run, and the time of the
-     * newest object that they have seen in that bucket. */
+    struct client *client;     /* Reaches larder's master. Workers use it only for number_list.h. */
+    /* What earlier imports have left in the current bucket. While the workers run, only
+     * import_lift_quota() changes the record. */
     struct import_record record;
-    _Atomic uint64_t newest_ms;
+    struct journal *journal;
+    _Atomic bool has_found_trace;      /* See import_check_trace(). */
+    _Atomic bool has_found_own_object; /* An object of the current bucket was written in larder. */
     _Atomic uint64_t counts[IMPORT_COUNTS];
     _Atomic unsigned outages; /* The failures in a row that were not specific to an object. */
     _Atomic bool has_given_up;
@@ -84,6 +89,7 @@ struct import_job {
     struct import_rules rules; /* The main thread owns them. */
     struct buf settings;       /* The names of the settings that larder has got, for the summary. */
     struct buf bytes;          /* The current object, if it is small. */
+    uint64_t announced;        /* The digest to withdraw unless the current object arrives, or 0. */
     struct progress_share share;
 };
 
@@ -92,9 +98,9 @@ bool import_is_stopping(const struct import *import) MUST_CHECK;
 bool import_report(const struct import *import) MUST_CHECK;
 
 /* These load and save the record of the job's bucket, and report a failure. A dry run saves
- * nothing, and neither does an interrupted one. */
+ * nothing. */
 bool import_load_record(struct import_job *job) MUST_CHECK;
-void import_save_record(struct import_job *job);
+bool import_save_record(struct import_job *job);
 
 /* Prints "WHAT /BUCKET/KEY" and `more` as a line of standard output. */
 void import_print(const struct import_job *job, const char *what, const char *key,

@@ -16,6 +16,7 @@
 #include "tools/larder/import/description.h"
 #include "tools/larder/import/expiry.h"
 #include "tools/larder/import/job.h"
+#include "tools/larder/import/journal.h"
 #include "tools/larder/import/settings.h"
 #include "tools/larder/import/transfer.h"
 
@@ -26,7 +27,8 @@ enum relation {
     UP_TO_DATE,
     OUTDATED, /* The copy is missing, or only the original has changed. */
     EXPIRED,  /* The rules of both stores expire the original, and larder has done so already. */
-    CHANGED_IN_LARDER /* This includes a deletion. */
+    CHANGED_IN_LARDER,
+    DELETED_IN_LARDER /* In a bucket with versioning, an older copy may have become current. */
 };
 
 struct pair {
@@ -35,6 +37,8 @@ struct pair {
     bool is_retry;
     struct description original, copy;
     enum relation relation;
+    uint64_t digest;      /* The original's digest in the journal. */
+    enum arrival arrival; /* Whether an earlier import has brought the original. */
     enum expiry_verdict expiry;
     const struct lifecycle_rule *rule; /* The rule of larder that expires the original. */
 };
@@ -52,25 +56,26 @@ static struct remote *relate(struct pair *pair)
     bool is_rewritten = description_is_rewritten(original, copy);
     bool looks_same = copy->exists && !is_rewritten && description_matches(original, copy);
 
-    /* Without versioning, a deletion leaves no trace. But an earlier import has copied every object
-     * that its record covers. */
+    /* Deleting an object without versioning, or deleting a version, leaves no marker. */
     bool is_absent = !copy->exists && !copy->has_delete_marker;
-    bool is_hidden = pair->entry->size == SIZE_UNLISTED;
-    bool was_deleted = is_absent && import_record_covers(&pair->order.job->import->record,
-                                                         original->modified_ms, is_hidden);
+    bool is_older_version =
+        copy->has_version_id && is_rewritten && stamp_matches_copy(copy, original);
+    bool was_deleted = (is_absent || is_older_version) && pair->arrival != ARRIVAL_NEVER;
 
-    pair->relation = CHANGED_IN_LARDER;
+    pair->relation = copy->exists ? CHANGED_IN_LARDER : DELETED_IN_LARDER;
     if (!original->exists) {
         pair->relation = NOT_AT_SOURCE;
     } else if ((copy->has_delete_marker || was_deleted) && pair->expiry == EXPIRY_DUE) {
         /* The marker's stamp is not consulted, because a rebuild of the index loses it. */
         pair->relation = EXPIRED;
+    } else if (was_deleted) {
+        pair->relation = DELETED_IN_LARDER;
     } else if (copy->has_delete_marker && !strcmp(copy->stamp, IMPORT_STAMP_EXPIRED)) {
         pair->relation = OUTDATED;
     } else if ((stamp_matches_original(copy, original) && !is_rewritten) ||
                (looks_same && !strcmp(original->etag, copy->etag))) {
         pair->relation = UP_TO_DATE;
-    } else if (stamp_matches_copy(copy, original) || (is_absent && !was_deleted)) {
+    } else if (stamp_matches_copy(copy, original) || is_absent) {
         pair->relation = OUTDATED;
     } else if (looks_same && !transfer_knows_md5(&pair->order)) {
         /* Compare the bytes, because the copy may have lost its stamp in a rebuild of the index. */
@@ -80,6 +85,14 @@ static struct remote *relate(struct pair *pair)
         return failed;
     }
     return NULL;
+}
+
+static enum arrival find_arrival(const struct import *import, const struct pair *pair)
+{
+    enum arrival arrival = journal_find(import->journal, pair->digest);
+    if (arrival == ARRIVAL_NEVER && import->record.past == PAST_UNRECORDED)
+        return ARRIVAL_UNSURE;
+    return arrival;
 }
 
 /* Describes both objects, and sets pair->relation. With `will_store`, it also fetches the bytes of
@@ -108,6 +121,8 @@ static struct remote *examine(struct import_job *job, struct pair *pair, bool wi
 
     description_refine_time(&pair->original, pair->entry);
     pair->expiry = expiry_judge(&job->rules, key, &pair->original, loop_wall_ms(), &pair->rule);
+    pair->digest = journal_digest(key, pair->original.etag, pair->original.modified_ms);
+    pair->arrival = find_arrival(job->import, pair);
     return relate(pair);
 }
 
@@ -265,6 +280,33 @@ static bool keeps_etag(const struct import_job *job, const struct pair *pair)
     return strstr(remote_header(&job->larder, "ETag"), pair->original.etag) != NULL;
 }
 
+static void withdraw_announcement(struct import_job *job)
+{
+    if (job->announced)
+        journal_withdraw(job->import->journal, job->announced);
+    job->announced = 0;
+}
+
+/* Announces an original that the listing has not described, because it is hidden or has changed
+ * since. After a failure, job->larder has the reason. */
+static bool announce(struct import_job *job, const struct pair *pair)
+{
+    SCOPED_BUF why = BUF_INIT, message = BUF_INIT;
+    if (job->announced == pair->digest || pair->arrival != ARRIVAL_NEVER)
+        return true;
+
+    withdraw_announcement(job);
+    if (journal_announce(job->import->journal, &pair->digest, 1, &why)) {
+        job->announced = pair->digest;
+        return true;
+    }
+
+    buf_addf(&message, "could not save the journal%s", buf_text(&why));
+    job->larder.st = ST_OK;
+    job->larder.http = 0;
+    return remote_reject(&job->larder, buf_text(&message));
+}
+
 static struct remote *store(struct import_job *job, const struct pair *pair)
 {
     bool lacks_tags = false;
@@ -272,7 +314,12 @@ static struct remote *store(struct import_job *job, const struct pair *pair)
     if (job->import->is_dry_run) {
         import_print(job, pair->copy.exists ? "would replace" : "would copy", pair->entry->key, "");
     } else {
+        if (!announce(job, pair))
+            return &job->larder;
+
         struct remote *failed = upload(job, pair, &lacks_tags);
+        if (!failed || (failed == &job->larder && remote_lost_response(failed)))
+            job->announced = 0;
         if (failed)
             return failed;
     }
@@ -334,10 +381,6 @@ static struct remote *update(struct import_job *job, struct pair *pair)
     if (job->import->is_dry_run) {
         import_print(job, "would update", pair->entry->key, "");
     } else if (!in_place_update(job, pair->entry->key, copy, original)) {
-        /* A master of release 1.3.0 cannot update in place, so upload the object again. Do that
-         * only for an unlocked object, whose extra version can be deleted later. */
-        if (job->larder.http == 501 && !is_locked)
-            return store(job, pair);
         return &job->larder;
     }
     job->import->counts[COUNT_UPDATED]++;
@@ -354,19 +397,33 @@ static void report_difference(struct import_job *job, const struct pair *pair)
 /* Returns whether the user has asked to undo what has happened to the copy in larder. */
 static bool may_undo(const struct import *import, const struct pair *pair)
 {
-    return import->overwrites || (import->copies_deleted && !pair->copy.exists);
+    return import->overwrites || (import->copies_deleted && pair->relation == DELETED_IN_LARDER);
 }
 
-/* Raises the import's `newest_ms`. A time in the future would make later objects look deleted. */
-static void note_time(struct import *import, uint64_t modified_ms)
+static bool is_local_change(const struct pair *pair)
 {
-    if (modified_ms > loop_wall_ms() + CLOCK_SKEW_MS)
-        return;
+    return pair->relation == CHANGED_IN_LARDER || pair->relation == DELETED_IN_LARDER;
+}
 
-    uint64_t newest_ms = import->newest_ms;
-    while (newest_ms < modified_ms &&
-           !atomic_compare_exchange_weak(&import->newest_ms, &newest_ms, modified_ms))
-        continue;
+/* Returns whether the copy is missing, but it is not known that it has ever arrived. */
+static bool is_deletion_unsure(const struct pair *pair)
+{
+    bool is_gone = pair->relation == DELETED_IN_LARDER || pair->relation == EXPIRED;
+    return is_gone && !pair->copy.has_delete_marker && pair->arrival == ARRIVAL_UNSURE;
+}
+
+static void report_kept(struct import_job *job, const struct pair *pair)
+{
+    const char *why = ": it was deleted in larder";
+    if (is_deletion_unsure(pair)) {
+        why = ": it " MAY_BE_DELETED;
+    } else if (pair->relation == CHANGED_IN_LARDER) {
+        why = ": it was written in larder, or imported from another URL, and differs";
+        job->import->has_found_own_object = true;
+    }
+
+    import_print(job, "kept", pair->entry->key, why);
+    job->import->counts[COUNT_KEPT]++;
 }
 
 /* Returns whether the copy has, or is about to get, a time by which larder expires it too early. */
@@ -390,19 +447,11 @@ static void stop_for_rule(struct import_job *job, const struct pair *pair)
     key_encode(&key, pair->entry->key, strlen(pair->entry->key));
     job->import->counts[COUNT_ERRORS]++;
 
-    /* With --replace-settings, larder's rules remain only if they were changed after an import, or
-     * if the source's could not be read. */
-    const char *alternative =
-        job->import->replaces_settings
-            ? ". To take the source's rules instead, add --overwrite-settings, and use an access "
-              "key that "
-              "may read them"
-            : ". If the bucket has no objects of your own, you can instead add --replace-settings "
-              "to take the source's rules";
     output_error("the import has stopped, because larder's lifecycle rule %s would delete /%s/%s "
                  "earlier than the source would. Imported objects keep their age. Disable that "
-                 "rule%s",
-                 buf_text(&rule), job->bucket, buf_text(&key), alternative);
+                 "rule, or take the source's rules with --overwrite-settings and an access key "
+                 "that may read them",
+                 buf_text(&rule), job->bucket, buf_text(&key));
 }
 
 static struct remote *try_copy(struct import_job *job, struct pair *pair)
@@ -418,25 +467,31 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
         return NULL;
     }
 
-    note_time(job->import, pair->original.modified_ms);
     if (expires_prematurely(job, pair)) {
         stop_for_rule(job, pair);
-    } else if (pair->relation == EXPIRED) {
+        return NULL;
+    }
+
+    enum arrival arrival = is_deletion_unsure(pair) ? ARRIVAL_UNSURE : ARRIVAL_SURE;
+    if (pair->relation == EXPIRED) {
         job->import->counts[COUNT_EXPIRED]++;
     } else if (pair->relation == UP_TO_DATE) {
         job->import->counts[COUNT_UNCHANGED]++;
         job->import->counts[COUNT_NEW_TIME] += *pair->copy.stamp && !pair->copy.has_kept_time;
-    } else if (pair->relation == CHANGED_IN_LARDER && !may_undo(job->import, pair)) {
-        import_print(job, "kept", pair->entry->key,
-                     pair->copy.exists
-                         ? ": it was written in larder, or imported from another URL, and differs"
-                         : ": it was deleted in larder");
-        job->import->counts[COUNT_KEPT]++;
-    } else if (pair->relation == OUTDATED) {
-        return update(job, pair);
+    } else if (is_local_change(pair) && !may_undo(job->import, pair)) {
+        report_kept(job, pair);
     } else {
-        return store(job, pair);
+        failed = pair->relation == OUTDATED ? update(job, pair) : store(job, pair);
+        arrival = ARRIVAL_SURE;
     }
+
+    if (failed || job->import->is_dry_run)
+        return failed;
+
+    /* A kept object counts as arrived, so that the original does not replace it once it is gone. */
+    journal_add(job->import->journal, pair->digest, arrival);
+    if (job->announced == pair->digest)
+        job->announced = 0;
     return NULL;
 }
 
@@ -447,7 +502,7 @@ static struct remote *try_check_original(struct import_job *job, struct pair *pa
 
     /* Do not report kept objects again. They already decide the exit status. */
     if (failed || pair->relation == UP_TO_DATE || has_expired ||
-        (pair->relation == CHANGED_IN_LARDER && job->import->counts[COUNT_KEPT]))
+        (is_local_change(pair) && job->import->counts[COUNT_KEPT]))
         return failed;
 
     report_difference(job, pair);
@@ -475,7 +530,10 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
     if (!is_foreign && (failed || pair->original.exists || !pair->copy.exists))
         return failed;
 
-    if (is_foreign || !import->deletes || !stamp_matches_copy(&pair->copy, &pair->original)) {
+    bool is_own = is_foreign || !stamp_matches_copy(&pair->copy, &pair->original);
+    if (is_own)
+        import->has_found_own_object = true;
+    if (is_own || !import->deletes) {
         import->counts[COUNT_ONLY_IN_LARDER]++;
         return NULL;
     }
@@ -493,6 +551,49 @@ static struct remote *try_check_copy(struct import_job *job, struct pair *pair)
 
     import_print(job, import->is_dry_run ? "would delete" : "deleted", pair->entry->key, "");
     import->counts[COUNT_DELETED]++;
+    return NULL;
+}
+
+/* Describes both objects, and returns the remote that has failed, if any. */
+static struct remote *describe_both(struct import_job *job, struct pair *pair)
+{
+    const char *key = pair->entry->key;
+    struct remote *failed = NULL;
+    if (!description_fetch(&pair->copy, &job->larder, job->bucket, key, NULL))
+        failed = &job->larder;
+    if (!description_fetch(&pair->original, &job->source, job->bucket, key, NULL))
+        failed = &job->source;
+    return failed;
+}
+
+/* Returns whether a request has failed without a definite refusal. */
+static bool is_outage(const struct remote *failed)
+{
+    return failed && (!failed->http || remote_failed_temporarily(failed));
+}
+
+static struct remote *try_check_trace(struct import_job *job, struct pair *pair)
+{
+    struct remote *failed = describe_both(job, pair);
+    if (*pair->copy.stamp || pair->original.exists)
+        job->import->has_found_trace = true;
+
+    /* A definite refusal, such as that of an object with a client's key, is no trace. */
+    return is_outage(failed) ? failed : NULL;
+}
+
+static struct remote *try_check_ownership(struct import_job *job, struct pair *pair)
+{
+    struct remote *failed = describe_both(job, pair);
+    if (is_outage(failed))
+        return failed;
+
+    /* A client's delete marker may hide a version that was written in larder. */
+    const struct description *copy = &pair->copy;
+    bool is_own = copy->exists ? !stamp_matches_copy(copy, &pair->original)
+                               : copy->has_delete_marker && !*copy->stamp;
+    if (failed || is_own)
+        job->import->has_found_own_object = true;
     return NULL;
 }
 
@@ -534,11 +635,23 @@ static void persist(struct import_job *job, const struct import_page_entry *entr
     }
 }
 
+uint64_t import_digest_to_announce(const struct import *import,
+                                   const struct import_page_entry *entry)
+{
+    if (import->is_dry_run || !entry->is_storable || entry->size == SIZE_UNLISTED)
+        return 0;
+
+    uint64_t digest = journal_digest(entry->key, entry->etag, entry->modified_ms);
+    return journal_find(import->journal, digest) == ARRIVAL_NEVER ? digest : 0;
+}
+
 void import_object(struct import_job *job, const struct import_page_entry *entry)
 {
+    job->announced = import_digest_to_announce(job->import, entry);
     job->share = (struct progress_share){job->import->progress, 0};
     if (entry->is_storable) {
         persist(job, entry, try_copy, "copy");
+        withdraw_announcement(job);
     } else {
         const struct remote refusal = {
             .why = "a key must have 1 to 1,024 bytes and no NUL. Rename the object"};
@@ -556,4 +669,14 @@ void import_check_original(struct import_job *job, const struct import_page_entr
 void import_check_copy(struct import_job *job, const struct import_page_entry *entry)
 {
     persist(job, entry, try_check_copy, job->import->deletes ? "compare or delete" : "compare");
+}
+
+void import_check_trace(struct import_job *job, const struct import_page_entry *entry)
+{
+    persist(job, entry, try_check_trace, "examine");
+}
+
+void import_check_ownership(struct import_job *job, const struct import_page_entry *entry)
+{
+    persist(job, entry, try_check_ownership, "examine");
 }

@@ -27,20 +27,20 @@ static void replace_policy(struct import_job *job, const struct buf *wanted,
     say("  old: %s\n  new: %s\n", present->len ? buf_text(present) : "none",
         wanted->len ? buf_text(wanted) : "none");
     import->counts[COUNT_UPDATED]++;
-    import_record_set(&import->record, RECORD_POLICY, import_digest(wanted));
+    import_remember(import, RECORD_POLICY, wanted, wanted);
 }
 
 /* Replaces larder's policy with the translation of `original` if it is still the untranslated copy
- * that release 1.3.0 made. Any other policy is kept unless --replace-settings is given, because
- * someone may have changed or removed it to close the bucket. If the record shows such a change, it
- * takes --overwrite-settings. */
+ * that release 1.3.0 made. With --replace-settings, it also replaces a policy that is as an import
+ * has left it. Any other policy takes --overwrite-settings, because someone may have changed or
+ * removed it to close the bucket. */
 static void correct_policy(struct import_job *job, struct buf *original, const struct buf *present)
 {
     struct import *import = job->import;
     SCOPED_BUF wanted = BUF_INIT;
-    bool may_replace =
-        import->replaces_settings || import_digest(present) == import_digest(original);
-    may_replace &= !import_keeps_change(import, RECORD_POLICY, present);
+    bool is_copy = import_digest(present) == import_digest(original);
+    bool may_replace = import->replaces_settings || is_copy;
+    may_replace &= !import_keeps_change(import, RECORD_POLICY, present, original);
     if (original->len)
         history_begin(job); /* The differences from MinIO depend on object lock. */
 
@@ -55,11 +55,14 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
 
     if (import_digest(present) == import_digest(&wanted)) {
         import->counts[COUNT_UNCHANGED]++;
-        import_record_set(&import->record, RECORD_POLICY, import_digest(present));
+        import_remember(import, RECORD_POLICY, &wanted, present);
         if (!may_replace) /* The translation above was silent, so report its differences now. */
             (void)import_translate_policy(job, original, true);
     } else if (may_replace) {
-        replace_policy(job, &wanted, present);
+        if (!is_copy && !import_spare_own_objects(job, RECORD_POLICY, &wanted, present, true))
+            return;
+        if (import_digest(present) != import_digest(&wanted))
+            replace_policy(job, &wanted, present);
     } else {
         const char *why = ": it differs from the source's, and may have been changed on purpose";
         if (!present->len)
@@ -88,7 +91,7 @@ void import_policy(struct import_job *job, const char *bucket)
     else
         (void)import_fail(job, "read larder's policy of", "", &job->larder);
 
-    import_save_record(job);
+    (void)import_save_record(job);
 }
 
 void import_report_unchecked_policy(struct import_job *job, const char *bucket)

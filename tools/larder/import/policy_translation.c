@@ -18,6 +18,7 @@
 
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "tools/larder/import/digest.h"
 #include "tools/larder/import/minio_policy.h"
 
 #define COPY_SOURCE "s3:x-amz-copy-source"
@@ -395,19 +396,66 @@ static void put_statements(struct statement *all, size_t count, bool trusts_sour
     }
 }
 
-bool policy_keep_denials(const struct buf *text, struct buf *out)
+static uint64_t digest_statement(const struct json *statement)
 {
-    SCOPED_JSON *json = json_parse(buf_text(text), text->len, NULL);
+    SCOPED_BUF text = BUF_INIT;
+    json_add_value(&text, statement);
+    return import_digest(&text);
+}
+
+static bool has_statement(const struct json *policy, const struct json *statement)
+{
+    uint64_t digest = digest_statement(statement);
+    const struct json *other;
+    for (size_t i = 0; (other = policy_item(json_member(policy, "Statement"), i)); i++)
+        if (digest_statement(other) == digest)
+            return true;
+    return false;
+}
+
+static bool is_denial(const struct json *statement)
+{
+    return !strcmp(string_member(statement, "Effect"), "Deny");
+}
+
+static void add_statement(struct buf *policy, const struct json *statement)
+{
+    buf_adds(policy, policy->len ? "," : "{\"Version\":\"2012-10-17\",\"Statement\":[");
+    json_add_value(policy, statement);
+}
+
+bool policy_intersect(const struct buf *first, const struct buf *second, struct buf *out,
+                      bool *is_first)
+{
+    SCOPED_JSON *a = json_parse(buf_text(first), first->len, NULL);
+    SCOPED_JSON *b = json_parse(buf_text(second), second->len, NULL);
     const struct json *statement;
-    for (size_t i = 0; (statement = policy_item(json_member(json, "Statement"), i)); i++)
-        if (!strcmp(string_member(statement, "Effect"), "Deny")) {
-            buf_adds(out, out->len ? "," : "{\"Version\":\"2012-10-17\",\"Statement\":[");
-            json_add_value(out, statement);
+    *is_first = true;
+
+    for (size_t i = 0; (statement = policy_item(json_member(a, "Statement"), i)); i++) {
+        if (is_denial(statement) || has_statement(b, statement))
+            add_statement(out, statement);
+        else
+            *is_first = false;
+    }
+
+    for (size_t i = 0; (statement = policy_item(json_member(b, "Statement"), i)); i++) {
+        if (is_denial(statement) && !has_statement(a, statement)) {
+            add_statement(out, statement);
+            *is_first = false;
         }
+    }
 
     if (out->len)
         buf_adds(out, "]}");
-    return json && buf_ok(out);
+    return (a || !first->len) && (b || !second->len) && buf_ok(out);
+}
+
+bool policy_keep_denials(const struct buf *text, struct buf *out)
+{
+    const struct buf no_policy = BUF_INIT;
+    bool has_no_denial;
+    return policy_intersect(&no_policy, text, out, &has_no_denial) && text->len;
 }
 
 bool policy_translate(const struct buf *text, bool trusts_source_ip, struct policy_translation *out)

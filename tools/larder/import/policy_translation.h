@@ -19,6 +19,11 @@ struct policy_translation {
  * object, or if memory runs out. */
 bool policy_translate(const struct buf *text, bool trusts_source_ip,
                       struct policy_translation *out) MUST_CHECK;
+/* Fills an empty `out` with the Allow statements that both policies have, and the Deny statements
+ * of either. An empty text stands for no policy. Sets *is_first if the result equals `first`, which
+ * then allows no more than `second`. Returns false if a text is not JSON, or if memory runs out. */
+bool policy_intersect(const struct buf *first, const struct buf *second, struct buf *out,
+                      bool *is_first) MUST_CHECK;
 /* Fills an empty `out` with a policy of only the Deny statements, if the text has any. Returns
  * false if the text is not JSON, or if memory runs out. */
 bool policy_keep_denials(const struct buf *text, struct buf *out) MUST_CHECK;

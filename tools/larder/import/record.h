@@ -1,6 +1,7 @@
 /*
- * The *record* of a bucket says what earlier imports have left in it. A later import can then tell
- * an object or a setting that was removed in larder from one that has never arrived.
+ * The *record* of a bucket says that imports have filled it, and which settings they have left in
+ * it. A later import can then tell a setting that was changed in larder from one that was changed
+ * at the source. The journal (journal.h) does the same for objects.
  *
  * The store keeps the record even if the bucket is deleted; see larder-files(5), 'Buckets and
  * uploads'. It applies to every source, because a source often gets another URL after the move.
@@ -12,34 +13,47 @@
 #include <stdint.h>
 
 #include "common/base/attr.h"
+#include "tools/larder/import/number_list.h"
 
-struct client;
+/* The record takes the bucket's first lists of numbers, and the journal takes the others. */
+enum { RECORD_LISTS = 2 };
 
-enum record_field {
-    /* The time of the newest object that a finished import has seen, by the source's clock. */
-    RECORD_NEWEST_MS,
-    RECORD_HIDDEN_MS, /* The same for an import that has also found all objects that MinIO hides. */
-    /* The import_digest() of each setting, as an import has last left it. */
-    RECORD_POLICY,
+/* What is known about the bucket's earlier imports. These numbers are stored. */
+enum record_past {
+    PAST_UNEXAMINED, /* No import with a record has got as far as the bucket's objects. */
+    PAST_RECORDED,   /* There is no sign of an import that has left no record. */
+    PAST_UNRECORDED, /* Such an import may have copied any object or setting. */
+    PAST_JOURNALED   /* The same, but the journal now has every object that it may have copied. */
+};
+
+/* These numbers are stored too, so a new setting goes at the end. */
+enum record_setting {
+    RECORD_VERSIONING,
+    RECORD_OBJECT_LOCK,
+    RECORD_TAGS,
+    RECORD_CORS,
+    RECORD_ENCRYPTION,
+    RECORD_NOTIFICATIONS,
+    RECORD_OWNERSHIP,
+    RECORD_ACCESS_BLOCK,
     RECORD_LIFECYCLE,
-    RECORD_NUMBER, /* This rises each time that the record is saved. */
-    RECORD_FIELDS
+    RECORD_POLICY,
+    RECORD_QUOTA,
+    RECORD_SETTINGS
+};
+
+/* The import_digest() of a setting in each store, when an import last copied it or found it equal.
+ * The two differ if larder rewrites the document. Both are 0 if they are not known. */
+struct record_digests {
+    uint64_t source, larder;
 };
 
 struct import_record {
-    uint64_t fields[RECORD_FIELDS]; /* A field is 0 if it is not known. */
-    bool has_changed;
+    enum record_past past;
+    bool has_own_objects; /* An import has found objects that were written in larder. */
+    struct record_digests settings[RECORD_SETTINGS];
+    struct number_list stored; /* The form in which it was loaded or last saved. */
 };
-
-void import_record_set(struct import_record *record, enum record_field field, uint64_t value);
-
-/* Returns whether a finished import has seen every object of the source that is this old, and that
- * its listing hides or shows. */
-bool import_record_covers(const struct import_record *record, uint64_t modified_ms,
-                          bool is_hidden) MUST_CHECK;
-/* Returns whether a setting with this digest differs from what an import has left. */
-bool import_record_differs(const struct import_record *record, enum record_field setting,
-                           uint64_t digest) MUST_CHECK;
 
 /* These block, and print an error if they fail. A bucket without a record gets an empty one. A
  * record that has not changed is not saved. */

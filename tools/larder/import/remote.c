@@ -107,8 +107,10 @@ static void add_headers(struct buf *lines, const struct endpoint *endpoint,
         buf_addf(lines, "%.*s\r\n", (int)(end - at), at);
     if (endpoint->token)
         buf_addf(lines, "x-amz-security-token: %s\r\n", endpoint->token);
+
+    bool is_chunked = request->read && !request->is_unframed;
     buf_addf(lines, "x-amz-content-sha256: %s",
-             request->read ? "STREAMING-UNSIGNED-PAYLOAD-TRAILER" : UNSIGNED_PAYLOAD);
+             is_chunked ? "STREAMING-UNSIGNED-PAYLOAD-TRAILER" : UNSIGNED_PAYLOAD);
 }
 
 static enum status fetch(struct remote *remote, const struct remote_request *request)
@@ -142,9 +144,15 @@ static enum status fetch(struct remote *remote, const struct remote_request *req
     /* Sign with the endpoint's own credentials. This also keeps signatures made with larder's
      * secrets away from the source. */
     http_signing_override(sign, endpoint);
+
+    /* Wait for the response to an upload even after a signal, because the journal needs its result.
+     * A long upload ends anyway, when it reads from the source again. */
+    bool was_shielded = interrupt_shield(is_put && request->key);
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&url) && buf_ok(&lines))
         st = http_fetch(remote->fetcher, &spec);
+    (void)interrupt_shield(was_shielded);
+
     http_signing_override(NULL, NULL);
     remote->request = NULL;
     return st;
@@ -207,6 +215,11 @@ static bool learn_region(struct remote *remote)
 bool remote_lacks_setting(const struct remote *remote)
 {
     return remote->http == 404 || remote->http == 405 || remote->http == 501;
+}
+
+bool remote_lost_response(const struct remote *remote)
+{
+    return remote->st && remote->st != ST_CLOSED && remote->st != ST_UNAVAILABLE;
 }
 
 bool remote_failed_temporarily(const struct remote *remote)

@@ -40,6 +40,7 @@ struct remote_request {
     const struct buf *body;
     /* Instead of `body`: supplies `length` bytes in aws-chunked form, as in http_call_spec. */
     size_t (*read)(void *arg, char *to, size_t max);
+    bool is_unframed; /* `read` supplies only the object's bytes instead. */
     /* Takes the body of a 200 response as it arrives. Such a request is not retried. */
     bool (*write)(void *arg, const char *data, size_t len);
     void *arg;
@@ -64,6 +65,8 @@ bool remote_reject(struct remote *remote, const char *why);
 bool remote_failed_temporarily(const struct remote *remote) MUST_CHECK;
 /* Returns whether the last response says that a bucket's setting is absent or unsupported. */
 bool remote_lacks_setting(const struct remote *remote) MUST_CHECK;
+/* Returns whether the last upload has failed without a response, and may still have succeeded. */
+bool remote_lost_response(const struct remote *remote) MUST_CHECK;
 /* If the last failure is worth another attempt, pauses and returns true. *since_ms starts at 0. */
 bool remote_should_retry(const struct remote *remote, uint64_t *since_ms) MUST_CHECK;
 

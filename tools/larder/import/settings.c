@@ -1,16 +1,17 @@
 /*
- * Copies the settings of a bucket; see settings.h. A setting has no stamp, so a difference could
- * have arisen on either side. larder's setting therefore stays, unless the user asks to replace it.
- * The bucket's record shows whether a GUARDED setting was changed in larder. Replacing such a
- * change could reopen the bucket or delete its objects, so that needs --overwrite-settings.
+ * Copies the settings of a bucket; see settings.h. If a setting differs, the bucket's record shows
+ * whether larder's is still as an import has left it. If so, --replace-settings replaces it. Any
+ * other setting may be a user's work, and replacing it needs --overwrite-settings.
  */
 #include "tools/larder/import/settings.h"
 
 #include <inttypes.h>
+#include <pthread.h>
 
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
+#include "tools/larder/import/bucket.h"
 #include "tools/larder/import/digest.h"
 #include "tools/larder/import/expiry.h"
 #include "tools/larder/import/job.h"
@@ -112,8 +113,7 @@ static void report_translation(struct import_job *job, struct policy_translation
         "could not copy the whole policy of /%s/: it depends on aws:SourceIp, and behind a proxy "
         "larder may see the proxy's address for every client. Name any proxy in larder's "
         "--trusted-proxy, and then run 'larder import --bucket-policies-only --replace-settings "
-        "--trust-source-ip %s %s'. That can undo a change to this policy in larder, so skip "
-        "it if you have closed the bucket. Give --trust-source-ip to any later import too",
+        "--trust-source-ip %s %s'. Give --trust-source-ip to any later import too",
         job->bucket, job->source.endpoint.url, job->bucket);
 }
 
@@ -149,20 +149,26 @@ bool import_translate_policy(struct import_job *job, struct buf *policy, bool re
 }
 
 static const struct setting settings[] = {
-    {"versioning=", "versioning", "VersioningConfiguration", PERMANENT, adapt_versioning},
-    {"object-lock=", "object lock", "ObjectLockConfiguration", PERMANENT, NULL},
-    {"tagging=", "the bucket tags", "Tagging", PLAIN, NULL},
-    {"cors=", "the CORS rules", "CORSConfiguration", PLAIN, NULL},
-    {"encryption=", "default encryption", "ServerSideEncryptionConfiguration", PLAIN, NULL},
-    {"notification=", "the notification rules", "NotificationConfiguration", PLAIN,
-     adapt_notification},
-    {"ownershipControls=", "the ownership controls", "OwnershipControls", PROTECTIVE, NULL},
-    {"publicAccessBlock=", "the public access block", "PublicAccessBlockConfiguration", PROTECTIVE,
-     NULL},
-    {"lifecycle=", "the lifecycle rules", LIFECYCLE_ROOT, GUARDED, adapt_lifecycle},
-    {"policy=", "the policy", NULL, GUARDED, NULL},
-    {"quota=", "the quota", "BucketQuota", LATE, NULL},
-    {"acl=", "the bucket's ACL", "AccessControlPolicy", UNSUPPORTED, adapt_acl},
+    [RECORD_VERSIONING] = {"versioning=", "versioning", "VersioningConfiguration", PERMANENT,
+                           adapt_versioning},
+    [RECORD_OBJECT_LOCK] = {"object-lock=", "object lock", "ObjectLockConfiguration", PERMANENT,
+                            NULL},
+    [RECORD_TAGS] = {"tagging=", "the bucket tags", "Tagging", PLAIN, NULL},
+    [RECORD_CORS] = {"cors=", "the CORS rules", "CORSConfiguration", PLAIN, NULL},
+    [RECORD_ENCRYPTION] = {"encryption=", "default encryption", "ServerSideEncryptionConfiguration",
+                           PLAIN, NULL},
+    [RECORD_NOTIFICATIONS] = {"notification=", "the notification rules",
+                              "NotificationConfiguration", PLAIN, adapt_notification},
+    [RECORD_OWNERSHIP] = {"ownershipControls=", "the ownership controls", "OwnershipControls",
+                          PROTECTIVE, NULL},
+    [RECORD_ACCESS_BLOCK] = {"publicAccessBlock=", "the public access block",
+                             "PublicAccessBlockConfiguration", PROTECTIVE, NULL},
+    [RECORD_LIFECYCLE] = {"lifecycle=", "the lifecycle rules", LIFECYCLE_ROOT, GUARDED,
+                          adapt_lifecycle},
+    [RECORD_POLICY] = {"policy=", "the policy", NULL, GUARDED, NULL},
+    [RECORD_QUOTA] = {"quota=", "the quota", "BucketQuota", LATE, NULL},
+    /* The record has no place for the remaining ones. */
+    [RECORD_SETTINGS] = {"acl=", "the bucket's ACL", "AccessControlPolicy", UNSUPPORTED, adapt_acl},
     {"replication=", "replication", "ReplicationConfiguration", UNSUPPORTED, NULL},
     {"website=", "website hosting", "WebsiteConfiguration", UNSUPPORTED, NULL},
     {"logging=", "logging to a bucket", "BucketLoggingStatus", UNSUPPORTED, NULL},
@@ -213,49 +219,75 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
 
 /* --- Changes in larder --- */
 
-static enum record_field field_of(const struct setting *guarded)
+static const struct buf no_document;
+
+/* The setting must not be UNSUPPORTED. */
+static enum record_setting place_of(const struct setting *setting)
 {
-    return guarded->root ? RECORD_LIFECYCLE : RECORD_POLICY;
+    return (enum record_setting)(setting - settings);
 }
 
-/* Records that the import leaves larder with this document, which may be empty. */
-static void remember(struct import_job *job, const struct setting *setting,
-                     const struct buf *document)
+void import_remember(struct import *import, enum record_setting setting, const struct buf *wanted,
+                     const struct buf *present)
 {
-    if (setting->treatment == GUARDED)
-        import_record_set(&job->import->record, field_of(setting), import_digest(document));
+    import->record.settings[setting] =
+        (struct record_digests){.source = import_digest(wanted), .larder = import_digest(present)};
 }
 
-bool import_keeps_change(const struct import *import, enum record_field setting,
-                         const struct buf *present)
+/* Records the result of a change that the import has made. It reads the setting back, because
+ * larder may have rewritten the document. If that fails, as after a Deny, it assumes `wanted`. */
+static void remember_change(struct import_job *job, const struct setting *setting,
+                            const struct buf *wanted)
 {
-    return import_record_differs(&import->record, setting, import_digest(present)) &&
-           !import->overwrites_settings;
+    SCOPED_BUF present = BUF_INIT;
+    bool is_read = fetch(job, &job->larder, setting, &present);
+    import_remember(job->import, place_of(setting), wanted, is_read ? &present : wanted);
 }
 
-static bool keeps_change(const struct import_job *job, const struct setting *setting,
-                         const struct buf *present)
+bool import_keeps_change(const struct import *import, enum record_setting setting,
+                         const struct buf *present, const struct buf *original)
 {
-    return setting->treatment == GUARDED &&
-           import_keeps_change(job->import, field_of(setting), present);
+    uint64_t recorded = import->record.settings[setting].larder;
+    if (import->overwrites_settings)
+        return false;
+    if (recorded)
+        return import_digest(present) != recorded;
+
+    /* Without a record, only an exact copy counts as imported. Release 1.3.0 made such copies of
+     * MinIO's policies. */
+    if (present->len)
+        return import_digest(present) != import_digest(original);
+
+    /* An import without a record may have copied the setting, and a user may have removed it. */
+    return import->record.past != PAST_RECORDED && settings[setting].treatment != PERMANENT;
 }
 
-/* Reports a setting that stays as it was changed in larder. That is an error if the source's has
- * changed too, and the user has asked for it. */
+/* Returns whether the source's setting may have changed since an import has copied it. */
+static bool may_have_changed_at_source(const struct import_record *record,
+                                       const struct setting *setting, const struct buf *wanted)
+{
+    uint64_t recorded = record->settings[place_of(setting)].source;
+    if (recorded)
+        return import_digest(wanted) != recorded;
+    return wanted->len || record->past != PAST_RECORDED;
+}
+
+/* Reports a setting that stays as it is in larder. That is an error if the source's has changed
+ * too, and the user has asked for it. */
 static void report_change(struct import_job *job, const struct setting *setting,
                           const struct buf *wanted)
 {
     struct import *import = job->import;
     if (!import->replaces_settings ||
-        !import_record_differs(&import->record, field_of(setting), import_digest(wanted))) {
+        !may_have_changed_at_source(&import->record, setting, wanted)) {
         import_omit(job, setting->title,
-                    "larder has changes of its own; --overwrite-settings undoes them");
+                    "larder may have changes of its own; --overwrite-settings undoes them");
         return;
     }
 
     import->counts[COUNT_ERRORS]++;
-    output_error("could not copy %s of /%s/, because both stores have changes since the last "
-                 "import. Make the two equal, or add --overwrite-settings to take the source's",
+    output_error("could not copy %s of /%s/, because both stores may have changes of their own. "
+                 "Make the two equal, or add --overwrite-settings to take the source's",
                  setting->title, job->bucket);
 }
 
@@ -310,22 +342,84 @@ static bool report_refused_policy(struct import_job *job, const struct setting *
         return ok;
     if (!remove_grants(job, setting, present))
         return import_fail(job, "remove the earlier policy of", "", &job->larder);
-    import_record_set(&job->import->record, RECORD_POLICY, 0);
+    remember_change(job, setting, &no_document);
     import_omit(job, setting->title,
                 "larder's earlier policy was removed, except for any Deny, as it may allow more");
     return ok;
 }
 
-/* Notes that larder has the source's document, for the record and the summary, and returns true. A
- * policy can be applied twice in a run. */
-static bool note(struct import_job *job, const struct setting *setting, const struct buf *document)
+/* Notes for the summary that larder has the source's setting. A policy can be applied twice in a
+ * run. */
+static void note(struct import_job *job, const struct setting *setting)
 {
-    remember(job, setting, document);
-
     const char *name = setting->title + (strncmp(setting->title, "the ", 4) ? 0 : 4);
     if (!strstr(buf_text(&job->settings), name))
         buf_addf(&job->settings, "%s%s", job->settings.len ? ", " : " with ", name);
+}
+
+/* Fills an empty `safe` with as much of `wanted` as can expose or delete no further object, and
+ * sets *is_complete if that is all of it. */
+static bool find_safe_part(const struct setting *setting, const struct buf *wanted,
+                           const struct buf *present, struct buf *safe, bool *is_complete)
+{
+    if (!setting->root)
+        return policy_intersect(wanted, present, safe, is_complete);
+
+    *is_complete = !wanted->len || import_digest(present) == import_digest(wanted);
+    buf_adds(safe, buf_text(present));
+    return buf_ok(safe);
+}
+
+bool import_spare_own_objects(struct import_job *job, enum record_setting place, struct buf *wanted,
+                              const struct buf *present, bool reports)
+{
+    struct import *import = job->import;
+    const struct setting *setting = &settings[place];
+    if (setting->treatment != GUARDED || job->was_empty || import->overwrites_settings)
+        return true;
+
+    SCOPED_BUF safe = BUF_INIT;
+    bool is_complete;
+    if (!find_safe_part(setting, wanted, present, &safe, &is_complete)) {
+        (void)remote_reject(&job->source, "the policy is not valid JSON, or memory ran out");
+        return import_fail(job, "copy the settings of", "", &job->source);
+    }
+    if (is_complete)
+        return true;
+
+    if (!import_find_own_objects(job))
+        return false;
+    if (!import->record.has_own_objects)
+        return true;
+
+    buf_free(wanted);
+    *wanted = safe;
+    safe = (struct buf)BUF_INIT;
+    if (!reports)
+        return true;
+
+    import->counts[COUNT_ERRORS]++;
+    output_error("could not copy %s of /%s/, because that could %s objects that were written in "
+                 "larder. %sCheck the source's setting, and then import this bucket with "
+                 "--overwrite-settings",
+                 setting->title, job->bucket, setting->root ? "delete" : "expose",
+                 setting->root ? "" : "Only its restrictions are copied. ");
     return true;
+}
+
+/* Returns why larder's bucket does not get a GUARDED setting unasked, or NULL if it does. */
+static const char *why_withheld(const struct import_job *job, const struct setting *setting)
+{
+    const struct import *import = job->import;
+    bool deletes = setting->adapt == adapt_lifecycle;
+    bool is_harmless = deletes ? job->has_nothing_to_lose : job->has_only_imports;
+    if (setting->treatment != GUARDED || job->was_empty || is_harmless || import->replaces_settings)
+        return NULL;
+
+    if (import->record.has_own_objects)
+        return "larder's bucket already had objects of its own, which this could expose or delete; "
+               "use --overwrite-settings";
+    return "larder's bucket already had objects; use --replace-settings";
 }
 
 /*
@@ -337,30 +431,29 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
 {
     const struct remote_request request = {
         .method = "PUT", .bucket = job->bucket, .query = setting->query, .body = wanted};
-    bool replaces = job->import->replaces_settings;
-    if (present->len && import_digest(present) == import_digest(wanted))
-        return note(job, setting, wanted);
+    if (present->len && import_digest(present) == import_digest(wanted)) {
+        import_remember(job->import, place_of(setting), wanted, present);
+        note(job, setting);
+        return true;
+    }
 
-    /* Versioning that has never been enabled is simply copied, so larder's must be suspended. */
-    if (setting->adapt == adapt_versioning && present->len && !replaces)
-        job->lacks_versioning = strstr(buf_text(wanted), "Enabled") != NULL;
-
-    bool deletes = setting->adapt == adapt_lifecycle;
-    bool is_harmless = deletes ? job->has_nothing_to_lose : job->has_only_imports;
-    bool is_in_use = !job->was_empty && !is_harmless;
-    if (present->len && !replaces)
-        import_omit(job, setting->title, "larder's setting differs; use --replace-settings");
-    else if (setting->treatment == GUARDED && is_in_use && !replaces)
-        import_omit(job, setting->title,
-                    "larder's bucket already had objects; use --replace-settings");
-    else if (job->import->is_dry_run)
+    const char *why = why_withheld(job, setting);
+    if (present->len && !job->import->replaces_settings)
+        why = "larder's setting differs; use --replace-settings";
+    if (why) {
+        import_omit(job, setting->title, why);
+        return true;
+    }
+    if (job->import->is_dry_run) {
         say("would set %s of /%s/\n", setting->title, job->bucket);
-    else if (remote_send(&job->larder, &request))
-        return note(job, setting, wanted);
-    else if (setting->root)
-        return report(job, setting, &job->larder);
-    else
-        return report_refused_policy(job, setting, wanted, present);
+        return true;
+    }
+
+    if (!remote_send(&job->larder, &request))
+        return setting->root ? report(job, setting, &job->larder)
+                             : report_refused_policy(job, setting, wanted, present);
+    remember_change(job, setting, wanted);
+    note(job, setting);
     return true;
 }
 
@@ -375,7 +468,7 @@ static bool is_supported(const struct remote *source, const struct setting *sett
 
 static void note_removal(struct import_job *job, const struct setting *setting, const char *more)
 {
-    remember(job, setting, &(struct buf)BUF_INIT);
+    remember_change(job, setting, &no_document);
     say("removed %s of /%s/%s\n", setting->title, job->bucket, more);
 }
 
@@ -441,40 +534,47 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
         return true;
     }
 
-    if (!setting->root && !import_translate_policy(job, &wanted, true))
-        return false;
-
     if (!fetch(job, &job->larder, setting, &present))
         return report(job, setting, &job->larder);
+
+    bool is_kept = import_keeps_change(job->import, place_of(setting), &present, &wanted);
+    bool is_copy = import_digest(&present) == import_digest(&wanted);
+    if (!setting->root && !import_translate_policy(job, &wanted, true))
+        return false;
     if (!is_known)
         return true;
 
-    if (keeps_change(job, setting, &present) && import_digest(&present) != import_digest(&wanted)) {
+    /* Versioning that has never been enabled is simply copied, so larder's must be suspended. */
+    bool differs = import_digest(&present) != import_digest(&wanted);
+    bool stays = is_kept || !job->import->replaces_settings;
+    if (setting->adapt == adapt_versioning && differs && present.len && stays)
+        job->lacks_versioning = strstr(buf_text(&wanted), "Enabled") != NULL;
+
+    /* withdraw() explains a setting that no option removes. */
+    bool is_removable = setting->treatment != PERMANENT && setting->treatment != PROTECTIVE;
+    if (is_kept && differs && (wanted.len || is_removable)) {
         report_change(job, setting, &wanted);
         return true;
     }
+
+    if (job->import->replaces_settings && !is_copy &&
+        !import_spare_own_objects(job, place_of(setting), &wanted, &present, true))
+        return false;
+
     if (wanted.len)
         return apply(job, setting, &wanted, &present);
     if (present.len)
         return withdraw(job, setting);
 
-    remember(job, setting, &wanted);
+    import_remember(job->import, place_of(setting), &wanted, &present);
     return true;
-}
-
-static const struct setting *setting_named(const char *query)
-{
-    const struct setting *setting = settings;
-    while (strcmp(setting->query, query) != 0)
-        setting++;
-    return setting;
 }
 
 /* Does not report a policy that cannot be read, or its differences from MinIO, because
  * copy_setting() does that later. */
 bool import_replace_denying_policy(struct import_job *job)
 {
-    const struct setting *setting = setting_named("policy=");
+    const struct setting *setting = &settings[RECORD_POLICY];
     SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
     if (!job->import->replaces_settings || job->import->is_dry_run ||
         !job->source.endpoint.is_minio)
@@ -482,32 +582,57 @@ bool import_replace_denying_policy(struct import_job *job)
 
     if (!fetch(job, &job->larder, setting, &present) || !present.len)
         return true;
-    if (keeps_change(job, setting, &present))
-        return true;
     if (!fetch(job, &job->source, setting, &wanted))
+        return true;
+    if (import_keeps_change(job->import, RECORD_POLICY, &present, &wanted))
         return true;
     if (!denies(setting, &present) && !denies(setting, &wanted))
         return true;
 
+    bool is_copy = import_digest(&present) == import_digest(&wanted);
     if (!import_translate_policy(job, &wanted, false))
         return false;
+    if (!is_copy && !import_spare_own_objects(job, RECORD_POLICY, &wanted, &present, false))
+        return false;
+
     if (wanted.len)
         return apply(job, setting, &wanted, &present);
     return withdraw(job, setting);
 }
 
-bool import_lift_quota(struct import_job *job)
+static bool lift_quota(struct import_job *job)
 {
-    const struct setting *setting = setting_named("quota=");
-    SCOPED_BUF wanted = BUF_INIT;
-    if (!job->import->replaces_settings)
-        return false;
+    const struct setting *setting = &settings[RECORD_QUOTA];
+    SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
     if (!fetch(job, &job->source, setting, &wanted) || !is_supported(&job->source, setting))
+        return false;
+    if (!fetch(job, &job->larder, setting, &present))
+        return false;
+    if (import_keeps_change(job->import, RECORD_QUOTA, &present, &wanted))
         return false;
 
     const struct remote_request request = {
         .method = "DELETE", .bucket = job->bucket, .query = setting->query};
-    return remote_send(&job->larder, &request);
+    if (!remote_send(&job->larder, &request))
+        return false;
+
+    /* If the import is killed, the next one must not take this removal for a user's. */
+    remember_change(job, setting, &no_document);
+    (void)import_save_record(job);
+    return true;
+}
+
+/* The workers take turns, because each may change the record. */
+bool import_lift_quota(struct import_job *job)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    if (!job->import->replaces_settings)
+        return false;
+
+    pthread_mutex_lock(&lock);
+    bool is_lifted = lift_quota(job);
+    pthread_mutex_unlock(&lock);
+    return is_lifted;
 }
 
 /* Sets *rules to the store's lifecycle rules that larder accepts, or to NULL if there are none.
@@ -537,7 +662,7 @@ bool import_prepare_rules(struct import_job *job)
 {
     const struct remote_request removal = {
         .method = "DELETE", .bucket = job->bucket, .query = "lifecycle="};
-    const struct setting *setting = setting_named("lifecycle=");
+    const struct setting *setting = &settings[RECORD_LIFECYCLE];
     struct import_rules *rules = &job->rules;
     SCOPED_BUF present = BUF_INIT, wanted = BUF_INIT;
     if (!fetch_rules(job, &job->larder, &present, &rules->larder))
@@ -558,12 +683,8 @@ bool import_prepare_rules(struct import_job *job)
     SCOPED_BUF document = BUF_INIT;
     if (!fetch(job, &job->larder, setting, &document))
         return import_fail(job, "read larder's lifecycle rules of", "", &job->larder);
-    if (keeps_change(job, setting, &document))
+    if (import_keeps_change(job->import, RECORD_LIFECYCLE, &document, &wanted))
         return true;
-
-    /* If the import is interrupted, the next one must not take this removal for a user's. */
-    import_record_set(&job->import->record, RECORD_LIFECYCLE, 0);
-    import_save_record(job);
 
     if (!job->import->is_dry_run && !remote_send(&job->larder, &removal))
         return import_fail(job, "remove the earlier lifecycle rules of", "", &job->larder);
@@ -620,7 +741,7 @@ bool import_settings(struct import_job *job, enum import_phase phase)
 
 bool import_fetch_policy(struct import_job *job, struct remote *remote, struct buf *out)
 {
-    if (!fetch(job, remote, setting_named("policy="), out))
+    if (!fetch(job, remote, &settings[RECORD_POLICY], out))
         return false;
     if (out->len || xml_has_text(remote->error, "Code", "NoSuchBucketPolicy"))
         return true;

@@ -9,6 +9,7 @@
  * 4. A request that gets no verdict ends the run, so that a repeated run decides in the same way.
  * 5. A policy's name gets the meaning that it had on MinIO, or denies everything, because a token
  *    of single sign-on may name it. If the store already uses the name, nothing is imported.
+ * 6. A name that was removed from the store is not created again, not even as a placeholder.
  */
 #include "tools/larder/import/users.h"
 
@@ -49,9 +50,10 @@ struct run {
     /* The run is incomplete if an entry was not fully carried over, and stops at a request without
      * a verdict. `has_conflict` is set by report_conflict(). */
     bool is_dry_run, is_incomplete, has_stopped, has_conflict;
-    bool tests_addresses; /* A policy has the condition key aws:SourceIp. */
-    bool is_measuring;    /* This is a silent dry run. */
-    size_t added_bytes;   /* What the new entries take in the store. */
+    bool adds_missing, follows_unrecorded; /* See struct users_options. */
+    bool tests_addresses;                  /* A policy has the condition key aws:SourceIp. */
+    bool is_measuring;                     /* This is a silent dry run. */
+    size_t added_bytes;                    /* What the new entries take in the store. */
     struct users_export file;
     struct json *store; /* The store's accounts and policies before the run. */
     struct group_list stored_groups;
@@ -184,6 +186,47 @@ static bool has_document(const struct json *stored, const char *document)
            users_canonical_equal(string_member(stored, "document"), document);
 }
 
+/* --- Removed names --- */
+
+/* The two functions below take a name, and the prefix of its kind: POLICY_ENTRY, GROUP_ENTRY, or ""
+ * for an access key. The store must lack that name. */
+
+static bool is_known_as_removed(const struct run *run, const char *prefix, const char *name)
+{
+    char entry[GROUP_ENTRY_SIZE];
+    (void)snprintf(entry, sizeof entry, "%s%s", prefix, name);
+    return json_has_text(json_member(run->store, "removed"), entry);
+}
+
+static bool may_have_been_removed(const struct run *run, const char *prefix, const char *name)
+{
+    if (account_text_check_name(name))
+        return false;
+
+    bool is_unsure =
+        run->follows_unrecorded || !json_bool(json_member(run->store, "knows_all_removals"), false);
+    return is_known_as_removed(run, prefix, name) || (is_unsure && !run->adds_missing);
+}
+
+/* Returns whether the current entry, which the store lacks, may be created. `command` is the one
+ * that creates such an entry by hand. */
+static bool check_not_removed(struct step *step, const char *prefix, const char *command)
+{
+    const char *name = buf_text(&step->stored_name);
+    if (!may_have_been_removed(step->run, prefix, name))
+        return true;
+
+    if (is_known_as_removed(step->run, prefix, name))
+        buf_addf(&step->why,
+                 "it was removed from larder. If it is needed again, create it with '%s'. "
+                 "Otherwise, remove it from MinIO too",
+                 command);
+    else
+        buf_adds(&step->why, "it may have been removed from larder, which cannot list all of its "
+                             "removals. To create every such name, add --add-missing-users");
+    return false;
+}
+
 /* --- Policies --- */
 
 static bool is_custom(const struct json *stored)
@@ -225,8 +268,8 @@ static void report_conflict(void *arg, const char *original, const struct json *
     else if (has_subject)
         buf_adds(&why, ", and --oidc-subject grants it");
     buf_addf(&why,
-             ". If MinIO's version is the right one, store it with 'larder key policy set %s "
-             "FILE --meaning minio'. Otherwise, give larder's version another name",
+             ". Store MinIO's version with 'larder key policy set %s FILE --meaning minio'. If you "
+             "still need larder's version, first copy it to another name",
              name);
     output_error("the policy '%s' is different in larder%s", name, buf_text(&why));
     run->has_conflict = true;
@@ -275,8 +318,9 @@ static void reserve_name(void *arg, const char *original, const struct json *pol
 
     json_add_value(&document, policy);
     buf_adds(&step.stored_name, name);
-    if (!is_custom(stored) && !has_document(stored, buf_text(&document)) &&
-        restricts(name, buf_text(&document)))
+    bool is_missing = !is_custom(stored) && !has_document(stored, buf_text(&document));
+    if (is_missing && restricts(name, buf_text(&document)) &&
+        !may_have_been_removed(step.run, POLICY_ENTRY, name))
         put_policy(&step, PLACEHOLDER, false);
     buf_free(&step.stored_name);
 }
@@ -311,6 +355,11 @@ static bool import_policy(struct step *step, const struct json *policy)
 
     buf_clear(&step->stored_name);
     buf_adds(&step->stored_name, name);
+    bool is_missing = !is_present && !is_custom(stored);
+    if (is_missing &&
+        !check_not_removed(step, POLICY_ENTRY, "larder key policy set NAME FILE --meaning minio"))
+        return false;
+
     if (name == alias)
         NOTE(step->run, say,
              "The policy '%s' is named '%s' in larder, which does not allow its name. "
@@ -319,13 +368,13 @@ static bool import_policy(struct step *step, const struct json *policy)
              step->name, name);
 
     if (!is_enforceable(step, &text, &step->why)) {
-        if (!is_present && !is_custom(stored))
+        if (is_missing)
             put_policy(step, PLACEHOLDER, restricts(name, document));
         buf_adds(&step->why, ". In larder, this name denies everything");
         return false;
     }
 
-    if (!is_present && stored && !is_custom(stored))
+    if (is_missing && stored)
         NOTE(step->run, say, "MinIO's policy '%s' replaces larder's built-in policy.\n", name);
     if (!is_present)
         put_policy(step, document, stored || restricts(name, document));
@@ -372,9 +421,7 @@ static bool add_group(struct step *step, const char *status, struct name_set *po
         return false;
     }
 
-    const char *fault = step->run->stored_groups.is_supported
-                            ? account_text_check_name(step->name)
-                            : "the master's release has no groups";
+    const char *fault = account_text_check_name(step->name);
     bool ok = false;
     if (!fault)
         ok = change_group(step, &change, why);
@@ -397,6 +444,8 @@ static bool import_group(struct step *step, const struct json *entry)
     if (!buf_ok(&why))
         stop(run, status_text(ST_NO_MEMORY));
 
+    if (!stored && !check_not_removed(step, GROUP_ENTRY, "larder key group add"))
+        return false;
     if (!stored)
         return add_group(step, status, &policies, &why);
     if (!why.len && stored->is_disabled == is_disabled &&
@@ -464,19 +513,26 @@ static bool end_memberships(struct step *step, const struct name_set *leaving)
     return true;
 }
 
-/* Refuses a user if the store has a different group under the name of one of its groups. */
+/* Appends a reason to refuse the current user if it is in a group that the store has changed or
+ * removed. The user would otherwise get that group's policies as its own. */
+static void check_group(void *arg, const char *name, const struct json *entry UNUSED)
+{
+    struct step *step = arg;
+    const struct run *run = step->run;
+    if (step->why.len || json_member(run->groups, name) ||
+        !users_export_is_member(&run->file, step->name, name))
+        return;
+
+    if (group_list_find(&run->stored_groups, name))
+        buf_addf(&step->why, "its group '%s' is different in larder", name);
+    else if (may_have_been_removed(run, GROUP_ENTRY, name))
+        buf_addf(&step->why, "its group '%s' was not imported", name);
+}
+
 static bool check_groups(struct step *step)
 {
-    const struct run *run = step->run;
-    for (size_t i = 0; i < run->stored_groups.count; i++) {
-        const char *name = run->stored_groups.groups[i].name;
-        if (!json_member(run->groups, name) &&
-            users_export_is_member(&run->file, step->name, name)) {
-            buf_addf(&step->why, "its group '%s' is different in larder", name);
-            return false;
-        }
-    }
-    return true;
+    json_each(step->run->file.parts[EXPORT_GROUPS], check_group, step);
+    return !step->why.len && buf_ok(&step->why);
 }
 
 /* Returns whether the current user has its groups' policies as its own. Release 1.4.0 imported
@@ -487,6 +543,16 @@ static bool has_copies(const struct step *step, const struct grants *stored)
     struct grants copies =
         grants_of_user(&step->run->file, step->name, step->run->policies, NULL, &why);
     return buf_ok(&why) && !why.len && grants_equal(stored, &copies);
+}
+
+/* Returns whether this run has created all of the groups. A user may have been taken out of an
+ * older group on purpose. */
+static bool are_new(const struct run *run, const struct name_set *groups)
+{
+    for (size_t i = 0; i < groups->count; i++)
+        if (group_list_find(&run->stored_groups, groups->names[i]))
+            return false;
+    return true;
 }
 
 /* Replaces the copies with memberships. Otherwise, a change of a group would miss this user. */
@@ -519,9 +585,8 @@ static const struct json *find_account(const struct run *run, const char *name)
  * its old secret key. */
 static bool check_credentials(struct step *step, const struct json *entry)
 {
-    if (json_has_text(json_member(step->run->store, "removed"), step->name))
-        return refuse(step, "it was removed from larder. If it is needed again, create it with "
-                            "'larder key add'. Otherwise, remove it from MinIO too");
+    if (!find_account(step->run, step->name) && !check_not_removed(step, "", "larder key add"))
+        return false;
 
     const char *fault = account_text_check_name(step->name);
     if (strcmp(step->name, ANONYMOUS) == 0)
@@ -618,7 +683,8 @@ static bool import_user(struct step *step, const struct json *user)
      * secret key.
      */
     bool is_user = json_member(stored, "policies");
-    bool moves = is_user && wanted.groups.count && has_copies(step, &kept);
+    bool moves =
+        is_user && wanted.groups.count && are_new(run, &wanted.groups) && has_copies(step, &kept);
     bool is_same = moves || (is_user && grants_equal(&kept, &wanted));
 
     struct buf body = BUF_INIT;
@@ -812,7 +878,35 @@ static void report_external(void *arg, const char *name, const struct json *atta
     run->is_incomplete = true;
 }
 
-/* Names the users, groups and service accounts that the store has, but the file lacks. */
+struct policy_search {
+    const char *stored_name;
+    bool is_found;
+};
+
+static void match_policy(void *arg, const char *original, const struct json *policy UNUSED)
+{
+    struct policy_search *search = arg;
+    char alias[POLICY_ALIAS_SIZE];
+    search->is_found |= !strcmp(web_session_policy_name(original, alias), search->stored_name);
+}
+
+/* Names the policies that the store has, but the file lacks. Even if no user has such a policy, a
+ * token of single sign-on may name it. */
+static void report_surplus_policies(const struct run *run)
+{
+    const struct json *policies = json_member(run->store, "policies");
+    for (size_t i = 0; i < json_count(policies); i++) {
+        const struct json *policy = json_item(policies, i);
+        struct policy_search search = {string_member(policy, "policy"), false};
+        json_each(run->file.parts[EXPORT_POLICIES], match_policy, &search);
+        if (is_custom(policy) && !search.is_found)
+            say("The policy '%s' is only in larder. If MinIO has removed it, use 'larder key "
+                "policy remove'.\n",
+                search.stored_name);
+    }
+}
+
+/* Names the users, groups, service accounts and policies that the store has, but the file lacks. */
 static void report_surplus(const struct run *run)
 {
     const struct json *accounts = json_member(run->store, "accounts");
@@ -832,6 +926,8 @@ static void report_surplus(const struct run *run)
             say("The group '%s' is only in larder. If MinIO has removed it, use 'larder key group "
                 "remove'.\n",
                 run->stored_groups.groups[i].name);
+
+    report_surplus_policies(run);
 }
 
 /* Reads the file, and the store's accounts, groups and policies. On failure, it appends the reason
@@ -887,14 +983,17 @@ static void run_free(struct run *run)
     json_free(run->users);
 }
 
-bool import_users_check(struct client *client, const char *path, bool trusts_source_ip)
+bool import_users_check(struct client *client, const struct users_options *options)
 {
-    struct run run = {.client = client, .is_dry_run = true, .is_measuring = true};
-    bool ok = load(&run, path);
+    struct run run = {.client = client,
+                      .is_dry_run = true,
+                      .is_measuring = true,
+                      .adds_missing = options->adds_missing};
+    bool ok = load(&run, options->path);
     if (ok)
         import_parts(&run);
 
-    if (run.tests_addresses && !trusts_source_ip) {
+    if (run.tests_addresses && !options->trusts_source_ip) {
         output_error("nothing was imported, because a user's policy depends on aws:SourceIp, and "
                      "behind a proxy larder may see the proxy's address for every client. Name any "
                      "proxy in larder's --trusted-proxy, and then add --trust-source-ip");
@@ -908,13 +1007,16 @@ bool import_users_check(struct client *client, const char *path, bool trusts_sou
     return ok;
 }
 
-bool import_users(struct client *client, const char *path, bool is_dry_run,
+bool import_users(struct client *client, const struct users_options *options,
                   const char *locked_buckets)
 {
-    struct run run = {.client = client, .is_dry_run = is_dry_run};
+    struct run run = {.client = client,
+                      .is_dry_run = options->is_dry_run,
+                      .adds_missing = options->adds_missing,
+                      .follows_unrecorded = options->follows_unrecorded};
     (void)fflush(stdout); /* In a log, an error must not split a line of the summary. */
 
-    bool ok = load(&run, path);
+    bool ok = load(&run, options->path);
     if (ok)
         json_each(run.file.parts[EXPORT_POLICIES], report_conflict, &run);
     if (run.has_conflict) {
@@ -923,7 +1025,7 @@ bool import_users(struct client *client, const char *path, bool is_dry_run,
         ok = false;
     }
 
-    if (ok && !is_dry_run)
+    if (ok && !run.is_dry_run)
         json_each(run.file.parts[EXPORT_POLICIES], reserve_name, &run);
 
     if (ok) {

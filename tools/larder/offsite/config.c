@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -13,22 +14,24 @@
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
 #include "tools/larder/follow/rclone_trust.h"
-#include "tools/larder/terminal/local_config.h"
+#include "tools/larder/offsite/copy/night_rules.h"
+#include "tools/larder/offsite/folder.h"
+#include "tools/larder/offsite/passphrase.h"
+#include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/output.h"
+
+/* A configuration without a format is from a release in which a remote TARGET had no nights. */
+enum { CONFIG_FORMAT = 2 };
 
 /* The service must find the same files as the shell in which `setup` has run. */
 static const char *const path_variables[] = {"XDG_CONFIG_HOME", "XDG_STATE_HOME", "RCLONE_CONFIG",
                                              "RCLONE_CA_CERT", "SSL_CERT_FILE"};
+/* These say which of them this process has taken from a configuration. */
+static bool is_restored[sizeof path_variables / sizeof *path_variables];
 
 const char *offsite_config_path(const char *name, struct buf *path)
 {
-    const char *home = getenv("HOME");
-    buf_clear(path);
-
-    if (geteuid() == 0 || getenv("LARDER_CONFIG_DIR"))
-        local_config_find_dir(path);
-    if (!path->len)
-        buf_addf(path, "%s/.config/larder", home ? home : "");
+    offsite_folder_find(path);
     buf_addf(path, "/%s", name);
     return buf_text(path);
 }
@@ -122,14 +125,42 @@ static void load_by_hand(struct offsite_config *config)
 /* Sets those of the path variables that are unset from `saved`, which may be NULL. */
 static void load_environment(struct offsite_config *config, const struct json *saved)
 {
-    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++)
-        if (*string_member(saved, path_variables[i]))
-            (void)setenv(path_variables[i], string_member(saved, path_variables[i]), 0);
+    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++) {
+        const char *value = string_member(saved, path_variables[i]);
+        if (*value && !getenv(path_variables[i]))
+            is_restored[i] = setenv(path_variables[i], value, 0) == 0;
+    }
 
     if (saved)
         json_add_value(&config->environment, saved);
     else
         buf_adds(&config->environment, "{}");
+}
+
+void offsite_config_drop_environment(void)
+{
+    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++)
+        if (is_restored[i])
+            (void)unsetenv(path_variables[i]);
+}
+
+static void add_ca_file(struct offsite_config *config, const char *path)
+{
+    SCOPED_BUF lines = BUF_INIT, line = BUF_INIT;
+    buf_addf(&lines, "\n%s", buf_text(&config->ca_files));
+    buf_addf(&line, "\n%s\n", path);
+    if (*path && !strstr(buf_text(&lines), buf_text(&line)))
+        buf_addf(&config->ca_files, "%s\n", path);
+}
+
+/* Adds the files of the last setup to those of the earlier ones, and has rclone trust them all. */
+static void load_ca_files(struct offsite_config *config, const struct json *json)
+{
+    const struct json *environment = json_member(json, "environment");
+    buf_adds(&config->ca_files, string_member(json, "ca_files"));
+    add_ca_file(config, string_member(environment, "RCLONE_CA_CERT"));
+    add_ca_file(config, string_member(environment, "SSL_CERT_FILE"));
+    rclone_trust_note_files(buf_text(&config->ca_files));
 }
 
 /* Sets `path` to the value of a variable, as an absolute path. Returns false if it is unset. */
@@ -159,6 +190,22 @@ void offsite_config_note_environment(struct offsite_config *config)
     json_close_object(&config->environment);
 }
 
+static uint64_t load_keep(const struct json *json)
+{
+    /* Such a copy had no choice, and relied on TARGET's versions. It must not lose its past. */
+    uint64_t seconds = json_unsigned(json, "keep_seconds");
+    bool had_no_choice =
+        !json_member(json, "format") && !offsite_path_is_local(string_member(json, "target"));
+    return had_no_choice && !seconds ? keep_default(&(struct nights){0}, 0) : seconds;
+}
+
+/* A job that release 1.7.0 or earlier has set up has no ID, so its name becomes its ID. */
+static void load_job(struct offsite_config *config, const struct json *json)
+{
+    const char *job = string_member(json, "job");
+    (void)snprintf(config->job, sizeof config->job, "%s", *job ? job : string_member(json, "name"));
+}
+
 bool offsite_config_load(struct offsite_config *config)
 {
     SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
@@ -185,12 +232,17 @@ bool offsite_config_load(struct offsite_config *config)
     const char *token = string_member(json, "token");
     config->origin = OFFSITE_SET_UP;
     config->nightly = json_bool(json_member(json, "nightly"), false);
-    config->keep_seconds = json_unsigned(json, "keep_seconds");
+    config->keep_seconds = load_keep(json);
     buf_adds(&config->name, string_member(json, "name"));
     buf_adds(&config->target, string_member(json, "target"));
     buf_adds(&config->store_dir, string_member(json, "store_dir"));
+    buf_adds(&config->passphrase, string_member(json, "passphrase"));
+    load_job(config, json);
+
+    passphrase_note_saved(string_member(json, "target"), string_member(json, "passphrase"));
     rclone_trust_note_store(buf_text(&config->store_dir));
     load_environment(config, json_member(json, "environment"));
+    load_ca_files(config, json);
 
     if (config->target.len && !offsite_token_parse(&config->token, token, strlen(token)))
         return true;
@@ -214,8 +266,8 @@ void offsite_config_read_name(struct buf *name)
 int offsite_config_lock(void)
 {
     SCOPED_BUF path = BUF_INIT;
-    int lock = open(offsite_config_path(OFFSITE_CONFIG_FILE ".lock", &path),
-                    O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int lock =
+        open(offsite_config_path(OFFSITE_CONFIG_LOCK, &path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock >= 0)
         (void)flock(lock, LOCK_EX);
     return lock;
@@ -233,16 +285,23 @@ bool offsite_config_save(const struct offsite_config *config, const struct offsi
     offsite_token_format(token, &token_text);
 
     json_begin(&text);
+    json_put_uint(&text, "format", CONFIG_FORMAT);
     json_put_text(&text, "name", buf_text(&config->name));
+    json_put_text(&text, "job", config->job);
     json_put_text(&text, "target", buf_text(&config->target));
     json_put_text(&text, "store_dir", buf_text(&config->store_dir));
     json_put_bool(&text, "nightly", config->nightly);
     json_put_uint(&text, "keep_seconds", config->keep_seconds);
+    if (config->passphrase.len)
+        json_put_text(&text, "passphrase", config->passphrase.data);
     json_put_raw(&text, "environment", buf_text(&config->environment));
+    if (config->ca_files.len)
+        json_put_text(&text, "ca_files", config->ca_files.data);
     json_put_text(&text, "token", buf_text(&token_text));
     json_close_object(&text);
     buf_addc(&text, '\n');
-    text.failed |= !buf_ok(&token_text) || !buf_ok(&config->environment);
+    text.failed |= !buf_ok(&token_text) || !buf_ok(&config->environment) ||
+                   !buf_ok(&config->passphrase) || !buf_ok(&config->ca_files);
     return offsite_config_write(OFFSITE_CONFIG_FILE, &text);
 }
 
@@ -252,6 +311,8 @@ void offsite_config_free(struct offsite_config *config)
     buf_free(&config->target);
     buf_free(&config->name);
     buf_free(&config->store_dir);
+    buf_free(&config->passphrase);
     buf_free(&config->environment);
+    buf_free(&config->ca_files);
     offsite_token_free(&config->token);
 }

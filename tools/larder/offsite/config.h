@@ -5,9 +5,10 @@
 
 #include <stdint.h>
 
+#include "common/protocol/offsite_copies.h"
 #include "tools/larder/offsite/token.h"
+#include "tools/larder/server/processes/backup_files.h"
 
-#define OFFSITE_CONFIG_FILE  "offsite.json"
 #define OFFSITE_BY_HAND_FILE "offsite.env"
 
 enum offsite_origin {
@@ -20,17 +21,26 @@ struct offsite_config {
     enum offsite_origin origin;
     struct buf source; /* This is set only for OFFSITE_BY_HAND, as in "store:" or "store:photos". */
     struct buf target, name;
+    /* The job's ID, which TARGET's marker repeats. It lasts until the copy is removed, so that a
+     * repeated `setup` locks the job out of none of the disks that take turns. */
+    char job[OFFSITE_NAME_MAX + 1];
     struct buf store_dir; /* The --store or LARDER_STORE of `setup`, if it had one. */
     bool nightly;
-    uint64_t keep_seconds; /* How long nights are kept. With 0, none is added or removed. */
+    uint64_t keep_seconds; /* How long nights are kept. With 0, two nights are kept. */
+    struct buf passphrase; /* It is empty unless larder encrypts TARGET. */
     struct offsite_token token;
     struct buf environment; /* A JSON object with the `path_variables` of config.c. */
+    /* The files of CA certificates that those variables have named in any setup, as lines. rclone
+     * trusts them even if a shell gives the variables other values. */
+    struct buf ca_files;
 };
 
-/* Fills a zeroed struct. It also restores the variables, such as RCLONE_CONFIG and XDG_STATE_HOME,
- * with which `setup` found rclone's files and the file of follow_history.h, unless they are set. A
- * machine without a copy is no failure. */
+/* Fills a zeroed struct. It also restores the variables, such as RCLONE_CONFIG, with which `setup`
+ * found rclone's files, unless they are set, and calls passphrase_note_saved(). A machine without a
+ * copy is no failure. */
 bool offsite_config_load(struct offsite_config *config) MUST_CHECK;
+/* Unsets the variables that were restored, so that the next load gives them their new values. */
+void offsite_config_drop_environment(void);
 /* Puts the present values of those variables, and of LARDER_STORE, into the configuration. */
 void offsite_config_note_environment(struct offsite_config *config);
 /* Saves a loaded configuration with this token instead of its own. */

@@ -1,13 +1,15 @@
 /*
- * Lets the package's unit make the first copy, and shows its progress. That copy therefore survives
- * a hangup, and proves that the unit can reach the store and TARGET. Without the units, this
- * process makes the copy.
+ * Lets the package's unit or `larder server` make the first copy, and shows its progress. That copy
+ * therefore survives a hangup, and proves that the job can reach the store and TARGET. On a machine
+ * that has neither, this process makes the copy.
  */
 #include "tools/larder/offsite/first_copy.h"
 
 #include <signal.h>
 
 #include "common/base/log.h"
+#include "common/base/loop.h"
+#include "tools/larder/offsite/folder.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/schedule.h"
@@ -15,7 +17,10 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-enum { POLL_MS = 250 };
+enum {
+    POLL_MS = 250,
+    SERVER_MS = 2 * 60 * 1000 /* A `larder server` that is running begins the copy much sooner. */
+};
 
 static bool copy_here(void)
 {
@@ -23,19 +28,28 @@ static bool copy_here(void)
     log_set_level(LOG_WARN);
     int result = offsite_run_copy(&(struct offsite_options){.once = true});
 
-    say("No further copy is scheduled, because that needs systemd, the package's units, and root.\n"
+    say("No further copy is scheduled, because that needs root and the package's units, or the\n"
+        "user of a 'larder server' on this machine.\n"
         "Keep this command running instead: larder offsite run\n");
     return result == EXIT_OK;
 }
 
-/* Waits until the copy has an outcome, its unit has stopped, or a signal arrives. */
+static bool is_about_to_copy(bool nightly, uint64_t asked_ms)
+{
+    if (offsite_is_supervised())
+        return loop_now_ms() - asked_ms < SERVER_MS;
+    return offsite_is_unit_at_work(nightly);
+}
+
+/* Waits until the copy has an outcome, its job has stopped, or a signal arrives. */
 static void await_outcome(bool nightly, struct offsite_outcome *outcome)
 {
     struct progress *progress = progress_new("copying", "objects", 0);
+    uint64_t asked_ms = loop_now_ms();
     bool is_at_work;
     do {
         interrupt_sleep(POLL_MS);
-        is_at_work = offsite_is_running() || offsite_is_unit_at_work(nightly);
+        is_at_work = offsite_is_running() || is_about_to_copy(nightly, asked_ms);
         offsite_outcome_free(outcome);
         offsite_outcome_load(outcome);
         if (progress && outcome->state == OUTCOME_AWAITED)
@@ -44,7 +58,7 @@ static void await_outcome(bool nightly, struct offsite_outcome *outcome)
     progress_free(progress);
 }
 
-static bool watch_unit(bool nightly)
+static bool watch_job(bool nightly)
 {
     struct offsite_outcome outcome = {0};
     say("Making the first copy. It continues even if you stop this command.\n");
@@ -58,7 +72,9 @@ static bool watch_unit(bool nightly)
     else if (outcome.state != OUTCOME_COMPLETE && interrupt_seen())
         say("The copy continues in the background; see 'larder offsite status'.\n");
     else if (outcome.state != OUTCOME_COMPLETE)
-        output_error("the first copy has left no result; see 'journalctl -t larder-offsite'");
+        output_error("the first copy has left no result; see %s",
+                     offsite_is_supervised() ? "the log of 'larder server', which must be running"
+                                             : "'journalctl -t larder-offsite'");
 
     bool is_complete = outcome.state == OUTCOME_COMPLETE;
     offsite_outcome_free(&outcome);
@@ -79,5 +95,5 @@ bool offsite_make_first_copy(bool nightly)
 
     if (!is_stopped || !is_ready)
         return false;
-    return has_units ? watch_unit(nightly) : copy_here();
+    return has_units || offsite_is_supervised() ? watch_job(nightly) : copy_here();
 }

@@ -12,17 +12,19 @@ struct offsite_options {
 
     /* These are for `setup`. */
     char *name, *keep;
-    bool nightly, take_over;
+    bool nightly, continuous, take_over;
 
     /* These are for `run`. */
-    char *stamp;
+    char *stamp, *supervised;
     bool once;
     unsigned allow_deletions;
 
     /* These are for `restore`, and the first two also for `check`. */
-    char *from, *at, *copy_of;
+    char *from, *at, *copy_of, *to;
     bool overwrite, salvage, dry_run, yes, settings_only, without_settings;
     bool without_tags; /* This is also for `token`. */
+    char *root_password_file;
+    bool without_keys;
 };
 
 int offsite_token_command(const struct offsite_options *options);

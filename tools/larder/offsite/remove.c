@@ -1,4 +1,4 @@
-/* Implements `larder offsite remove`. It changes neither TARGET nor follow's history. */
+/* Implements `larder offsite remove`. It does not change TARGET. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -66,14 +66,16 @@ static bool remove_own_copy(struct offsite_config *config)
     if (!offsite_disable() || !retire_file_by_hand())
         return false;
 
-    /* Delete the configuration, the last outcome, and the file of any pause. */
+    /* Delete the configuration and the last outcome. */
     int lock = offsite_config_lock();
     bool is_deleted = offsite_config_delete(OFFSITE_CONFIG_FILE);
     offsite_config_unlock(lock);
-    if (!is_deleted || !offsite_config_delete(OFFSITE_OUTCOME_FILE) || !offsite_resume())
+    if (!is_deleted || !offsite_config_delete(OFFSITE_OUTCOME_FILE))
         return false;
 
     say("This machine no longer copies the store. The files in TARGET remain.\n");
+    if (config->passphrase.len)
+        say("This machine has forgotten their passphrase, which a restore needs.\n");
     if (config->origin == OFFSITE_BY_HAND)
         return true;
 

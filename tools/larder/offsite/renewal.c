@@ -1,7 +1,6 @@
 /*
- * Renews the token of a copy that runs on a machine of its store. Each step is a child process,
- * because a process can connect with only one CA and one identity. The process that copies thus
- * never has the cluster secret.
+ * Renews the token of a copy that runs on a machine of its store. Only the administrator's client
+ * has the cluster secret, so the copy itself never signs with that.
  */
 #include "tools/larder/offsite/renewal.h"
 
@@ -16,42 +15,8 @@
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/token_command.h"
-#include "tools/larder/terminal/output.h"
-
-/* --- The steps, each of which gets the saved configuration --- */
-
-static bool is_token_failing(struct offsite_config *config)
-{
-    return offsite_try_token(&config->token) != TOKEN_ACCEPTED;
-}
-
-static bool is_key_refused(struct offsite_config *config)
-{
-    return offsite_try_token(&config->token) == TOKEN_KEY_REFUSED;
-}
-
-/* Connects to the store on this machine, and puts its addresses and its CA into the token. Returns
- * NULL unless it is the token's store. */
-static struct client *connect_to_own_store(struct offsite_config *config)
-{
-    char wanted[IDENTITY_SIZE + 1];
-    memcpy(wanted, config->token.store, sizeof wanted);
-
-    struct client *admin = offsite_local_admin_client(buf_text(&config->store_dir));
-    if (admin && token_command_set_addresses(admin, &config->token) &&
-        !strcmp(config->token.store, wanted))
-        return admin;
-    client_free(admin);
-    return NULL;
-}
-
-static bool renew_addresses(struct offsite_config *config)
-{
-    SCOPED_CLIENT *admin = connect_to_own_store(config);
-    if (!admin)
-        return false;
-    return offsite_config_save(config, &config->token);
-}
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output_observer.h"
 
 /* Returns whether the listed access key is enabled, has not expired, and can only read. */
 static bool is_usable_reader(const struct json *listed)
@@ -93,39 +58,57 @@ static bool rotate_reader(struct client *admin, struct offsite_token *token)
     return replace_secret_key(admin, token);
 }
 
-static bool renew_key(struct offsite_config *config)
+/* Saves the store's present addresses and CA, and then a new secret key if that is needed too. */
+static enum renewal renew(struct offsite_config *config)
 {
     struct offsite_token *token = &config->token;
-    SCOPED_CLIENT *admin = connect_to_own_store(config);
-    if (!admin)
-        return false;
+    SCOPED_CLIENT *admin = offsite_own_store_client(config);
+    if (!admin || !offsite_config_save(config, token))
+        return RENEWAL_FAILED;
+
+    enum token_verdict verdict = offsite_try_token(token);
+    if (verdict == TOKEN_ACCEPTED)
+        return RENEWAL_KEY_KEPT;
+    if (verdict != TOKEN_KEY_REFUSED || interrupt_seen())
+        return RENEWAL_FAILED;
 
     /* A token lacks an access key if its store was open to everyone. */
-    bool is_renewed =
+    bool has_new_key =
         *token->access_key ? rotate_reader(admin, token) : token_command_add_reader(admin, token);
-    if (!is_renewed)
-        return false;
-    return offsite_config_save(config, token);
+    if (!has_new_key || !offsite_config_save(config, token))
+        return RENEWAL_FAILED;
+    return RENEWAL_KEY_CHANGED;
 }
 
-/* --- The renewal --- */
-
-static void renew(void)
+/* Loads the configuration under its lock, because another process may have just changed it. */
+static enum renewal renew_under_lock(void)
 {
-    if (!offsite_run_apart(renew_addresses) || !offsite_run_apart(is_key_refused))
-        return;
-    if (offsite_run_apart(renew_key))
-        output_note("The store had refused the copy's access key, so larder has renewed it.");
-}
-
-void offsite_renew_token(void)
-{
-    if (!offsite_run_apart(is_token_failing))
-        return;
+    struct offsite_config config = {0};
+    enum renewal result = RENEWAL_FAILED;
 
     int lock = offsite_config_lock();
-    renew();
+    if (offsite_config_load(&config) && config.origin == OFFSITE_SET_UP && !interrupt_seen())
+        result = renew(&config);
     offsite_config_unlock(lock);
+
+    offsite_config_free(&config);
+    return result;
+}
+
+enum renewal offsite_renew_token(void)
+{
+    struct offsite_config config = {0};
+    enum renewal result = RENEWAL_FAILED;
+
+    output_mute_errors(true);
+    if (offsite_config_load(&config) && config.origin == OFFSITE_SET_UP && !interrupt_seen()) {
+        bool token_works = offsite_try_token(&config.token) == TOKEN_ACCEPTED;
+        result = token_works ? RENEWAL_KEY_KEPT : renew_under_lock();
+    }
+    output_mute_errors(false);
+
+    offsite_config_free(&config);
+    return result;
 }
 
 void offsite_advise_new_tokens(struct buf *out, const struct offsite_copies *copies)

@@ -5,10 +5,15 @@
 struct buf;
 struct offsite_copies;
 
-/* Replaces the saved token if it has stopped working, and its store is the one on this machine.
- * Otherwise it prints nothing, because the next connection explains any failure. The process must
- * have no other threads, and must not have connected to a store. */
-void offsite_renew_token(void);
+enum renewal {
+    RENEWAL_FAILED,     /* The saved token does not work, or this machine has no copy. */
+    RENEWAL_KEY_KEPT,   /* The token works, perhaps with new addresses or a new CA. */
+    RENEWAL_KEY_CHANGED /* The store had refused the token, which now has a new secret key. */
+};
+
+/* Replaces the saved token if it has stopped working, and its store is the one on this machine. It
+ * prints nothing, because the copy's next connection explains any failure. */
+enum renewal offsite_renew_token(void);
 
 /* Appends a paragraph that names the copies of other machines, if there are any, and says how to
  * give them new tokens. */

@@ -1,7 +1,7 @@
 /*
- * Keeps the buckets' settings in one file of TARGET. That file is a JSON array, with an object for
- * each bucket. The member "bucket" is its name, and the others are S3's documents as strings, under
- * the names of their query parameters. A function that returns false has printed why.
+ * Reads the buckets' settings from the store. A list's head has them as a JSON array, with an
+ * object for each bucket. The member "bucket" is its name, and the others are S3's documents as
+ * strings, under the names of their query parameters. A function that fails has printed why.
  */
 #ifndef LARDER_TOOLS_OFFSITE_SAVED_SETTINGS_H
 #define LARDER_TOOLS_OFFSITE_SAVED_SETTINGS_H
@@ -10,24 +10,22 @@
 
 struct client;
 struct json;
-struct offsite_target;
 
-enum saving {
-    SAVE_ADDITIONS, /* Only adds buckets and protections, because the store may have lost some. */
-    SAVE_EXISTING,  /* Keeps the entries of deleted buckets, whose objects TARGET may still have. */
-    SAVE_ALL
-};
+/* Returns the array for the store's buckets, which the caller frees. If a bucket's settings cannot
+ * be read, it gets those in `known`, if any, and *is_complete becomes false. The function fails
+ * while a restore has closed a bucket, because that bucket lacks some objects and settings. */
+struct json *offsite_collect_settings(struct client *client, const struct json *known,
+                                      bool *is_complete) MUST_CHECK;
+/* Returns a new array with the buckets of `present`, and those that only `earlier` has. Either may
+ * be NULL. */
+struct json *offsite_join_settings(const struct json *present,
+                                   const struct json *earlier) MUST_CHECK;
+bool offsite_settings_equal(const struct json *a, const struct json *b) MUST_CHECK;
 
-/* Saves the settings in TARGET, unless they are unchanged. Replaces *known with the
- * array that TARGET then has, or with NULL if that is uncertain. The caller frees it. */
-bool offsite_save_settings(struct client *client, const struct offsite_target *target,
-                           enum saving saving, struct json **known) MUST_CHECK;
 /* Returns true if the array `known` has the bucket's current settings. */
 bool offsite_settings_are_current(struct client *client, const struct json *known,
                                   const char *bucket) MUST_CHECK;
 
-/* Sets *saved to the array, which the caller frees, or to NULL if TARGET has none. */
-bool offsite_load_settings(const char *path, struct json **saved) MUST_CHECK;
 /* Sets *settings to the object that describes a bucket of the store. The caller frees it. */
 bool offsite_fetch_settings(struct client *client, const char *bucket,
                             struct json **settings) MUST_CHECK;

@@ -1,7 +1,4 @@
-/*
- * Controls the copy with the package's units and two files. Each attempt to copy takes the lock,
- * and then checks for a pause. A pause creates its file, and then ends the holder of the lock.
- */
+/* Controls the copy with the package's units, and a lock that each attempt to copy takes. */
 #include "tools/larder/offsite/schedule.h"
 
 #include <ctype.h>
@@ -14,6 +11,7 @@
 
 #include "common/base/loop.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/outcome.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/service.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -28,12 +26,6 @@
 enum { STOP_MS = 60 * 1000, POLL_MS = 50 };
 enum { NIGHTLY_HOUR = 3, HOUR_SECONDS = 60 * 60 }; /* The timer has the same hour. */
 
-static bool exists(const char *name)
-{
-    SCOPED_BUF path = BUF_INIT;
-    return !access(offsite_config_path(name, &path), F_OK);
-}
-
 time_t offsite_next_night(time_t now)
 {
     struct tm day = {0};
@@ -47,6 +39,23 @@ time_t offsite_next_night(time_t now)
     /* If summer time skips that hour, mktime() may choose the hour before it. */
     time_t next = mktime(&night);
     return night.tm_hour < NIGHTLY_HOUR ? next + HOUR_SECONDS : next;
+}
+
+time_t offsite_first_attempt(const struct offsite_outcome *last, bool nightly, time_t now)
+{
+    /* Let a `setup` that has just saved the configuration ask for the first copy. */
+    if (last->state == OUTCOME_NONE)
+        return now + OFFSITE_RETRY_SECONDS;
+
+    /* An outcome from the future means that the clock was wrong. */
+    time_t ended = (time_t)(last->time_ms / 1000);
+    if (!nightly || last->state == OUTCOME_AWAITED || last->is_pending || ended > now)
+        return now;
+
+    /* The restart may have corrected the cause of a failure, such as a missing mount. */
+    if (last->state == OUTCOME_FAILED)
+        return now;
+    return offsite_next_night(ended);
 }
 
 /* --- The lock --- */
@@ -105,22 +114,6 @@ bool offsite_interrupt(void)
     return true;
 }
 
-/* --- Pauses --- */
-
-bool offsite_resume(void)
-{
-    return offsite_config_delete(OFFSITE_PAUSE_FILE);
-}
-
-bool offsite_check_not_paused(void)
-{
-    if (!exists(OFFSITE_PAUSE_FILE))
-        return true;
-    output_error("the copy is paused, because a restore has not finished. If that restore has "
-                 "ended, run it again, or give it up with 'larder offsite resume'");
-    return false;
-}
-
 /* --- The units --- */
 
 static bool systemctl(const char *verb, const char *option, const char *unit, struct buf *output)
@@ -173,6 +166,17 @@ bool offsite_is_timer_stopped(void)
     SCOPED_BUF state = BUF_INIT;
     return systemctl("show", "--property=ActiveState", NIGHTLY_TIMER, &state) &&
            !strstr(buf_text(&state), "=active");
+}
+
+/* A service that waits for its restart is "activating". */
+bool offsite_is_scheduled(void)
+{
+    SCOPED_BUF state = BUF_INIT;
+    if (!offsite_has_units())
+        return false;
+
+    (void)systemctl("show", "--property=ActiveState", CONTINUOUS_UNIT, &state);
+    return strstr(buf_text(&state), "=activ") || !offsite_is_timer_stopped();
 }
 
 bool offsite_disable(void)

@@ -1,5 +1,5 @@
 /*
- * Starts, stops and pauses this machine's copy. A function that returns false has printed why,
+ * Starts and stops this machine's copy. A function that returns false has printed why,
  * except for those that only answer a question.
  */
 #ifndef LARDER_TOOLS_OFFSITE_SCHEDULE_H
@@ -10,15 +10,15 @@
 
 #include "common/base/attr.h"
 
-/* No copy begins while this file exists. A restore creates it, and offsite_resume() deletes it. */
-#define OFFSITE_PAUSE_FILE "offsite.paused"
+struct offsite_outcome;
+
+/* The pauses after a failure, which are the same as in the package's units. */
+enum { OFFSITE_RETRY_SECONDS = 10, OFFSITE_NIGHTLY_RETRY_SECONDS = 15 * 60 };
 
 /* Returns when the local clock next reaches 03:00. */
 time_t offsite_next_night(time_t now);
-
-bool offsite_resume(void) MUST_CHECK;
-/* Prints why and returns false if the copy is paused. */
-bool offsite_check_not_paused(void) MUST_CHECK;
+/* Returns when a job that starts now should make its first attempt, given the last outcome. */
+time_t offsite_first_attempt(const struct offsite_outcome *last, bool nightly, time_t now);
 
 /* Makes this process the only one that copies, until it exits. With `is_optional`, a lock file that
  * cannot be created is no failure. */
@@ -34,6 +34,8 @@ bool offsite_enable(bool nightly) MUST_CHECK;
 /* Returns whether the service of that schedule is running, or about to start. */
 bool offsite_is_unit_at_work(bool nightly) MUST_CHECK;
 bool offsite_is_timer_stopped(void) MUST_CHECK;
+/* Returns whether a unit would begin another copy, even if none is running now. */
+bool offsite_is_scheduled(void) MUST_CHECK;
 /* Disables any units, and ends a copy that is in progress. */
 bool offsite_disable(void) MUST_CHECK;
 

@@ -2,19 +2,18 @@
  * Implements `larder offsite setup`. It checks TARGET, writes the marker, saves the configuration,
  * and starts the first copy. After an interruption, each step can be repeated.
  */
-#include <errno.h>
-#include <sys/xattr.h>
-
 #include "common/base/loop.h"
 #include "tools/larder/api/offsite_reports.h"
-#include "tools/larder/follow/follow_history.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/copy/copy.h"
 #include "tools/larder/offsite/first_copy.h"
-#include "tools/larder/offsite/nights/nights.h"
+#include "tools/larder/offsite/mirror/old_nights.h"
 #include "tools/larder/offsite/options.h"
-#include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/passphrase.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/target_checks.h"
+#include "tools/larder/offsite/target_files.h"
+#include "tools/larder/offsite/target_rules.h"
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -24,15 +23,29 @@ struct setup {
     struct offsite_config config; /* Its origin and its token remain those of any earlier setup. */
     struct offsite_store store;
     struct offsite_target target;
+    struct copy copy;      /* It is open only if TARGET already has larder's folder. */
     uint64_t keep_seconds; /* The value of --keep, if that was given. */
 };
 
 /* --- Checks --- */
 
-/*
- * Checks that any copy that this machine already has is one of the whole store, goes to the same
- * TARGET, and is not paused.
- */
+/* Checks that a repeated setup keeps the passphrase. Otherwise, a second disk could get another
+ * one, and the job could then no longer open the first disk. */
+static bool check_same_passphrase(const struct offsite_config *config, const char *location)
+{
+    if (config->origin != OFFSITE_SET_UP ||
+        !strcmp(passphrase_for(location), buf_text(&config->passphrase)))
+        return true;
+
+    output_error("this machine's copy %s. Omit --passphrase-file to continue it. For a new copy "
+                 "with this passphrase, run 'larder offsite remove', and choose an empty TARGET",
+                 config->passphrase.len ? "has another passphrase, which cannot be changed"
+                                        : "is not encrypted, and cannot be encrypted afterwards");
+    return false;
+}
+
+/* Checks that any copy that this machine already has is one of the whole store, and goes to the
+ * same TARGET. */
 static bool check_earlier_copy(const struct setup *setup)
 {
     const struct offsite_config *config = &setup->config;
@@ -60,37 +73,82 @@ static bool check_earlier_copy(const struct setup *setup)
             "Run 'larder offsite remove', and choose an empty TARGET");
         return false;
     }
-    return offsite_check_not_paused();
+    return check_same_passphrase(config, wanted.data);
+}
+
+static bool examine_target(struct setup *setup)
+{
+    if (!offsite_target_open(&setup->target, setup->options->argument))
+        return false;
+    if (setup->target.has_reserved && !copy_open(&setup->copy, &setup->target))
+        return false;
+
+    const struct target_check check = {.target = &setup->target,
+                                       .store = &setup->store,
+                                       .has_lists = setup->copy.catalog.count > 0,
+                                       .is_set_up = setup->config.origin == OFFSITE_SET_UP,
+                                       .takes_over = setup->options->take_over};
+    return offsite_check_target(&check);
 }
 
 /* --- Changes --- */
 
-/* Writes the marker, unless it is right already. If it named another store, follow's history is
- * marked as doubtful, because that proves nothing about the files that are there now. */
+static bool choose_job_id(struct offsite_config *config)
+{
+    if (*config->job || !durable_new_identity(config->job))
+        return true;
+    output_error("cannot generate an ID for the job: the kernel provides no random bytes");
+    return false;
+}
+
+/* Makes TARGET a copy of this store, to which only this job may write. If TARGET is such a copy
+ * already, the job keeps the marker up to date. */
 static bool claim_target(struct setup *setup)
 {
     const struct offsite_token *token = &setup->store.token;
     struct offsite_target *target = &setup->target;
+    bool is_of_store = !strcmp(target->store, token->store);
+    bool replaces_job = !target_rules_admit(target->job, setup->config.job);
+    if (is_of_store && !replaces_job)
+        return true;
 
-    if (*target->store && strcmp(target->store, token->store) != 0) {
-        struct follow_history history = {0};
-        SCOPED_BUF prefix = BUF_INIT;
-        buf_addc(&prefix, '/');
-        bool is_open = follow_history_open(&history, token->masters.data, &prefix,
-                                           target->path.data, target->id);
-        if (is_open)
-            follow_history_doubt(&history);
-        follow_history_close(&history);
-        if (!is_open)
-            return false;
-    }
-    return offsite_target_mark(target, token->store, *token->access_key != '\0');
+    if (!offsite_target_create(target))
+        return false;
+
+    bool is_made_by_hand = !*target->store && !setup->copy.catalog.count && target->entries.len;
+    target->is_mirror |= is_made_by_hand;
+    memcpy(target->job, setup->config.job, sizeof target->job);
+    bool needs_keys = *token->access_key || (is_of_store && target->needs_keys);
+    if (!offsite_target_mark(target, token->store, needs_keys))
+        return false;
+
+    if (is_of_store)
+        say("This job replaces an earlier job, which can no longer write to TARGET. If that job "
+            "still\n"
+            "exists, run 'larder offsite remove' on its machine. If you rotate disks, repeat this\n"
+            "command with each disk.\n");
+    return true;
 }
 
-static bool lacks_attributes(const char *base)
+/* Sets *seconds to the default period, which covers the nights of a mirror and of the catalog. */
+static bool find_default_keep(const struct setup *setup, uint64_t *seconds)
 {
-    return offsite_path_is_local(base) && getxattr(base, "user.larder", NULL, 0) < 0 &&
-           errno == ENOTSUP;
+    struct nights old_nights = {0};
+    bool is_listed = nights_list(&setup->target, &old_nights);
+    *seconds = keep_default(&old_nights, loop_wall_ms());
+    nights_free(&old_nights);
+
+    const struct catalog *catalog = &setup->copy.catalog;
+    for (size_t i = 0; i < catalog->count; i++) {
+        if (!catalog_is_night(&catalog->entries[i]))
+            continue;
+        struct night night = night_of(catalog->entries[i].time_ms, true);
+        uint64_t covering =
+            keep_default(&(struct nights){.items = &night, .count = 1}, loop_wall_ms());
+        if (covering > *seconds)
+            *seconds = covering;
+    }
+    return is_listed;
 }
 
 /* Decides how long nights are kept. Only --keep changes that for a copy that is already set up,
@@ -98,26 +156,41 @@ static bool lacks_attributes(const char *base)
 static bool choose_keep(struct setup *setup)
 {
     struct offsite_config *config = &setup->config;
-    bool can_keep = nights_are_possible(&setup->target);
-
-    if (setup->options->keep) {
+    if (setup->options->keep)
         config->keep_seconds = setup->keep_seconds;
-    } else if (config->origin != OFFSITE_SET_UP && can_keep) {
-        struct nights nights = {0};
-        bool is_listed = nights_list(&setup->target, &nights);
-        config->keep_seconds = keep_default(&nights, loop_wall_ms());
-        nights_free(&nights);
-        return is_listed;
-    }
+    else if (config->origin != OFFSITE_SET_UP)
+        return find_default_keep(setup, &config->keep_seconds);
+    return true;
+}
 
-    if (can_keep || !config->keep_seconds)
-        return true;
-    output_error("TARGET cannot keep nights, because that needs a disk of this machine with hard "
-                 "links. %s, and use --keep 0",
-                 offsite_path_is_local(setup->target.base.data)
-                     ? "Format the disk with ext4, or do without earlier states"
-                     : "Turn on versioning in TARGET instead");
-    return false;
+/* Names a new copy after its host. If the store has that name already, this adds a number, because
+ * a healthy copy would hide the failures of another with the same name. */
+static void choose_default_name(struct setup *setup)
+{
+    char host[NETWORK_HOST_SIZE];
+    network_host_name(host);
+    const char *plain = offsite_name_is_valid(host) ? host : "offsite";
+    struct buf *name = &setup->config.name;
+    buf_adds(name, plain);
+    if (setup->options->take_over)
+        return;
+
+    struct offsite_copies copies;
+    SCOPED_BUF why = BUF_INIT;
+    if (offsite_list(setup->store.client, &copies, &why)) {
+        output_error("another copy may have the name '%s' too: %s", plain, buf_text(&why));
+        return;
+    }
+    if (!offsite_copies_find(&copies, plain))
+        return;
+
+    for (unsigned number = 2; offsite_copies_find(&copies, buf_text(name)); number++) {
+        buf_clear(name);
+        buf_addf(name, "%.*s-%u", OFFSITE_NAME_MAX - (int)strlen("-99"), plain, number);
+    }
+    say("The store already expects a copy '%s', so this copy gets another name.\n"
+        "If that copy no longer exists, run 'larder offsite remove %s' in the store.\n",
+        plain, plain);
 }
 
 /* Chooses the copy's name, and makes the store expect the copy. A failure is only printed, because
@@ -133,12 +206,10 @@ static void announce(struct setup *setup)
         buf_clear(&why);
     }
 
-    char host[NETWORK_HOST_SIZE];
-    network_host_name(host);
-    if (!wanted)
-        wanted = offsite_name_is_valid(host) ? host : "offsite";
-    if (!config->name.len)
+    if (!config->name.len && wanted)
         buf_adds(&config->name, wanted);
+    else if (!config->name.len)
+        choose_default_name(setup);
 
     if (offsite_register(setup->store.client, buf_text(&config->name),
                          config->nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS, &why))
@@ -149,9 +220,14 @@ static bool save(struct setup *setup)
 {
     struct offsite_config *config = &setup->config;
     const struct offsite_token *old = &config->token, *token = &setup->store.token;
-    config->nightly = setup->options->nightly;
+    const char *location = setup->target.location.data;
+    if (setup->options->nightly || setup->options->continuous)
+        config->nightly = setup->options->nightly;
+
     buf_clear(&config->target);
-    buf_adds(&config->target, setup->target.path.data);
+    buf_adds(&config->target, location);
+    buf_clear(&config->passphrase);
+    buf_adds(&config->passphrase, passphrase_for(location));
     announce(setup);
 
     int lock = offsite_config_lock();
@@ -175,14 +251,6 @@ static bool save(struct setup *setup)
 
 static void explain(const struct setup *setup)
 {
-    static const char *const versions[] = {
-        [OFFSITE_VERSIONS_KEPT] = "TARGET keeps old versions, so you can restore an earlier state.",
-        [OFFSITE_VERSIONS_NONE] = "TARGET keeps no old versions, so a deletion or an overwrite "
-                                  "reaches the copy for good.",
-        [OFFSITE_VERSIONS_UNKNOWN] =
-            "larder cannot tell whether TARGET keeps old versions. If it "
-            "does not, a deletion or an\noverwrite reaches the copy for good."};
-
     const struct offsite_config *config = &setup->config;
     say("The copy '%s' is set up to run %s.\n", buf_text(&config->name),
         config->nightly ? "every night at 03:00" : "continuously");
@@ -190,38 +258,43 @@ static void explain(const struct setup *setup)
         progress_print("TARGET keeps each night for # day~, so you can restore an earlier state.",
                        (const uint64_t[]){config->keep_seconds / KEEP_DAY_SECONDS});
     else
-        say("%s\n", versions[offsite_target_versions(&setup->target)]);
-    say("It has the current objects and the buckets' settings, but no old versions, tags or "
-        "locks.\n"
-        "It has no access keys either. Save those in the store with 'larder key export FILE'.\n");
+        say("TARGET keeps only the last two nights, so notice any damage before they expire.\n");
+    say("The copy has all objects with their old versions, tags and locks, and the settings.\n"
+        "'larder offsite status' shows whether it has the access keys too.\n");
 
-    if (lacks_attributes(setup->target.base.data))
-        say("TARGET's file system has no extended attributes, so the copy lacks the objects'\n"
-            "Content-Type and user metadata, and cannot hold encrypted objects.\n");
-    if (!offsite_path_is_local(setup->target.path.data))
-        say("A restore needs rclone's configuration, so keep that in a safe place too.\n");
+    if (config->passphrase.len)
+        say("TARGET is encrypted. A restore is impossible without the passphrase, so keep that in "
+            "a\n"
+            "safe place away from this machine.\n");
+    if (!offsite_path_is_local(config->target.data))
+        say("A restore needs rclone's configuration, so keep that in a safe place.\n");
+    offsite_warn_of_shared_disk(&setup->target);
+}
+
+/* After a failure, names the access key of a piped token, which nothing else would remove. */
+static void advise_revocation(const struct setup *setup)
+{
+    const struct offsite_token *token = &setup->store.token;
+    bool is_piped = token->masters.len && *token->access_key && !setup->store.owns_key;
+    if (is_piped && strcmp(token->access_key, setup->config.token.access_key) != 0)
+        say("The token's access key is still valid. Unless you will use this token again, "
+            "revoke it with\n'larder key remove %s' in the store.\n",
+            token->access_key);
 }
 
 static bool configure(struct setup *setup)
 {
-    if (!offsite_config_load(&setup->config) || !check_earlier_copy(setup))
+    /* The token comes first, so that any later failure can name its access key. */
+    if (!offsite_config_load(&setup->config) ||
+        !offsite_store_get_token(&setup->store, setup->options, false))
+        return false;
+    if (!check_earlier_copy(setup))
         return false;
     offsite_config_note_environment(&setup->config);
 
-    if (!offsite_store_get_token(&setup->store, setup->options, false) ||
-        !offsite_store_connect(&setup->store))
+    if (!choose_job_id(&setup->config) || !offsite_store_connect(&setup->store))
         return false;
-    if (!offsite_target_open(&setup->target, setup->options->argument))
-        return false;
-
-    const struct target_check check = {.target = &setup->target,
-                                       .store = &setup->store,
-                                       .is_set_up = setup->config.origin == OFFSITE_SET_UP,
-                                       .takes_over = setup->options->take_over};
-    if (!offsite_check_target(&check))
-        return false;
-
-    if (!claim_target(setup) || !offsite_check_case(&setup->target.path))
+    if (!examine_target(setup) || !claim_target(setup))
         return false;
     if (!choose_keep(setup) || !save(setup))
         return false;
@@ -236,20 +309,30 @@ int offsite_setup(const struct offsite_options *options)
         return EXIT_TROUBLE;
     }
 
+    if (options->nightly && options->continuous) {
+        output_error("--nightly and --continuous contradict each other; use only one");
+        return EXIT_TROUBLE;
+    }
+
     struct setup setup = {.options = options};
     const char *why = options->keep ? keep_parse(options->keep, &setup.keep_seconds) : NULL;
     if (why) {
-        output_error("--keep: '%s' %s. Give the days, as in 90d, or 0 to add no nights",
+        output_error("--keep: '%s' %s. Give the days, as in 90d, or 0 for only two nights",
                      options->keep, why);
         return EXIT_TROUBLE;
     }
 
     bool is_configured = configure(&setup);
+    if (!is_configured)
+        advise_revocation(&setup);
+
+    bool is_nightly = setup.config.nightly;
+    copy_close(&setup.copy);
     offsite_target_free(&setup.target);
     offsite_store_close(&setup.store);
     offsite_config_free(&setup.config);
 
     if (!is_configured)
         return EXIT_FAILED;
-    return offsite_make_first_copy(options->nightly) ? EXIT_OK : EXIT_FAILED;
+    return offsite_make_first_copy(is_nightly) ? EXIT_OK : EXIT_FAILED;
 }

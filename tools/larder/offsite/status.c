@@ -1,18 +1,22 @@
 /* Implements `larder offsite status`, which checks this machine's copy, and lists the store's. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/offsite_reports.h"
+#include "tools/larder/follow/rclone_trust.h"
 #include "tools/larder/offsite/config.h"
-#include "tools/larder/offsite/list/findings.h"
-#include "tools/larder/offsite/nights/nights.h"
+#include "tools/larder/offsite/copy/night_rules.h"
+#include "tools/larder/offsite/folder.h"
+#include "tools/larder/offsite/job/findings.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/outcome.h"
-#include "tools/larder/offsite/renewal.h"
 #include "tools/larder/offsite/schedule.h"
+#include "tools/larder/offsite/status_nights.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 /* Lists the copies, and returns whether the named copy is up to date. If `name` is NULL, there must
@@ -68,9 +72,10 @@ static bool check_schedule(bool nightly, bool is_running)
 {
     bool has_units = offsite_has_units();
     if (!nightly && !is_running && !(has_units && offsite_is_unit_at_work(false))) {
+        const char *command = offsite_is_supervised() ? "larder server" : "larder offsite run";
         output_error("the continuous copy is not at work. Either '%s' is stopped, or it is waiting "
                      "to retry after an error",
-                     has_units ? "larder-offsite.service" : "larder offsite run");
+                     has_units ? "larder-offsite.service" : command);
         return false;
     }
 
@@ -81,50 +86,25 @@ static bool check_schedule(bool nightly, bool is_running)
     return true;
 }
 
-static bool list_nights(const struct offsite_config *config, const struct offsite_target *target)
-{
-    struct nights nights = {0};
-    bool is_listed = nights_list(target, &nights);
-
-    if (config->keep_seconds)
-        progress_print("TARGET keeps each night for # day~.",
-                       (const uint64_t[]){config->keep_seconds / KEEP_DAY_SECONDS});
-    else if (nights_are_possible(target))
-        say("The copy adds no nights, so a deletion or an overwrite reaches it for good. To keep\n"
-            "earlier states, run: larder offsite setup TARGET%s --keep 30d\n",
-            config->nightly ? " --nightly" : "");
-
-    if (nights.count)
-        say("To restore one of these nights, run 'larder offsite restore [PATH] --at TIME':\n");
-    for (size_t i = 0; i < nights.count; i++) {
-        struct night shown = night_of(nights.items[i].time_ms, true);
-        say("  %s%s\n", shown.name, nights.items[i].is_complete ? "" : "  incomplete");
-    }
-    nights_free(&nights);
-    return is_listed;
-}
-
 static bool check_findings(const struct offsite_target *target)
 {
-    SCOPED_BUF names = BUF_INIT;
-    findings_load(target, &names);
-    if (names.len)
-        output_error("a check has found corrupt files in the copy, such as /%.*s. The job repairs "
-                     "them within a day, if the store still has the objects",
-                     (int)strcspn(names.data, "\n"), names.data);
-    return !names.len;
+    SCOPED_BUF tags = BUF_INIT;
+    findings_read(target, &tags);
+    if (tags.len)
+        output_error("a check has found corrupt files in the copy. The next night repairs them, if "
+                     "the store still has the objects");
+    return !tags.len;
 }
 
 static bool check_target(const struct offsite_config *config, const char *store)
 {
-    if (!offsite_target_check_marker(buf_text(&config->target), store))
-        return false;
-
     struct offsite_target target = {0};
-    bool is_well = offsite_target_open(&target, buf_text(&config->target));
+    bool is_well = offsite_target_open(&target, buf_text(&config->target)) &&
+                   offsite_target_check_store(&target, store);
     if (is_well) {
-        is_well = list_nights(config, &target);
+        is_well = offsite_show_nights(&target, config->keep_seconds);
         is_well &= check_findings(&target);
+        is_well &= offsite_target_admit_job(&target, config->job);
     }
     offsite_target_free(&target);
     return is_well;
@@ -146,19 +126,30 @@ static bool check_own_copy(struct offsite_config *config)
     say("Name:     %s\nStore:    %s\nTarget:   %.*s\nSchedule: %s, %s\n", buf_text(&config->name),
         buf_text(&config->token.masters), (int)shown, target,
         config->nightly ? "nightly" : "continuous", is_running ? "copying" : "not copying now");
+    if (*config->token.access_key)
+        say("Token:    access key %s\n", config->token.access_key);
     if (offsite_has_units())
         say("Log:      journalctl -t larder-offsite\n");
+    else if (offsite_is_supervised())
+        say("Log:      the lines with [offsite] in the log of 'larder server'\n");
 
     bool is_well = check_last_attempt(&outcome, is_running);
     offsite_outcome_free(&outcome);
+    if (!is_well && config->nightly && !is_running)
+        say("When you have corrected the cause, try again with 'larder offsite run --once'.\n");
+
     is_well &= check_schedule(config->nightly, is_running);
-    is_well &= offsite_check_not_paused();
 
     struct offsite_store store = {0};
-    if (offsite_store_connect_saved(&store, &config->token))
+    if (offsite_store_connect_saved(&store, &config->token)) {
         is_well &= list_copies(store.client, buf_text(&config->name));
-    else
+    } else {
+        output_note("If the store is on this machine, the job's next attempt renews an outdated "
+                    "token. For a\n"
+                    "nightly copy, try 'larder offsite run --once' first.");
         is_well = false;
+        (void)!rclone_trust_extend(local_config_ca());
+    }
     is_well &= check_target(config, store.token.store);
 
     offsite_store_close(&store);
@@ -171,8 +162,6 @@ static bool check_own_copy(struct offsite_config *config)
  */
 static bool check(struct offsite_config *config, bool names_store)
 {
-    if (!names_store)
-        offsite_renew_token();
     if (!names_store && !offsite_config_load(config))
         return false;
     if (config->origin == OFFSITE_SET_UP)
@@ -192,7 +181,10 @@ static bool check(struct offsite_config *config, bool names_store)
 int offsite_status(const struct offsite_options *options)
 {
     struct offsite_config config = {0};
-    bool is_well = check(&config, options->local);
+
+    /* The copy that `larder server` runs belongs to the store that --store names. */
+    bool names_servers_store = !getenv("LARDER_MASTER") && offsite_is_supervised();
+    bool is_well = check(&config, options->local && !names_servers_store);
     offsite_config_free(&config);
     return is_well ? EXIT_OK : EXIT_FAILED;
 }

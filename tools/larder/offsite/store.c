@@ -1,28 +1,18 @@
-/*
- * Obtains a token, and connects to its store. Whatever needs an administrator's permissions runs in
- * a child process, so that the token's store never sees another signature than the token's.
- */
+/* Obtains a token, and connects to a store with the token or as an administrator. */
 #include "tools/larder/offsite/store.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
-#include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/protocol/routes.h"
-#include "tools/larder/api/client.h"
 #include "tools/larder/follow/rclone_trust.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/store_endpoint.h"
+#include "tools/larder/offsite/token_command.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/service.h"
 #include "tools/larder/terminal/access_key.h"
@@ -33,9 +23,7 @@
 #include "tools/larder/terminal/proxy.h"
 #include "tools/larder/terminal/running_store.h"
 
-#define REMOTE_SETTING "RCLONE_CONFIG_LARDERSTORE_"
-
-enum { SILENT_WAIT_MS = 10 * 1000, MEMORY_PATH_SIZE = 64 };
+enum { SILENT_WAIT_MS = 10 * 1000 };
 
 /* Returns the value of an environment variable, or NULL if it is unset or empty. */
 static const char *variable(const char *name)
@@ -58,64 +46,58 @@ static bool find_local_store(void)
     return dir ? local_config_load_store(dir) : true;
 }
 
-static struct client *connect_as_admin(const char *masters)
-{
-    if (!arguments_connect(masters, NULL, NULL))
-        return NULL;
-    return client_new(masters);
-}
-
 struct client *offsite_admin_client(void)
 {
     if (!variable("LARDER_MASTER") && !find_local_store())
         return NULL;
-    return connect_as_admin(arguments_master(NULL));
+
+    const char *masters = arguments_master(NULL);
+    return arguments_connect(masters, NULL, NULL) ? client_new(masters) : NULL;
 }
 
-struct client *offsite_local_admin_client(const char *dir)
+/* Chooses the local store's cluster secret or, if that cannot be read, the user's access key. */
+static bool choose_admin(struct client_credentials *credentials)
 {
-    /* The shell's variables may be meant for another store. */
-    (void)unsetenv("LARDER_TLS_CA");
-    (void)unsetenv("LARDER_SECRET_FILE");
+    const char *secret_file = local_config_secret();
+    if (secret_file && !access(secret_file, R_OK)) {
+        credentials->secret_file = secret_file;
+        return true;
+    }
 
+    if (!access_key_setup(variable("LARDER_CREDENTIALS")))
+        return false;
+    credentials->access_key = access_key_name();
+    credentials->secret_key = access_key_secret();
+    return true;
+}
+
+struct client *offsite_own_store_client(struct offsite_config *config)
+{
+    struct offsite_token *token = &config->token;
+    const char *dir = buf_text(&config->store_dir);
+
+    /* The search discards what an earlier call has loaded, which may be outdated. */
+    local_config_discover();
     bool is_loaded = *dir ? local_config_load_store(dir) : false;
     if (!is_loaded)
         is_loaded = find_local_store();
-    return is_loaded && local_config_master() ? connect_as_admin(local_config_master()) : NULL;
-}
+    if (!is_loaded || !local_config_master() || !proxy_setup(NULL))
+        return NULL;
 
-static bool run_silently(bool (*step)(struct offsite_config *config))
-{
-    int nowhere = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    if (nowhere < 0)
-        return false;
-    (void)dup2(nowhere, STDERR_FILENO);
-    (void)close(nowhere);
+    if (!token_command_set_ca(token, local_config_master(), local_config_ca()))
+        return NULL;
+    struct client_credentials credentials = {.ca = buf_text(&token->ca)};
+    if (!choose_admin(&credentials))
+        return NULL;
 
-    struct offsite_config config = {0};
-    bool is_set_up = offsite_config_load(&config) && config.origin == OFFSITE_SET_UP;
-    bool result = is_set_up ? step(&config) : false;
-    offsite_config_free(&config);
-    return result;
-}
-
-bool offsite_run_apart(bool (*step)(struct offsite_config *config))
-{
-    if (interrupt_seen())
-        return false;
-
-    (void)!output_flush();
-    (void)signal(SIGCHLD, SIG_DFL);
-    pid_t child = fork();
-    if (child == 0) {
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-        _exit(run_silently(step) ? EXIT_SUCCESS : EXIT_FAILURE);
+    char id[IDENTITY_SIZE + 1];
+    struct client *admin = client_new_as(local_config_master(), &credentials);
+    if (!admin || !offsite_fetch_store_id(admin, id) || strcmp(id, token->store) != 0) {
+        client_free(admin);
+        return NULL;
     }
-
-    int status = -1;
-    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-        (void)kill(child, SIGTERM);
-    return status == 0;
+    token_command_set_masters(token, admin);
+    return admin;
 }
 
 static bool run_larder(const char *const *words, struct buf *output)
@@ -187,65 +169,36 @@ bool offsite_store_get_token(struct offsite_store *store, const struct offsite_o
 
 /* --- Connecting --- */
 
-/* Puts the text into a file in memory, which this process and its children can open at `path`. */
-static bool share(const struct buf *text, char path[MEMORY_PATH_SIZE])
+struct client_credentials offsite_token_credentials(const struct offsite_token *token)
 {
-    int file = memfd_create("larder", 0);
-    (void)snprintf(path, MEMORY_PATH_SIZE, "/proc/self/fd/%d", file);
-    if (file >= 0 && buf_ok(text) && !durable_write_all(file, buf_text(text), text->len))
-        return true;
-    output_error("cannot create a temporary file: %s", strerror(errno));
-    return false;
-}
-
-static bool set_up_client(const struct offsite_token *token)
-{
-    char path[MEMORY_PATH_SIZE], why[HTTP_TLS_WHY_SIZE];
-    arguments_scheme(buf_text(&token->masters));
-    if (token->ca.len && !share(&token->ca, path))
-        return false;
-    if (token->ca.len && !http_tls_setup(&(struct http_tls_files){.ca = path}, why)) {
-        output_error("cannot use the token's CA certificate: %s", why);
-        return false;
-    }
-
-    if (!*token->access_key)
-        return true;
-
-    SCOPED_BUF line = BUF_INIT;
-    buf_addf(&line, "%s %s\n", token->access_key, token->secret_key);
-    if (!share(&line, path))
-        return false;
-    return access_key_setup(path);
-}
-
-/* Defines OFFSITE_REMOTE in the environment, which every later rclone inherits. */
-static bool define_remote(const struct offsite_store *store)
-{
-    const char *settings[][2] = {
-        {REMOTE_SETTING "TYPE", "s3"},
-        {REMOTE_SETTING "PROVIDER", "Other"},
-        {REMOTE_SETTING "ENDPOINT", store->s3.url},
-        {REMOTE_SETTING "ACCESS_KEY_ID", store->s3.access_key},
-        {REMOTE_SETTING "SECRET_ACCESS_KEY", store->s3.secret_key},
-    };
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
-        if (settings[i][1] && setenv(settings[i][0], settings[i][1], 1)) {
-            output_error("out of memory");
-            return false;
-        }
-    }
-
-    /* Trust the store on this machine too, because it may be TARGET. */
-    local_config_discover();
-    return rclone_trust_extend(local_config_ca());
+    return (struct client_credentials){.access_key = token->access_key,
+                                       .secret_key = token->secret_key,
+                                       .ca = buf_text(&token->ca)};
 }
 
 struct client *offsite_token_client(const struct offsite_token *token)
 {
-    if (!proxy_setup(NULL) || !set_up_client(token))
+    const char *masters = buf_text(&token->masters);
+    if (!proxy_setup(NULL))
         return NULL;
-    return client_new(buf_text(&token->masters));
+
+    /* Read the system's CAs again, because they may change while a job runs. */
+    if (!token->ca.len && strstr(masters, "https://"))
+        (void)!http_tls_load_system_cas();
+
+    const struct client_credentials credentials = offsite_token_credentials(token);
+    return client_new_as(masters, &credentials);
+}
+
+/* Makes the process trust the client's CAs. S3 requests and rclone add those to the system's, which
+ * a proxy in front of the S3 endpoint may need. */
+static bool trust_for_s3(const struct client *client)
+{
+    char why[HTTP_TLS_WHY_SIZE];
+    if (http_tls_setup(&(struct http_tls_files){.ca = client_ca_file(client)}, why))
+        return true;
+    output_error("cannot use the token's CA certificate: %s", why);
+    return false;
 }
 
 static bool was_refused(const struct client *client)
@@ -281,8 +234,11 @@ bool offsite_store_connect(struct offsite_store *store)
         store->s3.secret_key = token->secret_key;
     }
     store->client = offsite_token_client(token);
-    if (store->client && offsite_store_choose_endpoint(store))
-        return define_remote(store);
+    if (store->client && trust_for_s3(store->client) && offsite_store_choose_endpoint(store)) {
+        /* Trust the store on this machine too, because it may be TARGET. */
+        local_config_discover();
+        return rclone_trust_extend(local_config_ca());
+    }
 
     if (interrupt_seen())
         return false;

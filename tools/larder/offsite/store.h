@@ -1,15 +1,13 @@
 /*
- * Connects this process, and every rclone that it starts, to the store that a token names. Call
+ * Connects this process to the store that a token names. Call
  * these functions while there are no other threads. If they return false, they have printed why.
  */
 #ifndef LARDER_TOOLS_OFFSITE_STORE_H
 #define LARDER_TOOLS_OFFSITE_STORE_H
 
+#include "tools/larder/api/client.h"
 #include "tools/larder/import/remote.h"
 #include "tools/larder/offsite/token.h"
-
-/* rclone's path of the store, after offsite_store_connect(). BUCKET/KEY may follow. */
-#define OFFSITE_REMOTE "larderstore:"
 
 struct offsite_config;
 struct offsite_options;
@@ -18,7 +16,7 @@ struct offsite_options;
 struct offsite_store {
     struct offsite_token token;
     bool owns_key; /* This command has created the access key, and closing the store removes it. */
-    struct client *client; /* It signs with the token's access key, as does every other client. */
+    struct client *client; /* It signs with the token's access key. */
     struct endpoint s3;    /* The S3 endpoint of a machine that is up, for remote_open(). */
 };
 
@@ -26,7 +24,8 @@ struct offsite_store {
  * from the store on this machine. It refuses a token whose `restores` differs. */
 bool offsite_store_get_token(struct offsite_store *store, const struct offsite_options *options,
                              bool restores) MUST_CHECK;
-/* Finds a machine that is up, and checks that it belongs to the token's store. rclone then also
+/* Finds a machine that is up, and checks that it belongs to the token's store. S3 requests and
+ * rclone then trust the token's CA, so a process connects to one such store at a time. rclone also
  * trusts the CA of the store on this machine, which may hold TARGET. */
 bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
 /* Moves the token into the store, and connects. */
@@ -34,21 +33,21 @@ bool offsite_store_connect_saved(struct offsite_store *store,
                                  struct offsite_token *token) MUST_CHECK;
 void offsite_store_close(struct offsite_store *store);
 
+/* The result points into the token. */
+struct client_credentials offsite_token_credentials(const struct offsite_token *token);
 /* Connects only to the token's masters. Returns NULL after an error. */
 struct client *offsite_token_client(const struct offsite_token *token) MUST_CHECK;
 enum token_verdict { TOKEN_ACCEPTED, TOKEN_KEY_REFUSED, TOKEN_FAILED };
 enum token_verdict offsite_try_token(const struct offsite_token *token) MUST_CHECK;
-
-/* Calls `step` with the saved configuration in a child process, which may connect to a store, and
- * prints no errors. Returns its result, or false if this machine has no copy. */
-bool offsite_run_apart(bool (*step)(struct offsite_config *config)) MUST_CHECK;
 
 /* Removes an access key from the store on this machine. A failure is only printed. */
 void offsite_remove_local_key(const char *name);
 
 /* Connects as an administrator instead, like `larder key`. Returns NULL after an error. */
 struct client *offsite_admin_client(void) MUST_CHECK;
-/* Does that only for a store on this machine, preferably the one in `dir`, which may be "". */
-struct client *offsite_local_admin_client(const char *dir) MUST_CHECK;
+/* Connects as an administrator to the store on this machine, and puts its present addresses and CA
+ * into the configuration's token. Returns NULL unless it is the token's store. It ignores the
+ * variables that name a master, a CA or a cluster secret, which may be meant for another store. */
+struct client *offsite_own_store_client(struct offsite_config *config) MUST_CHECK;
 
 #endif

@@ -10,8 +10,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/output.h"
 
-/* Any prefix has the lineage. A bucket policy can deny listing "/", as it does during a restore. */
-#define LINEAGE_PATH "/%40larder/?list&limit=1&lineage"
+#define LINEAGE_PATH OFFSITE_LINEAGE_PREFIX "?list&limit=1&lineage"
 
 /* Tries each master, because a master that is cut off from the others responds with 503. */
 bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1])
@@ -32,7 +31,8 @@ bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1])
     const struct json *shard = json_item(json_member(json, "lineage"), 0);
     if (json_copy_text(shard, "store", id, IDENTITY_SIZE + 1) && *id)
         return true;
-    output_error("the store does not report its ID. Upgrade all of its masters");
+    output_error("could not identify the store: %s sent an invalid response",
+                 client_responder(client));
     return false;
 }
 
@@ -68,8 +68,9 @@ static bool find_endpoints(struct offsite_store *store, struct endpoints *found)
     wire_memory_free(&account.memory);
 
     if (!has_endpoint)
-        output_error("%s has no S3 endpoint, which rclone needs. Start that master with --s3 PORT",
-                     client_responder(store->client));
+        output_error(
+            "%s has no S3 endpoint, which the copy needs. Start that master with --s3 PORT",
+            client_responder(store->client));
     return has_endpoint;
 }
 

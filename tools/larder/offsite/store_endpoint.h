@@ -4,6 +4,9 @@
 
 #include "tools/larder/offsite/store.h"
 
+/* Any prefix has the lineage. A bucket policy can deny listing "/", as it does during a restore. */
+#define OFFSITE_LINEAGE_PREFIX "/%40larder/"
+
 /* These two functions print why if they return false. */
 bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
 /* Sets the URL of `store->s3`, after checking that the master belongs to the token's store. */

@@ -1,20 +1,19 @@
-/* Asks rclone what TARGET is and what it contains, and reads and writes its marker. */
+/* Finds out where TARGET is, and what it contains. */
 #include "tools/larder/offsite/target.h"
 
 #include <ctype.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/json.h"
 #include "common/base/text.h"
+#include "tools/larder/offsite/medium/medium.h"
+#include "tools/larder/offsite/passphrase.h"
+#include "tools/larder/offsite/target_encryption.h"
 #include "tools/larder/offsite/target_files.h"
-#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-#define NO_DIRECTORY "directory not found"
-#define EVERY_LINE   "" /* As a run's noise, this hides all of rclone's messages. */
+#define EVERY_LINE "" /* As a run's noise, this hides all of rclone's messages. */
 
 enum { LAYERS_MAX = 8 };
 
@@ -31,6 +30,11 @@ bool offsite_target_is_on_disk(const struct offsite_target *target)
     return offsite_path_is_local(buf_text(&target->base));
 }
 
+bool offsite_target_is_encrypted(const struct offsite_target *target)
+{
+    return !buf_equal(&target->path, &target->location);
+}
+
 const char *offsite_target_join(const char *path, const char *name, struct buf *out)
 {
     bool is_root = *path && !offsite_path_is_local(path) && path[strlen(path) - 1] == ':';
@@ -38,6 +42,46 @@ const char *offsite_target_join(const char *path, const char *name, struct buf *
     buf_clear(out);
     buf_addf(out, "%s%s%s", path, is_root || has_slash || !*name ? "" : "/", name);
     return buf_text(out);
+}
+
+bool offsite_directory_has(const char *path, const char *name)
+{
+    SCOPED_BUF entry = BUF_INIT;
+    return access(offsite_target_join(path, name, &entry), F_OK) == 0;
+}
+
+/* An encrypted copy hides its marker. */
+bool offsite_directory_has_copy(const char *path)
+{
+    return offsite_directory_has(path, OFFSITE_MARKER) ||
+           offsite_directory_has(path, OFFSITE_ENCRYPTED);
+}
+
+/* Returns the length of a path's "remote:", whose parameters may have colons in quotes. */
+static size_t remote_length(const char *path)
+{
+    char quote = 0;
+    for (size_t at = 0; !offsite_path_is_local(path) && path[at]; at++) {
+        if (at && !quote && path[at] == ':')
+            return at + 1;
+        if (path[at] == quote)
+            quote = 0;
+        else if (!quote && strchr("\"'", path[at]))
+            quote = path[at];
+    }
+    return 0;
+}
+
+bool offsite_path_remove_last(struct buf *path)
+{
+    const char *text = buf_text(path), *folder = text + remote_length(text);
+    folder += strspn(folder, "/");
+    if (!*folder)
+        return false;
+
+    const char *slash = strrchr(folder, '/');
+    buf_truncate(path, (size_t)((slash ? slash : folder) - text));
+    return true;
 }
 
 /* Sets `out` to an absolute path without symbolic links. The directory need not exist. */
@@ -135,101 +179,74 @@ static bool find_base(struct offsite_target *target)
     return is_encrypted;
 }
 
-/* --- The marker --- */
+/* --- The contents --- */
 
-/* Writes the marker. An existing local file is replaced atomically, which old rclones do not do,
- * and offsite_ends_with_write() stays false for it. */
-static bool write_marker(const struct offsite_target *target, const struct buf *text)
+/* Returns whether a file system, a desktop or a mirror's job has put this name into TARGET. */
+static bool is_litter(const char *name)
 {
-    const char *path = target->path.data;
-    SCOPED_BUF name = BUF_INIT;
-    const char *file = offsite_target_join(path, OFFSITE_MARKER, &name);
-    struct stat old;
-    if (!offsite_path_is_local(path) || !buf_ok(text) || stat(file, &old) ||
-        durable_write(AT_FDCWD, file, text->data, text->len))
-        return offsite_target_overwrite(target, OFFSITE_MARKER, text);
-
-    (void)utimensat(AT_FDCWD, file, (const struct timespec[]){old.st_atim, old.st_mtim}, 0);
-    return true;
+    SCOPED_BUF folder = BUF_INIT;
+    buf_add(&folder, name, strcspn(name, "/"));
+    if (!name[folder.len])
+        return !strcmp(name, ".DS_Store");
+    return !strcmp(name, RCLONE_STAGING "/") || medium_skips_folder(buf_text(&folder));
 }
 
-bool offsite_target_mark(struct offsite_target *target, const char *store, bool needs_keys)
+static void add_entry(void *arg, const char *name)
 {
-    bool lacks_id = !*target->id && offsite_path_is_local(buf_text(&target->base));
-    if (!lacks_id && !strcmp(target->store, store) && target->needs_keys == needs_keys)
-        return true;
-    if (lacks_id && durable_new_identity(target->id)) {
-        output_error("cannot generate an ID for TARGET: the kernel provides no random bytes");
-        return false;
-    }
-
-    SCOPED_BUF text = BUF_INIT;
-    (void)snprintf(target->store, sizeof target->store, "%s", store);
-    target->needs_keys = needs_keys;
-    buf_addf(&text, "{\"store\":\"%s\",\"needs_keys\":%s,\"id\":\"%s\"}\n", store,
-             needs_keys ? "true" : "false", target->id);
-    return write_marker(target, &text);
+    struct offsite_target *target = arg;
+    if (!strcmp(name, OFFSITE_RESERVED "/"))
+        target->has_reserved = true;
+    else if (!strcmp(name, OFFSITE_README))
+        target->has_readme = true;
+    else if (!is_litter(name))
+        buf_addf(&target->entries, "%s\n", name);
 }
 
-/* Sets the marker's members of `marked`. A marker that is missing, or that an interrupted write has
- * left incomplete, yields "". */
-static bool read_marker(const char *path, struct offsite_target *marked)
+static bool has_entry(const struct offsite_target *target, const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
-    if (!offsite_target_read(path, OFFSITE_MARKER, &text))
-        return false;
-
-    SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
-    const char *id = string_member(json, "id");
-    if (strlen(id) != IDENTITY_SIZE || !hex_copy(marked->id, id, IDENTITY_SIZE))
-        *marked->id = '\0';
-    if (!json_copy_text(json, "store", marked->store, sizeof marked->store))
-        *marked->store = '\0';
-    marked->needs_keys = json_bool(json_member(json, "needs_keys"), false);
-    return true;
-}
-
-/* Checks that the store `found` in the marker is the wanted `store`. */
-static bool check_store(const char *path, const char *found, const char *store)
-{
-    if (!*found)
-        output_error(
-            "TARGET lacks the copy's file " OFFSITE_MARKER ", so its disk is probably not "
-            "mounted%s. To begin a copy on another, empty disk, run 'larder offsite setup' "
-            "again. If the copy is lost, first run 'larder offsite remove'",
-            offsite_path_is_local(path) ? ". Mount that disk"
-                                        : ", or its passphrase is wrong. Check both");
-    else if (strcmp(found, store) != 0)
-        output_error("TARGET has the copy of another store. Mount the right disk, or run 'larder "
-                     "offsite setup' again");
-    return !strcmp(found, store);
-}
-
-bool offsite_target_check_marker(const char *path, const char *store)
-{
-    struct offsite_target found = {0};
-    return read_marker(path, &found) && check_store(path, found.store, store);
-}
-
-bool offsite_target_check_same(const struct offsite_target *target)
-{
-    struct offsite_target found = {0};
-    const char *path = buf_text(&target->path);
-    if (!read_marker(path, &found) || !check_store(path, found.store, target->store))
-        return false;
-
-    if (!strcmp(found.id, target->id))
-        return true;
-    output_error("TARGET's disk was exchanged, so the next attempt compares everything");
+    for (const char *at = buf_text(&target->entries); *at; at += strcspn(at, "\n") + 1)
+        if (text_equals(at, strcspn(at, "\n"), name))
+            return true;
     return false;
 }
 
-/* --- The contents --- */
-
-static void add_entry(void *entries, const char *line)
+/* Reads the names at the top of `target->path`, and the marker. */
+static bool examine(struct offsite_target *target)
 {
-    if (!text_is_one_of(OFFSITE_RESERVED "/|" RCLONE_STAGING "/|lost+found/", line))
-        buf_addf(entries, "%s\n", line);
+    buf_clear(&target->entries);
+    target->has_reserved = target->has_readme = false;
+    if (!offsite_target_list_top(buf_text(&target->path), add_entry, target))
+        return false;
+    return target->has_reserved ? offsite_target_read_marker(target) : true;
+}
+
+/* Examines the crypt remote in a TARGET whose plain top has been examined. */
+static bool examine_encrypted(struct offsite_target *target, const char *passphrase)
+{
+    bool has_plain_readme = target->has_readme;
+    bool has_folder = has_entry(target, OFFSITE_ENCRYPTED "/");
+    if (*target->store) {
+        output_error(
+            "TARGET has a copy that is not encrypted, but there is a passphrase. Mount the "
+            "right disk, or omit --passphrase-file. An encrypted copy needs an empty TARGET");
+        return false;
+    }
+    if (!has_folder && (target->entries.len || has_plain_readme)) {
+        output_error("TARGET has other files, and no encrypted copy. Mount the right disk, or "
+                     "choose an empty TARGET");
+        return false;
+    }
+
+    if (!target_encryption_begin(target, passphrase))
+        return false;
+    target->has_reserved = false;
+    if (!has_folder)
+        return true;
+
+    if (!examine(target))
+        return false;
+    target->has_readme &= has_plain_readme;
+    return target->has_reserved ? true : target_encryption_check_unused(target);
 }
 
 static void note_undecryptable(void *found, const char *line)
@@ -258,26 +275,34 @@ static bool check_passphrase(const char *path)
 
 bool offsite_target_open(struct offsite_target *target, const char *typed)
 {
-    if (!offsite_target_normalize(typed, &target->path) ||
-        !rclone_check_version(&(struct rclone_remotes){0}))
+    if (!offsite_target_normalize(typed, &target->location))
         return false;
-    const char *path = buf_text(&target->path);
-    bool is_encrypted = find_base(target);
+    const char *location = target->location.data, *passphrase = passphrase_for(location);
+    bool needs_rclone = *passphrase || !offsite_path_is_local(location);
+    if (needs_rclone && !rclone_check_version(&(struct rclone_remotes){0}))
+        return false;
 
-    SCOPED_BUF line = BUF_INIT;
-    struct rclone_run run = {
-        .output = &line, .noise = NO_DIRECTORY, .on_line = add_entry, .arg = &target->entries};
-    if (!rclone_run(&run, RCLONE_WORDS("lsf", "--", path)) && !run.found_no_directory) {
-        if (!interrupt_seen())
-            output_error("rclone cannot list TARGET; " RCLONE_CHECK_ADVICE);
+    buf_adds(&target->path, location);
+    bool has_crypt_remote = find_base(target);
+    if (!examine(target))
+        return false;
+
+    bool has_encrypted_copy = !*target->store && has_entry(target, OFFSITE_ENCRYPTED "/");
+    if (has_encrypted_copy && !*passphrase) {
+        output_error("TARGET is encrypted, and its passphrase is missing. Add --passphrase-file "
+                     "FILE to 'setup', 'restore' or 'check'");
         return false;
     }
+    if (has_crypt_remote && !*target->store && !check_passphrase(location))
+        return false;
+    if (*passphrase && !examine_encrypted(target, passphrase))
+        return false;
 
-    if (!read_marker(path, target))
-        return false;
-    if (is_encrypted && !*target->store && !check_passphrase(path))
-        return false;
-    return buf_ok(&target->entries) && buf_ok(&target->base) && buf_ok(&target->crypt);
+    /* Without a marker, a file of this name may be the user's, and must not be replaced. */
+    if (target->has_readme && !*target->store)
+        buf_adds(&target->entries, OFFSITE_README "\n");
+    return buf_ok(&target->path) && buf_ok(&target->entries) && buf_ok(&target->base) &&
+           buf_ok(&target->crypt);
 }
 
 enum offsite_versions offsite_target_versions(const struct offsite_target *target)
@@ -295,8 +320,10 @@ enum offsite_versions offsite_target_versions(const struct offsite_target *targe
 
 void offsite_target_free(struct offsite_target *target)
 {
+    buf_free(&target->location);
     buf_free(&target->path);
     buf_free(&target->base);
     buf_free(&target->crypt);
     buf_free(&target->entries);
+    buf_free(&target->marker);
 }

@@ -3,27 +3,51 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/offsite/medium/medium.h"
 #include "tools/larder/offsite/store.h"
+#include "tools/larder/offsite/target_encryption.h"
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/offsite/target_rules.h"
+#include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/service/disk_rules.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/running_store.h"
 
 #define INSIDE_STORE                                                                               \
     "TARGET is inside the store, and would be lost with it. Choose another disk or site"
 
-static bool has_file(const struct buf *dir, const char *name)
+static bool share_file_system(const char *path, const char *other_path)
 {
-    SCOPED_BUF path = BUF_INIT;
-    return !access(offsite_target_join(buf_text(dir), name, &path), F_OK);
+    struct stat info, other;
+    return !stat(path, &info) && !stat(other_path, &other) && info.st_dev == other.st_dev;
+}
+
+/* Returns whether a directory is in memory, or on the root's mount. A volume can have the same
+ * device as the root, so the devices count only if the kernel does not tell the mounts. */
+static bool is_lost_with_container(const char *dir)
+{
+    struct statfs system;
+    if (!statfs(dir, &system) && system.f_type == TMPFS_MAGIC)
+        return true;
+
+    struct statx own, root;
+    if (statx(AT_FDCWD, dir, 0, STATX_MNT_ID, &own) ||
+        statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) || !(own.stx_mask & STATX_MNT_ID))
+        return share_file_system(dir, "/");
+    return own.stx_mnt_id == root.stx_mnt_id;
 }
 
 /*
@@ -33,22 +57,28 @@ static bool has_file(const struct buf *dir, const char *name)
 static bool check_directory(const char *path, bool is_new)
 {
     /* Find the file system, and any directory of a store, among the path's ancestors. */
-    struct stat root = {0}, nearest = {0}, info;
+    SCOPED_BUF nearest = BUF_INIT;
     bool is_in_store = false;
     for (size_t len = 0; len <= strlen(path); len++) {
         if (path[len] && path[len] != '/')
             continue;
         SCOPED_BUF dir = BUF_INIT;
         buf_addf(&dir, "%.*s/", (int)len, path);
-        if (!stat(buf_text(&dir), &info))
-            nearest = info;
-        is_in_store |= has_file(&dir, "members.json") || has_file(&dir, ".larder/id");
+        if (!access(buf_text(&dir), F_OK))
+            buf_assign(&nearest, &dir);
+        is_in_store |= offsite_directory_has(buf_text(&dir), RECORD_FILE) ||
+                       offsite_directory_has(buf_text(&dir), ".larder/id");
     }
-    bool is_on_system_disk = !stat("/", &root) && nearest.st_dev == root.st_dev;
+    bool is_on_system_disk = share_file_system(buf_text(&nearest), "/");
 
     char point[DISK_PATH_SIZE];
     if (is_in_store)
         output_error(INSIDE_STORE);
+    else if (local_config_is_image() && is_lost_with_container(buf_text(&nearest)))
+        output_error(
+            "%s is not on a volume, so the copy would be lost with this container. Mount "
+            "a volume there, or choose a remote; see larder-containers(7), 'Back up and restore'",
+            path);
     else if (mounts_find_missing(path, point))
         output_error("TARGET's disk is not mounted. Run 'mount %s' first", point);
     else if (is_new && is_on_system_disk && disk_rules_seems_unmounted(path, false))
@@ -61,7 +91,22 @@ static bool check_directory(const char *path, bool is_new)
     return false;
 }
 
-/* Returns whether the directory has anything but `name`, "lost+found" and hidden files. */
+/* Checks that only the last directory of a local TARGET may be missing. Otherwise, a typing error
+ * or a missing disk would put the copy on whichever file system lies above. */
+static bool check_parent_exists(const char *path)
+{
+    SCOPED_BUF parent = BUF_INIT;
+    buf_adds(&parent, path);
+    if (!offsite_path_remove_last(&parent) || !access(parent.data, F_OK) || errno != ENOENT)
+        return true;
+
+    output_error("TARGET's parent directory %s does not exist, so the path may be mistyped, or its "
+                 "disk is not mounted. Correct the path, mount the disk, or create that directory",
+                 parent.data);
+    return false;
+}
+
+/* Returns whether the directory has anything but `name`, system folders and hidden files. */
 static bool has_other_entries(const char *path, const char *name)
 {
     DIR *dir = opendir(path);
@@ -71,7 +116,7 @@ static bool has_other_entries(const char *path, const char *name)
     bool has = false;
     for (const struct dirent *entry; !has && (entry = readdir(dir));)
         has = *entry->d_name != '.' && strcmp(entry->d_name, name) != 0 &&
-              !text_is_one_of("lost+found|" OFFSITE_RESERVED, entry->d_name);
+              !medium_skips_folder(entry->d_name);
     (void)closedir(dir);
     return has;
 }
@@ -135,11 +180,14 @@ static bool check_contents(const struct target_check *check, struct bucket_list 
     const char *marked = check->target->store;
     bool expects_copy = check->is_set_up && !is_on_empty_disk(check->target->base.data);
     struct target_facts facts = {.is_configured = expects_copy,
+                                 .is_mirror = check->target->is_mirror,
                                  .is_store_empty = objects == OBJECT_ABSENT,
                                  .takes_over = check->takes_over};
     if (*marked)
         facts.marker =
             strcmp(marked, check->store->token.store) ? MARKER_OF_OTHER_STORE : MARKER_OF_STORE;
+    else if (check->has_lists)
+        facts.marker = MARKER_LOST;
 
     /*
      * Classify the names at the top of TARGET. `stray` gets an example for the error, preferably a
@@ -161,12 +209,13 @@ static bool check_contents(const struct target_check *check, struct bucket_list 
     case TARGET_USABLE:
         return true;
     case TARGET_VANISHED:
-        return offsite_target_check_marker(check->target->path.data, check->store->token.store);
+        return offsite_target_check_store(check->target, check->store->token.store);
     case TARGET_HAS_OTHER_FILES:
-        output_error("TARGET has other files than the store's buckets, such as '%s', and the copy "
-                     "would delete them. Choose an empty directory or bucket. If they are a backup "
-                     "that you need, run 'larder offsite restore --from TARGET'",
-                     buf_text(&stray));
+        output_error(
+            "TARGET has other files than the store's buckets, such as '%s', and the copy "
+            "would delete them in time. Choose an empty directory or bucket. If they are a backup "
+            "that you need, run 'larder offsite restore --from TARGET'",
+            buf_text(&stray));
         break;
     case TARGET_AWAITS_RESTORE:
         output_error(
@@ -178,6 +227,11 @@ static bool check_contents(const struct target_check *check, struct bucket_list 
         output_error("TARGET has the copy of another store than the token's. Check the token and "
                      "TARGET. If this store replaces that store, run 'larder offsite restore' "
                      "first, and then add --take-over");
+        break;
+    case TARGET_OF_UNKNOWN_STORE:
+        output_error("TARGET has a copy that lacks its file " OFFSITE_MARKER
+                     ", which names the store. If it is a copy of this store, add --take-over. "
+                     "Otherwise, choose an empty TARGET");
         break;
     case TARGET_MADE_BY_HAND:
         output_error("TARGET has other files, in folders with the names of the store's buckets. If "
@@ -202,15 +256,17 @@ static bool check_remote(const struct target_check *check)
     buf_addf(&in_store, "/%s", offsite_target_join(folder, OFFSITE_PROBE, &path));
     if (key_from_bytes(&key, buf_text(&in_store), in_store.len))
         return true;
-    if (!offsite_target_write(base, OFFSITE_PROBE, &in_store))
+
+    /* This struct only borrows the path below any encryption. */
+    const struct offsite_target plain = {.path = check->target->base, .base = check->target->base};
+    if (!offsite_target_create(&plain) || !offsite_target_put(&plain, OFFSITE_PROBE, &in_store))
         return false;
 
     struct listed_object object;
     enum status st;
     enum object_lookup found = object_list_find(check->store->client, &key, &object, &st);
-    (void)rclone_run(
-        &(struct rclone_run){0},
-        RCLONE_WORDS("deletefile", "--", offsite_target_join(base, OFFSITE_PROBE, &path)));
+    if (!offsite_target_delete(&plain, OFFSITE_PROBE))
+        return false;
 
     if (found == OBJECT_FOUND)
         output_error(INSIDE_STORE);
@@ -219,11 +275,47 @@ static bool check_remote(const struct target_check *check)
     return found == OBJECT_ABSENT;
 }
 
+/* Returns whether a folder is the top of a copy. A folder that cannot be listed is none, because
+ * an access key or a user may be confined to TARGET. */
+static bool is_copy(const char *path)
+{
+    if (offsite_path_is_local(path))
+        return offsite_directory_has_copy(path);
+
+    SCOPED_BUF folders = BUF_INIT;
+    buf_addc(&folders, '\n');
+    (void)rclone_run(&(struct rclone_run){.output = &folders, .noise = ""},
+                     RCLONE_WORDS("lsf", "--dirs-only", "--retries=1", "--", path));
+    return strstr(buf_text(&folders), "\n" OFFSITE_RESERVED "/\n") ||
+           strstr(buf_text(&folders), "\n" OFFSITE_ENCRYPTED "/\n");
+}
+
+/* Checks that no folder above `path` is a copy, whose job would prune this copy's files. */
+static bool check_parents(const char *path)
+{
+    SCOPED_BUF parent = BUF_INIT;
+    buf_adds(&parent, path);
+    while (offsite_path_remove_last(&parent)) {
+        if (!is_copy(parent.data))
+            continue;
+        output_error("TARGET is inside another copy, whose job would delete TARGET's files. Choose "
+                     "a folder beside that copy instead");
+        return false;
+    }
+    return true;
+}
+
 bool offsite_check_target(const struct target_check *check)
 {
     const struct offsite_target *target = check->target;
     bool is_on_disk = offsite_target_is_on_disk(target);
     if (is_on_disk && !check_directory(target->base.data, !*target->store && !target->entries.len))
+        return false;
+    if (!check_parents(target->location.data))
+        return false;
+    if (!buf_equal(&target->base, &target->location) && !check_parents(target->base.data))
+        return false;
+    if (is_on_disk && !check->is_set_up && !check_parent_exists(target->base.data))
         return false;
 
     struct bucket_list buckets = {0};
@@ -234,11 +326,37 @@ bool offsite_check_target(const struct target_check *check)
     return check_remote(check);
 }
 
-bool offsite_check_case(const struct buf *path)
+/* Returns the record of the store on this machine, or NULL. */
+static struct membership *load_local_members(void)
 {
-    if (!offsite_path_is_local(buf_text(path)) || !has_file(path, "@LARDER"))
-        return true;
-    output_error("TARGET's file system does not distinguish upper from lower case, so objects "
-                 "could replace each other. Format the disk with ext4, or use a 'crypt' remote");
-    return false;
+    SCOPED_BUF running = BUF_INIT, path = BUF_INIT, text = BUF_INIT;
+    const char *dir = getenv("LARDER_STORE"), *why;
+    if (!dir || !*dir)
+        dir = local_config_disk();
+    if (!dir && running_store_find(&running))
+        dir = buf_text(&running);
+
+    if (!dir || durable_read(AT_FDCWD, offsite_target_join(dir, RECORD_FILE, &path), &text))
+        return NULL;
+    return membership_parse(buf_text(&text), text.len, NULL, &why);
+}
+
+void offsite_warn_of_shared_disk(const struct offsite_target *target)
+{
+    if (!offsite_target_is_on_disk(target))
+        return;
+
+    SCOPED_BUF sharer = BUF_INIT;
+    struct membership *members = load_local_members();
+    for (size_t i = 0; members && i < members->disk_count && !sharer.len; i++)
+        if (share_file_system(target->base.data, members->disks[i].path))
+            buf_addf(&sharer, "the store's disk %s", members->disks[i].path);
+    membership_free(members);
+
+    if (!sharer.len && share_file_system(target->base.data, "/"))
+        buf_adds(&sharer, "the operating system");
+    if (sharer.len)
+        say("TARGET is on the same file system as %s,\nso one failed disk would destroy "
+            "both. For another TARGET, first run 'larder offsite remove'.\n",
+            sharer.data);
 }

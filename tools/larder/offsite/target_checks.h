@@ -7,14 +7,15 @@
 struct target_check {
     const struct offsite_target *target;
     const struct offsite_store *store;
+    bool has_lists;
     bool is_set_up; /* This machine already copies to TARGET. */
     bool takes_over;
 };
 
-/* Checks that TARGET is mounted and outside the store, and has nothing that the copy would lose. */
+/* Checks that TARGET is mounted, is outside the store and other copies, and has nothing that the
+ * copy would lose. */
 bool offsite_check_target(const struct target_check *check) MUST_CHECK;
-/* Refuses a file system that ignores case, by looking for the marker's folder in upper case. On a
- * disk with exFAT, for example, the object "a" would silently replace the object "A". */
-bool offsite_check_case(const struct buf *path) MUST_CHECK;
+/* Prints a note if an existing TARGET shares its file system with the system or with a store. */
+void offsite_warn_of_shared_disk(const struct offsite_target *target);
 
 #endif

@@ -1,171 +1,132 @@
-/* Runs rclone on larder's own files in TARGET, and makes changes on a disk durable. */
+/* Moves single small files through a medium, and lists the top of TARGET. */
 #include "tools/larder/offsite/target_files.h"
 
+#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/text.h"
+#include "tools/larder/files/tree.h"
+#include "tools/larder/offsite/medium/medium.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 #define NO_DIRECTORY "directory not found"
 
-enum { FAT_TICK_NS = 10 * 1000 * 1000 };
+enum { SMALL_MAX = 64 * 1024 };
 
 /* --- Reading --- */
 
-bool offsite_ends_with_write(const char *directory, const char *name)
+bool offsite_target_get(const struct offsite_target *target, const char *name, struct buf *text)
 {
-    SCOPED_BUF path = BUF_INIT;
-    struct stat file;
-    buf_addf(&path, "%s/%s", directory, name);
-    if (stat(buf_text(&path), &file))
-        return false;
+    if (offsite_target_is_on_disk(target) && access(target->base.data, F_OK) && errno == ENOENT)
+        return true;
 
-    /* FAT has coarse times, and no separate time of change. */
-    bool is_precise = file.st_mtim.tv_nsec % FAT_TICK_NS != 0;
-    return is_precise && file.st_mtim.tv_sec == file.st_ctim.tv_sec &&
-           file.st_mtim.tv_nsec == file.st_ctim.tv_nsec;
+    struct medium *medium = medium_open(target);
+    struct medium_reader *reader = medium ? medium_read_begin(medium, name, false) : NULL;
+    char chunk[4096];
+    for (size_t len;
+         reader && text->len < SMALL_MAX && (len = medium_read(reader, chunk, sizeof chunk));)
+        buf_add(text, chunk, len);
+
+    enum status st = reader ? medium_read_end(reader) : ST_IO;
+    medium_close(medium);
+    if (st)
+        buf_clear(text);
+    return !st || st == ST_NOT_FOUND || st == ST_CORRUPT;
 }
 
-bool offsite_has_original_times(const char *path)
+static bool list_directory(const char *path, void (*each)(void *arg, const char *name), void *arg)
 {
-    return offsite_path_is_local(path) && !offsite_ends_with_write(path, OFFSITE_MARKER);
+    DIR *dir = opendir(path);
+    if (!dir && errno == ENOENT)
+        return true;
+
+    SCOPED_BUF name = BUF_INIT;
+    for (const struct dirent *entry; dir && (errno = 0, entry = readdir(dir));) {
+        struct stat info;
+        bool is_folder = !fstatat(dirfd(dir), entry->d_name, &info, 0) && S_ISDIR(info.st_mode);
+        buf_clear(&name);
+        buf_addf(&name, "%s%s", entry->d_name, is_folder ? "/" : "");
+        if (!text_is_one_of(".|..", entry->d_name))
+            each(arg, buf_text(&name));
+    }
+
+    int error = errno;
+    if (dir)
+        (void)closedir(dir);
+    if (error)
+        output_file_error("cannot list", path, strerror(error));
+    return !error;
 }
 
-bool offsite_target_read(const char *path, const char *name, struct buf *text)
+bool offsite_target_list_top(const char *path, void (*each)(void *arg, const char *name), void *arg)
 {
-    SCOPED_BUF file = BUF_INIT;
-    struct rclone_run run = {.output = text, .noise = NO_DIRECTORY};
-    bool is_read = rclone_run(
-        &run, RCLONE_WORDS("cat", "--head=65536", "--", offsite_target_join(path, name, &file)));
-    if ((is_read || run.found_no_directory) && buf_ok(text))
+    if (offsite_path_is_local(path))
+        return list_directory(path, each, arg);
+
+    SCOPED_BUF line = BUF_INIT;
+    struct rclone_run run = {.output = &line, .noise = NO_DIRECTORY, .on_line = each, .arg = arg};
+    if (rclone_run(&run, RCLONE_WORDS("lsf", "--", path)) || run.found_no_directory)
         return true;
 
     if (!interrupt_seen())
-        output_error("cannot read %s in TARGET. Check that TARGET is reachable, and that any "
-                     "passphrase is right",
-                     name);
-    return false;
-}
-
-/* Returns whether a directory lacks the pattern's file or folder, which saves starting rclone. */
-static bool is_known_absent(const char *path, const char *pattern)
-{
-    SCOPED_BUF file = BUF_INIT;
-    buf_addf(&file, "%s/%.*s", path, (int)strcspn(pattern, "*"), pattern);
-    return buf_ok(&file) && offsite_path_is_local(path) && access(file.data, F_OK) &&
-           errno == ENOENT;
-}
-
-/* A filter selects the files, because rclone 1.60 finds an earlier version only in a listing. */
-bool offsite_target_read_matching(const char *path, const char *pattern, uint64_t max_bytes,
-                                  struct rclone_run run)
-{
-    if (is_known_absent(path, pattern))
-        return true;
-
-    SCOPED_BUF folder = BUF_INIT;
-    char limit[32];
-    (void)snprintf(limit, sizeof limit, "--head=%" PRIu64, max_bytes);
-    offsite_target_join(path, OFFSITE_RESERVED, &folder);
-    run.noise = NO_DIRECTORY;
-
-    bool is_read = rclone_run(&run, RCLONE_WORDS("cat", "--max-depth=2", limit, "--include",
-                                                 strchr(pattern, '/'), "--", buf_text(&folder)));
-    if ((is_read || run.found_no_directory) && buf_ok(run.output))
-        return true;
-
-    if (!interrupt_seen())
-        output_error("could not read %s in TARGET", pattern);
+        output_error("rclone cannot list TARGET; " RCLONE_CHECK_ADVICE);
     return false;
 }
 
 /* --- Writing --- */
 
-bool offsite_target_sync(const struct offsite_target *target)
+bool offsite_target_create(const struct offsite_target *target)
 {
-    if (!offsite_target_is_on_disk(target))
+    /* This fails for an access key that may not create its bucket, which then probably exists. */
+    if (!offsite_target_is_on_disk(target)) {
+        (void)rclone_run(&(struct rclone_run){.noise = ""},
+                         RCLONE_WORDS("mkdir", "--retries=1", "--", target->base.data));
         return true;
+    }
 
-    int directory = open(target->base.data, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int result = directory < 0 ? -1 : syncfs(directory);
-    if (result)
-        output_file_error("cannot write the copy to the disk of", target->base.data,
-                          strerror(errno));
-    if (directory >= 0)
-        (void)close(directory);
-    return !result;
-}
-
-bool offsite_target_upload(const char *path, const char *name, int file)
-{
-    SCOPED_BUF to = BUF_INIT;
-    char from[64];
-    (void)snprintf(from, sizeof from, "/proc/self/fd/%d", file);
-
-    bool good = rclone_run(&(struct rclone_run){0},
-                           RCLONE_WORDS("copyto", "--copy-links", "--ignore-times", "--", from,
-                                        offsite_target_join(path, name, &to)));
-    if (!good && !interrupt_seen())
-        output_error("cannot write %s in TARGET. Check its permissions and free space%s", name,
-                     offsite_path_is_local(path)
-                         ? ""
-                         : ". An S3 remote needs a bucket, as in remote:BUCKET");
-    return good;
-}
-
-bool offsite_target_write(const char *path, const char *name, const struct buf *text)
-{
-    int file = memfd_create("larder", 0);
-    bool good = file >= 0 && buf_ok(text) && !durable_write_all(file, buf_text(text), text->len);
-    if (good)
-        good = offsite_target_upload(path, name, file);
+    int directory = tree_make(target->base.data);
+    if (directory < 0)
+        output_file_error("cannot create the directory", target->base.data, strerror(errno));
     else
-        output_error("cannot create a temporary file for rclone: %s", strerror(errno));
-
-    if (file >= 0)
-        (void)close(file);
-    return good;
+        (void)close(directory);
+    return directory >= 0;
 }
 
-bool offsite_target_commit(const struct offsite_target *target, const char *next, const char *name)
+bool offsite_target_put(const struct offsite_target *target, const char *name,
+                        const struct buf *text)
 {
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-    const char *path = target->path.data;
-    if (!offsite_target_sync(target))
+    if (!buf_ok(text)) {
+        output_error("cannot write %s in TARGET: out of memory", name);
         return false;
+    }
 
-    offsite_target_join(path, next, &from);
-    offsite_target_join(path, name, &to);
-    bool is_renamed =
-        offsite_path_is_local(path)
-            ? rename(buf_text(&from), buf_text(&to)) == 0
-            : rclone_run(&(struct rclone_run){0}, RCLONE_WORDS("moveto", "--ignore-times", "--",
-                                                               buf_text(&from), buf_text(&to)));
-    if (is_renamed)
-        return offsite_target_sync(target);
+    /* This struct borrows only the paths, because a medium would miss the marker of a named store.
+     */
+    const struct offsite_target unmarked = {.path = target->path, .base = target->base};
+    struct medium *medium = medium_open(&unmarked);
+    struct medium_writer *writer =
+        medium ? medium_create(medium, name, text->len, MEDIUM_ATOMIC) : NULL;
+    bool is_written = false;
+    if (writer && !medium_write(writer, text->data, text->len))
+        medium_discard(writer);
+    else if (writer && medium_finish(writer))
+        is_written = medium_flush(medium);
 
-    if (!interrupt_seen())
-        output_error("could not replace %s in TARGET", name);
-    return false;
+    medium_close(medium);
+    return is_written;
 }
 
-bool offsite_target_overwrite(const struct offsite_target *target, const char *name,
-                              const struct buf *text)
+bool offsite_target_delete(const struct offsite_target *target, const char *name)
 {
-    const char *path = target->path.data;
-    if (offsite_path_is_local(path) || !offsite_target_is_on_disk(target))
-        return offsite_target_write(path, name, text);
+    SCOPED_BUF names = BUF_INIT;
+    buf_add(&names, name, strlen(name) + 1);
 
-    char next[64];
-    (void)snprintf(next, sizeof next, "%s.next", name);
-    if (!offsite_target_write(path, next, text))
-        return false;
-    return offsite_target_commit(target, next, name);
+    struct medium *medium = medium_open(target);
+    bool is_deleted = medium ? medium_delete(medium, &names) : false;
+    medium_close(medium);
+    return is_deleted;
 }

@@ -36,16 +36,17 @@ static bool read_members(struct offsite_token *token, const struct json *json)
         !read_word(json, "secret_key", token->secret_key))
         return false;
 
-    token->restores = json_bool(json_member(json, "restores"), false);
     buf_adds(&token->masters, string_member(json, "masters"));
     buf_adds(&token->ca, string_member(json, "ca"));
+    buf_adds(&token->tag_readers, string_member(json, "tag_readers"));
+    token->restores = json_bool(json_member(json, "restores"), false) || token->tag_readers.len;
 
     /*
      * The last comparison checks that the access key and the secret key are both set, or both
      * empty.
      */
     return token->masters.len && is_word(buf_text(&token->masters)) && buf_ok(&token->ca) &&
-           !*token->access_key == !*token->secret_key;
+           buf_ok(&token->tag_readers) && !*token->access_key == !*token->secret_key;
 }
 
 const char *offsite_token_parse(struct offsite_token *token, const char *text, size_t len)
@@ -70,8 +71,11 @@ void offsite_token_format(const struct offsite_token *token, struct buf *out)
     json_put_text(&json, "masters", buf_text(&token->masters));
     json_put_text(&json, "access_key", token->access_key);
     json_put_text(&json, "secret_key", token->secret_key);
-    json_put_bool(&json, "restores", token->restores);
+    /* A release that would ignore `tag_readers` must refuse to restore with the token. */
+    json_put_bool(&json, "restores", token->restores && !token->tag_readers.len);
     json_put_text(&json, "ca", buf_text(&token->ca));
+    if (token->tag_readers.len)
+        json_put_text(&json, "tag_readers", token->tag_readers.data);
     json_close_object(&json);
 
     buf_adds(out, OFFSITE_TOKEN_PREFIX);
@@ -83,5 +87,6 @@ void offsite_token_free(struct offsite_token *token)
 {
     buf_free(&token->masters);
     buf_free(&token->ca);
+    buf_free(&token->tag_readers);
     *token = (struct offsite_token){0};
 }

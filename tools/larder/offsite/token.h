@@ -19,6 +19,8 @@ struct offsite_token {
     bool restores;      /* The access key can write, and expires. */
     struct buf masters; /* URLs, separated by commas. */
     struct buf ca;      /* The CA certificates to trust, or empty for the system's. */
+    /* For a restore, the names of the users' policies that depend on objects' tags. */
+    struct buf tag_readers;
 };
 
 /* Parses a token into a zeroed struct. Text before the token, and white space in it, are ignored.

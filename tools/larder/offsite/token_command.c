@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/access/accounts/offsite_key.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/access/secret.h"
 #include "common/base/loop.h"
 #include "tools/larder/api/accounts.h"
@@ -25,14 +26,11 @@
 
 enum { RESTORE_KEY_MS = 24 * 60 * 60 * 1000 };
 
-/* Puts the CA certificates into the token if the masters use HTTPS. It copies only the
- * certificates, because a PEM file may also hold a TLS key. */
-static bool add_ca(struct offsite_token *token)
+/* Copies only the certificates, because a PEM file may also hold a TLS key. */
+bool token_command_set_ca(struct offsite_token *token, const char *masters, const char *path)
 {
-    const char *path = getenv("LARDER_TLS_CA");
-    if (!path || !*path)
-        path = local_config_ca();
-    if (!path || !strstr(buf_text(&token->masters), "https://"))
+    buf_clear(&token->ca);
+    if (!path || !strcasestr(masters, "https://"))
         return true;
 
     SCOPED_BUF text = BUF_INIT;
@@ -58,8 +56,10 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
 {
     SCOPED_ACCOUNT_TEXT wanted = {0}, stored = {0};
     if (options->restore) {
-        if (!offsite_restore_account(admin, options->without_tags, &wanted))
+        if (!options->without_tags && !restore_find_tag_readers(admin, &token->tag_readers))
             return false;
+        wanted.permissions = RESTORE_KEY_PERMISSIONS;
+        buf_adds(&wanted.prefixes, RESTORE_KEY_PREFIXES);
         wanted.expires_ms = loop_wall_ms() + RESTORE_KEY_MS;
     } else {
         wanted.permissions = RIGHT_READ | RIGHT_CIPHERTEXT;
@@ -89,22 +89,22 @@ bool token_command_add_reader(struct client *admin, struct offsite_token *token)
     return add_access_key(admin, &(struct offsite_options){0}, token);
 }
 
-bool token_command_set_addresses(struct client *admin, struct offsite_token *token)
+void token_command_set_masters(struct offsite_token *token, struct client *client)
 {
-    if (!offsite_fetch_store_id(admin, token->store))
-        return false;
-
     buf_clear(&token->masters);
-    buf_clear(&token->ca);
-    for (const char *const *master = client_masters(admin); *master; master++)
+    for (const char *const *master = client_masters(client); *master; master++)
         buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
-    return add_ca(token);
 }
 
 static bool fill(struct offsite_token *token, const struct offsite_options *options)
 {
     SCOPED_CLIENT *admin = offsite_admin_client();
-    if (!admin || !token_command_set_addresses(admin, token))
+    if (!admin || !offsite_fetch_store_id(admin, token->store))
+        return false;
+
+    const char *ca = getenv("LARDER_TLS_CA");
+    token_command_set_masters(token, admin);
+    if (!token_command_set_ca(token, buf_text(&token->masters), ca && *ca ? ca : local_config_ca()))
         return false;
 
     /* A store that has accepted an unsigned listing needs no access key. */

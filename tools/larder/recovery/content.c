@@ -44,8 +44,10 @@ static bool are_different_uploads(const struct scan_file *a, const struct scan_f
 {
     if (!content_awaits_md5(a) && !content_awaits_md5(b))
         return false;
-    if (a->etag && b->etag)
-        return a->etag != b->etag;
+
+    enum etag_comparison etags = scan_compare_etags(a, b);
+    if (etags != ETAGS_UNKNOWN)
+        return etags == ETAGS_DIFFERENT;
     return is_later_upload(a, b) || is_later_upload(b, a);
 }
 

@@ -334,7 +334,7 @@ static void name_hidden(const struct key *home)
     SCOPED_BUF name = BUF_INIT;
     history_full_name(&name, home);
     output_error(
-        "%s: a file that is not served may be newer; see larder-recovery(7), 'Files in doubt'",
+        "%s: a file that is not served may be newer; see larder-recovery(7), 'Extra files'",
         buf_text(&name));
 }
 

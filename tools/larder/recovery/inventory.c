@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/secret.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options/options.h"
@@ -34,6 +35,7 @@
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_health.h"
 #include "common/protocol/volume_list.h"
+#include "tools/larder/api/old_release.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/arguments.h"
@@ -672,11 +674,17 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
             volume_get_health(probe->fetcher, volume->address, inventory->shard, health, why);
         if (st && st != ST_NOT_FOUND)
             return st;
+        why[0] = '\0'; /* A WebDAV server's 404 for the health check is not a failure. */
+
+        char refusal[OLD_RELEASE_WHY];
+        if (old_release_responded(probe->fetcher, refusal)) {
+            output_error("cannot use the volume %s: %s", volume->name, refusal);
+            return ST_PEER;
+        }
 
         volume->is_larder = !st;
         for (size_t j = 0; j < health->disk_count; j++)
             volume->has_owner |= health->disks[j].owner[0] != '\0';
-        why[0] = '\0'; /* A WebDAV server's 404 for the health check is not a failure. */
         st = read_shards(probe, volume->is_larder ? health : NULL, &list);
         /* An inventory is for a rebuild if it has no list from a master, or is for one shard. */
         bool is_for_rebuild = !inventory->reported.memory.json || inventory->shard;
@@ -724,6 +732,13 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     if (!st)
         st = volume_list(fetcher, volume->address, "", 0, &root, why);
     enum http_fault fault = http_fetch_fault(fetcher);
+
+    /* The other volumes would refuse the command too, so this ends the probing. */
+    if (st && fault == HTTP_FAULT_SIGNATURE && !secret_is_set()) {
+        output_error("the volumes' files cannot be listed without the cluster secret. Run the "
+                     "command as root on a machine of the store, or add '--secret FILE'");
+        return ST_CONFLICT;
+    }
 
     if (st && (fault == HTTP_FAULT_PROXY || http_fault_is_rejection(fault)))
         output_error("the volume %s cannot be read: %s", volume->name, why);
@@ -798,7 +813,7 @@ static enum status check_unlisted(const struct inventory *inventory)
 
 /* The volumes are probed one at a time. Probing continues after a volume that is down, so that all
  * such volumes are reported together. It stops early if the first failure is a volume that is in
- * use or belongs to another store. */
+ * use, belongs to another store, or demands the cluster secret. */
 enum status inventory_probe(struct inventory *inventory)
 {
     enum status first = check_exclusions(inventory);
@@ -865,15 +880,13 @@ enum status inventory_confirm(const struct inventory *inventory, struct client *
     return st;
 }
 
-enum status inventory_update_unswept(struct inventory *inventory, struct client *client,
-                                     bool sweeping)
+enum status inventory_update_unswept(struct inventory *inventory, struct client *client)
 {
     struct inventory *now;
     enum status st = inventory_fetch(&now, client, NULL);
     for (size_t i = 0; now && i < inventory->count; i++) {
         const struct inventory_volume *reported = inventory_find(now, inventory->names[i]);
-        inventory->volumes[i].unswept |=
-            reported && (reported->listed->has_unswept ? reported->unswept : sweeping);
+        inventory->volumes[i].unswept |= reported && reported->unswept;
     }
     inventory_free(now);
     return st;

@@ -118,10 +118,9 @@ enum status inventory_probe(struct inventory *inventory) MUST_CHECK;
  * any. */
 enum status inventory_confirm(const struct inventory *inventory, struct client *client) MUST_CHECK;
 
-/* Asks the master again which volumes are `unswept`. If it does not say, all of them are while it
- * is `sweeping`. No other thread may be using the inventory. Fails like inventory_fetch(). */
-enum status inventory_update_unswept(struct inventory *inventory, struct client *client,
-                                     bool sweeping) MUST_CHECK;
+/* Asks the master again which volumes are `unswept`. No other thread may be using the inventory.
+ * Fails like inventory_fetch(). */
+enum status inventory_update_unswept(struct inventory *inventory, struct client *client) MUST_CHECK;
 
 /* Returns the names of all volumes. Excluded volumes are included, because placement depends on
  * them. */

@@ -3,7 +3,7 @@
  * (common/format/objects/meta_vote.h). If a version's lock cannot be recovered and its bucket has
  * object lock, the version gets a legal hold.
  *
- * An older volume server lists no headers. Its objects get no metadata here, and the master
+ * A WebDAV volume lists no headers. Its objects get no metadata here, and the master
  * compares their replicas when it first needs them.
  */
 #ifndef LARDER_TOOLS_METADATA_H

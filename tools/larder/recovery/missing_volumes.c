@@ -360,8 +360,7 @@ static enum status remember_given_up(struct client *client, const struct lists *
     enum status st = ST_OK;
     for (size_t i = 0; i < json_count(names) && !st; i++) {
         st = client_post(client, ROUTE_REMOVE_VOLUME "?remember", json_text(json_item(names, i)));
-        if (st || client_status(client) != 400) /* An older master does not keep track of them. */
-            st = response_expect(client, st, 200, "record a volume that was given up");
+        st = response_expect(client, st, 200, "record a volume that was given up");
     }
     return st;
 }
@@ -454,14 +453,10 @@ static enum status update_once(struct client *client, const struct option_list *
     return st;
 }
 
-/* A master up to commit 78e279e responds with 404. It has not written any lists, so there is
- * nothing to do. */
 enum status members_update(struct client *client, const struct option_list *without)
 {
     enum status st;
     SCOPED_JSON *report = client_get_json(client, ROUTE_SHARDS, &st);
-    if (!st && client_status(client) == 404)
-        return ST_OK;
     if (!report)
         return client_explain(client, st, "get the ID of the store", NULL);
 
@@ -497,8 +492,6 @@ static enum status send_disks(struct client *client, const struct json *member)
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&body))
         st = client_post(client, ROUTE_RECONCILE, buf_text(&body));
-    if (!st && client_status(client) == 400) /* An older master refuses no disks. */
-        return ST_OK;
     return response_expect(client, st, 204, "record which disks were given up");
 }
 

@@ -175,19 +175,16 @@ struct header_search {
     bool are_safe; /* Whether the old file's headers are not needed. */
 };
 
-/*
- * Sets `are_safe` if this file of the store has all the old file's headers, belongs to a later
- * object, or cannot be compared.
- */
+/* Sets `are_safe` if this file of the store has all the old file's headers, or belongs to a later
+ * object. */
 static void search_headers(void *arg, const struct scan_file *file)
 {
     struct header_search *search = arg;
     const char *md5 = scan_object_md5(file), *old_md5 = scan_object_md5(search->old);
     bool is_successor = *md5 && *old_md5 && strcmp(md5, old_md5) != 0;
-    bool is_unlisted = *md5 && !file->headers; /* An older volume server lists no headers. */
     const char *ours = file->headers ? file->headers : "", *theirs = search->old->headers;
     bool has_all = !lacks_header(ours, theirs) && !old_sidecar_lacks_access(ours, theirs);
-    if (is_successor || is_unlisted || has_all)
+    if (is_successor || has_all)
         search->are_safe = true;
 }
 

@@ -656,11 +656,10 @@ static enum status make_resolver(struct reconciler *reconciler)
                                             .index_ms = status.restored_made,
                                             .is_takeover = status.takeover};
     reconciler->is_takeover |= options.is_takeover;
-    bool sweeping = !status.has_sweep || status.sweep.running;
 
     /* The master may not have checked its disks yet when the inventory was fetched. */
     if (!st && options.is_takeover)
-        st = inventory_update_unswept(reconciler->options.inventory, reconciler->client, sweeping);
+        st = inventory_update_unswept(reconciler->options.inventory, reconciler->client);
     if (st) {
         reconciler->history.resolver = NULL;
         return st;

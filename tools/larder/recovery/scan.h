@@ -99,11 +99,22 @@ static inline uint64_t scan_object_size(const struct scan_file *file)
     return file->has_manifest ? file->manifest.size : file->size;
 }
 
-/* Returns whether the objects of two such files have the same size and the same recorded MD5.
- * Without an MD5, their ETags must not differ either. */
+enum etag_comparison { ETAGS_UNKNOWN, ETAGS_EQUAL, ETAGS_DIFFERENT };
+
+/* Compares the ETags of two files' objects. The result is unknown unless both files record one. */
+static inline enum etag_comparison scan_compare_etags(const struct scan_file *a,
+                                                      const struct scan_file *b)
+{
+    if (!a->etag || !b->etag)
+        return ETAGS_UNKNOWN;
+    return a->etag == b->etag ? ETAGS_EQUAL : ETAGS_DIFFERENT;
+}
+
+/* Returns whether the objects of two replicas or sealed fragments have the same size and the same
+ * recorded MD5. Without an MD5, their ETags must not differ either. */
 static inline bool scan_files_match(const struct scan_file *a, const struct scan_file *b)
 {
-    if (!scan_object_md5(a)[0] && a->etag && b->etag && a->etag != b->etag)
+    if (!scan_object_md5(a)[0] && scan_compare_etags(a, b) == ETAGS_DIFFERENT)
         return false;
     return scan_object_size(a) == scan_object_size(b) &&
            strcmp(scan_object_md5(a), scan_object_md5(b)) == 0;

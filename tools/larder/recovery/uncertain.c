@@ -40,8 +40,7 @@ bool uncertain_is_explained(const struct key *home, struct version_records recor
 }
 
 /* Returns when an index of the store was last created or reconciled, or UINT64_MAX if the request
- * fails. An index cannot have forgotten an object that was quarantined later. A master of release
- * 1.4.0 reports only reconciliations. */
+ * fails. An index cannot have forgotten an object that was quarantined later. */
 static uint64_t fetch_recovery_time(struct client *client)
 {
     enum status st;

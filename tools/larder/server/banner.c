@@ -17,7 +17,6 @@
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/network/own_address.h"
-#include "tools/larder/server/options/erasure_option.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/settings/value.h"
@@ -248,7 +247,6 @@ void banner_print(const struct machine *machine, const struct store_status *stat
     say_state(machine, status, disks_up);
     if (status && status->has_erasure)
         say_erasure(machine, &status->erasure);
-    erasure_option_advise(machine);
     say_missing(machine->members);
     own_address_advise(machine);
 
@@ -291,7 +289,6 @@ void banner_print_setup(const struct machine *machine)
 {
     say("The directories are ready. Start the store without --setup-only.%s\n\n",
         machine->provisions.buckets.len ? " That start creates the buckets." : "");
-    erasure_option_advise(machine);
     say_disks(machine);
 
     if (!machine->members->joined)

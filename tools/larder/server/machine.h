@@ -6,9 +6,9 @@
  * the index and DIR/security (directories_home()).
  *
  * The command is a supervisor: its child processes do all the work. It makes blocking calls, and
- * has one thread apart from that of announcer.c. A start goes through the phases of `enum phase`,
- * for each of which commands/server.c has a function. index_state.h says what state the machine's
- * index is in.
+ * has one thread apart from those of announcer.c and alerts.c. A start goes through the phases of
+ * `enum phase`, for each of which commands/server.c has a function. index_state.h says what state
+ * the machine's index is in.
  *
  * In the last phase, supervisor.c runs the processes, with the command lines from programs.c.
  * Meanwhile:
@@ -20,7 +20,9 @@
  * - rival.c holds the machine back while its peers run another store.
  * - returning.c brings the machine back if the store has continued without it.
  * - provisions.c creates the *provisions*: the root access key and the buckets that were given.
- * - in_force.c reports the settings to `larder config`, and unset.c drops remembered ones.
+ * - job_request.c has the machine start again for `larder take-over` and `larder disk replace`.
+ * - alerts.c tells the operator of the store's problems.
+ * - in_force.c reports the settings to `larder config`. request.c and unset.c change them for it.
  *
  * settings/table.c lists the settings, and settings/value.h says how each gets its value.
  *
@@ -129,17 +131,16 @@ struct machine {
     /* Why a master, or etcd, cannot run here, such as a port that is in use. Otherwise "". */
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
     struct etcd_program etcd;
+    char alert_failure[ROSTER_REASON_SIZE]; /* As in struct roster_machine. */
 
     /* The lines of --master-config and --volume-config, under the names that they have there. */
     struct given *master_lines, *volume_lines;
     struct given *variables; /* The entries of `options->environment` that are valid here. */
     bool has_master_pipe;    /* --master-config is a pipe, so its lines are unknown. */
-    bool has_new_options;    /* The roster has yet to receive this start's choices. */
 
     struct buf report;             /* The settings as they were last reported (in_force.h). */
     uint64_t reported_revision;    /* The record's revision at that time. */
     char unset[SETTING_NAME_SIZE]; /* The request that this start has found (unset.h), or "". */
-    const struct setting_spec *dropped; /* Its setting if this start drops it, or NULL. */
 
     unsigned lowered_minimum; /* The --min-replicas after a takeover (sole_master.h), or 0. */
 
@@ -147,6 +148,7 @@ struct machine {
     bool has_met_other_store;  /* A master has sent the roster of another store (rival.h). */
     bool has_met_older_log;    /* A master that was asked for its roster is outranked. */
     bool has_met_other_secret; /* A master has rejected this machine, which has been reported. */
+    bool has_met_old_release;  /* A master runs an old release, which has been reported. */
     size_t asked;              /* How often another machine was asked for its roster. */
     uint64_t asked_ms;         /* When that last happened, from loop_now_ms(). */
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
@@ -15,7 +16,6 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
-#include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
 #define MEMBER_LIST_FILE "volume/.larder/members"
@@ -39,24 +39,34 @@ static void grow_replicas(struct machine *machine, size_t disks)
         set_replicas(machine, wanted);
 }
 
-void monitor_choose_replicas(struct machine *machine)
+void monitor_choose_replicas(struct machine *machine, const char *edit)
 {
-    const struct server_options *options = machine->options;
     struct membership *members = machine->members;
-    bool is_chosen = setting_choice(machine, "replicas") != NULL;
+    const struct roster *roster = members->roster;
+    enum role role = role_of(members);
+    uint64_t number;
 
-    /* `options->replicas` is 0 for an automatic number. Whether the number is fixed or automatic
-     * changes only if this start has been given the setting. */
-    if (options->replicas)
-        set_replicas(machine, options->replicas);
-    if (is_chosen)
-        members->fixed_replicas = options->replicas != 0;
+    if (edit) {
+        members->fixed_replicas =
+            decimal_parse(edit, &number) && number >= 1 && number <= PLACEMENT_BEST_MAX;
+        if (members->fixed_replicas)
+            set_replicas(machine, (unsigned)number);
+    } else if (roster) {
+        /* A sole master may have raised an automatic number, and not yet have told the roster. */
+        bool is_ahead =
+            role == ROLE_SOLE && !roster->fixed_replicas && members->replicas > roster->replicas;
+        members->fixed_replicas = roster->fixed_replicas;
+        if (role == ROLE_VOLUMES)
+            members->replicas = roster->replicas;
+        else if (!is_ahead)
+            set_replicas(machine, roster->replicas);
+    }
 
     /* On the machine of a sole master, an automatic number rises with that machine's disks. On
-     * other machines, it rises with the store's volumes, but only if this start has chosen it. */
-    if (role_of(members) == ROLE_SOLE)
+     * other machines, it rises with the store's volumes, but only if they have just chosen it. */
+    if (role == ROLE_SOLE)
         grow_replicas(machine, members->disk_count);
-    else if (is_chosen && !options->replicas)
+    else if (edit)
         grow_replicas(machine, members->volumes.count);
 }
 

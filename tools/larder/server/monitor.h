@@ -27,7 +27,8 @@ struct observation {
  * may raise the record's number of replicas. */
 struct observation monitor_check(struct machine *machine);
 
-/* Sets the record's number of replicas from the options and from this machine's disks. */
-void monitor_choose_replicas(struct machine *machine);
+/* Sets the record's number of replicas from this machine's pending edit, which is a number or
+ * "auto". If `edit` is NULL, the roster decides. An automatic number also follows the disks. */
+void monitor_choose_replicas(struct machine *machine, const char *edit);
 
 #endif

@@ -22,6 +22,7 @@
 #include "common/base/notify.h"
 #include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
+#include "tools/larder/server/alerts/alerts.h"
 #include "tools/larder/server/banner.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/disk_watch.h"
@@ -32,15 +33,19 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/joining/rival.h"
 #include "tools/larder/server/monitor.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/network/own_address.h"
+#include "tools/larder/server/processes/backup_job.h"
 #include "tools/larder/server/processes/processes.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/encrypted.h"
 #include "tools/larder/server/settings/in_force.h"
+#include "tools/larder/server/settings/request.h"
 #include "tools/larder/server/settings/unset.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -69,6 +74,8 @@ struct supervisor {
     struct services services;
     struct failover failover;
     struct disk_watch disk_watch;
+    struct alerts *alerts;
+    struct backup_job backup_job;
     unsigned master_replicas; /* The --replicas on the master's command line. */
     bool requested_repair;    /* The master that is running has been asked to repair. */
     enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
@@ -309,6 +316,7 @@ static bool start_servers(struct supervisor *supervisor)
     unsigned console_port = machine->options->console_port;
     if (!learn_roster(supervisor))
         return false;
+    encrypted_settings_follow_secret(supervisor->machine);
     if (!start_volumes(supervisor))
         return false;
     if (!await_announcement(supervisor))
@@ -342,6 +350,25 @@ static void remove_lost(struct supervisor *supervisor, const char *volume)
     (void)!child_start(job);
 }
 
+static bool is_changing_mode(const struct roster *roster)
+{
+    return roster && (roster->mode == ROSTER_FORMING || roster->mode == ROSTER_DISSOLVING);
+}
+
+/* Returns whether the master runs with the present settings, and the store is not about to gain or
+ * lose failover because of them. */
+static bool follows_settings(const struct supervisor *supervisor, const struct observation *seen)
+{
+    const struct membership *members = supervisor->machine->members;
+    const struct roster *roster = members->roster;
+    const struct process *master = process_at(supervisor, PROCESS_MASTER);
+    bool will_dissolve =
+        roster_is_clustered(roster) && roster->failover == FAILOVER_OFF && seen->all_up;
+    bool will_restart = master->wanted && (master->restarting || supervisor->services.restart_ms);
+    return seen->responded && !will_restart && supervisor->failover.is_settled &&
+           !is_changing_mode(roster) && !will_dissolve;
+}
+
 /*
  * Does one round of all the regular work, and returns what it has found. If the master is starting,
  * the result is as if it had not responded.
@@ -367,7 +394,8 @@ static struct observation check_store(struct supervisor *supervisor)
             supervisor->job = OUTDATED;
     }
 
-    if (supervisor->master_replicas != members->replicas && role_of(members) == ROLE_SOLE) {
+    if (supervisor->master_replicas != members->replicas && role_of(members) == ROLE_SOLE &&
+        !members->fixed_replicas) {
         say("The store now has %zu disks, so the master restarts to keep %u replicas.\n",
             seen.usable, members->replicas);
         (void)!output_flush();
@@ -375,10 +403,14 @@ static struct observation check_store(struct supervisor *supervisor)
     supervisor->master_replicas = members->replicas;
 
     bool is_starting = failover_check(&supervisor->failover, &seen);
+    if (is_starting)
+        supervisor->master_replicas = members->replicas;
     returning_check_superseded(&supervisor->failover.returning, seen.has_foreign);
     security_refresh(machine);
     in_force_report(machine);
 
+    if (!is_starting && follows_settings(supervisor, &seen))
+        request_finish(machine);
     if (!is_starting)
         return seen;
     supervisor->requested_repair = false;
@@ -476,11 +508,6 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
         supervisor->rebalance_due_ms = loop_now_ms() + RETRY_MIN_MS;
 }
 
-static bool is_changing_mode(const struct roster *roster)
-{
-    return roster && (roster->mode == ROSTER_FORMING || roster->mode == ROSTER_DISSOLVING);
-}
-
 /* Returns how long to wait for events, which is until the check at `check_ms`. An open store wakes
  * up more often, so that it closes soon after it is given credentials. */
 static unsigned pause_ms(const struct machine *machine, uint64_t check_ms)
@@ -514,11 +541,17 @@ static bool is_at_rest(const struct supervisor *supervisor, const struct observa
            !process_at(supervisor, PROCESS_JOB)->child.pid && seen->all_up &&
            supervisor->job == IDLE && supervisor->failover.is_settled &&
            !supervisor->failover.returning.awaits_judgment && !machine->provisions.is_pending &&
-           !machine->unset[0] && !is_changing_mode(machine->members->roster);
+           !machine->unset[0] && !request_exists(directories_home(machine)->fd) &&
+           !is_changing_mode(machine->members->roster);
+}
+
+static bool accept_restart(const struct machine *machine)
+{
+    return job_request_accept(directories_home(machine)->path, JOB_REQUEST_RESTART, "");
 }
 
 /* Returns true if the machine must start again, with credentials, another address or other disks,
- * without a setting, or to wait for a rival. */
+ * without a setting, for a job, or to wait for a rival. */
 static bool keep_running(struct supervisor *supervisor)
 {
     uint64_t check_ms = 0, checked_ms = 0, renewed_hour = UINT64_MAX;
@@ -542,13 +575,15 @@ static bool keep_running(struct supervisor *supervisor)
             processes_restart(process_at(supervisor, PROCESS_CONSOLE));
         renewed_hour = hour;
 
+        alerts_update(&supervisor->alerts, supervisor->machine);
+
         bool has_news = returning_has_news(&supervisor->failover.returning);
         if (has_news || !is_at_rest(supervisor, &seen))
             idle_note_work();
 
         if (loop_now_ms() >= check_ms || has_news) {
             if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine) ||
-                unset_is_requested(supervisor->machine))
+                unset_is_requested(supervisor->machine) || accept_restart(supervisor->machine))
                 return true;
 
             has_skipped = idle_may_skip(&checked_ms) && master_client_is_idle(supervisor->machine);
@@ -558,6 +593,7 @@ static bool keep_running(struct supervisor *supervisor)
                 unset_finish(supervisor->machine);
             }
 
+            backup_job_keep(&supervisor->backup_job, supervisor->machine, supervisor->processes);
             if (owes_api_line)
                 owes_api_line = !banner_print_api(supervisor->machine);
             check_ms = loop_now_ms() + (is_changing_mode(supervisor->machine->members->roster)
@@ -607,6 +643,7 @@ enum supervisor_end supervisor_run(struct machine *machine)
     if (start_servers(&supervisor) && await_store(&supervisor))
         again = keep_running(&supervisor);
 
+    alerts_free(supervisor.alerts);
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
     processes_stop(supervisor.processes);

@@ -194,32 +194,28 @@ void conf_edit_put(struct buf *text, const char *name, const char *value)
 
 /* --- Comments --- */
 
-static bool is_comment(const struct line *line, const char *comment)
+static bool is_comment(const struct line *line, const char *beginning)
 {
-    size_t len = strlen(comment);
-    return strncmp(line->text, "# ", 2) == 0 && strncmp(line->text + 2, comment, len) == 0 &&
-           (line->len == len + 2 || (len && comment[len - 1] == ' '));
+    return strncmp(line->text, "# ", 2) == 0 &&
+           strncmp(line->text + 2, beginning, strlen(beginning)) == 0;
 }
 
-size_t conf_edit_count_comments(const struct buf *text, const char *comment)
+void conf_edit_list_comments(const struct buf *text, const char *beginning, struct buf *rests)
 {
-    size_t count = 0;
-    for (struct line line = {0}; next_line(text, &line);)
-        count += is_comment(&line, comment);
-    return count;
+    size_t skipped = strlen("# ") + strlen(beginning);
+    for (struct line line = {0}; next_line(text, &line);) {
+        if (!is_comment(&line, beginning))
+            continue;
+        buf_add(rests, line.text + skipped, line.len - skipped);
+        buf_addc(rests, 0);
+    }
 }
 
-void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted)
+void conf_edit_remove_comments(struct buf *text, const char *beginning)
 {
     struct buf out = BUF_INIT;
     for (struct line line = {0}; next_line(text, &line);)
-        if (!is_comment(&line, comment))
+        if (!is_comment(&line, beginning))
             buf_add(&out, line.text, line.full_len);
-
-    if (is_wanted) {
-        end_line(&out, text);
-        buf_addf(&out, "# %s", comment);
-        end_line(&out, text);
-    }
     replace_text(text, &out);
 }

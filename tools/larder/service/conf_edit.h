@@ -7,7 +7,6 @@
 #define LARDER_TOOLS_CONF_EDIT_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #include "common/base/attr.h"
 
@@ -28,9 +27,9 @@ bool conf_edit_can_put(const char *value) MUST_CHECK;
 /* Works like conf_edit_set() for such a value. It also replaces the lines "NAME" and "no-NAME". */
 void conf_edit_put(struct buf *text, const char *name, const char *value);
 
-/* Counts the lines "# COMMENT". If `comment` ends with a space, any text may follow it. */
-size_t conf_edit_count_comments(const struct buf *text, const char *comment) MUST_CHECK;
-/* Removes those lines, and appends one if `is_wanted` is set. */
-void conf_edit_set_comment(struct buf *text, const char *comment, bool is_wanted);
+/* Finds the lines that start with "# " and `beginning`. Appends the rest of each, and a NUL. */
+void conf_edit_list_comments(const struct buf *text, const char *beginning, struct buf *rests);
+/* Removes those lines. */
+void conf_edit_remove_comments(struct buf *text, const char *beginning);
 
 #endif

@@ -85,6 +85,23 @@ bool disk_survey_add(struct disk_survey *survey, const char *listed)
     return !why;
 }
 
+bool disk_survey_add_machine(struct disk_survey *survey, const char *dir)
+{
+    if (!disk_survey_add(survey, dir))
+        return false;
+    if (!survey->members) {
+        output_error("%s has no usable membership record. Name another disk of the store", dir);
+        return false;
+    }
+
+    for (size_t i = 0; i < survey->members->disk_count; i++) {
+        const struct disk disk = survey->members->disks[i]; /* A newer record may replace it. */
+        if (!disk_survey_add(survey, disk.path))
+            return false;
+    }
+    return true;
+}
+
 void disk_survey_refresh(struct disk_survey *survey)
 {
     for (size_t i = 0; i < survey->count; i++)

@@ -32,6 +32,8 @@ struct disk_survey {
 /* Adds a directory to a survey, which begins as a zeroed struct. Prints an error and returns false
  * if its record is corrupt, or belongs to another machine than the other records. */
 bool disk_survey_add(struct disk_survey *survey, const char *listed) MUST_CHECK;
+/* Adds `dir`, and the other directories that its record names. It fails if there is no record. */
+bool disk_survey_add_machine(struct disk_survey *survey, const char *dir) MUST_CHECK;
 /* Reads the records of the working directories again. Pointers to disks become invalid. */
 void disk_survey_refresh(struct disk_survey *survey);
 void disk_survey_free(struct disk_survey *survey); /* Leaves an empty survey. */

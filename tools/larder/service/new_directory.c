@@ -99,7 +99,9 @@ bool new_directory_create(const struct service *service, const char *path)
     int fd = walk(path, true, &exists);
     int error = fd < 0 ? errno : check_empty(fd);
 
-    if (!error && (fchown(fd, service->uid, service->gid) || fchmod(fd, 0750) || fsync(fd)))
+    /* Any other user than root has just created the directory, or must take it as it is. */
+    if (!error && geteuid() == 0 &&
+        (fchown(fd, service->uid, service->gid) || fchmod(fd, 0750) || fsync(fd)))
         error = errno;
     if (fd >= 0)
         (void)close(fd);
@@ -113,6 +115,12 @@ bool new_directory_create(const struct service *service, const char *path)
 }
 
 /* --- Checks --- */
+
+static bool is_hidden_by_systemd(const char *path)
+{
+    return files_is_inside(path, "/home") || files_is_inside(path, "/root") ||
+           files_is_inside(path, "/tmp") || files_is_inside(path, "/var/tmp");
+}
 
 static bool check_path(const struct service *service, const char *path)
 {
@@ -137,8 +145,7 @@ static bool check_path(const struct service *service, const char *path)
         output_error("cannot use %s, because %s is in /etc/fstab, but is not mounted. Run 'mount "
                      "%s' first",
                      path, other, other);
-    else if (files_is_inside(path, "/home") || files_is_inside(path, "/root") ||
-             files_is_inside(path, "/tmp") || files_is_inside(path, "/var/tmp"))
+    else if (service->has_unit && is_hidden_by_systemd(path))
         output_error("cannot use %s, because systemd hides that directory from the service. Mount "
                      "the disk below /mnt, /srv or /media",
                      path);
@@ -168,6 +175,20 @@ static bool is_mount_point(const char *path)
     struct stat own, above;
     buf_addf(&parent, "%s/..", path);
     return !stat(path, &own) && !stat(buf_text(&parent), &above) && own.st_dev != above.st_dev;
+}
+
+/* Returns whether the directory is on the root file system, or would be created there. */
+static bool is_on_root(const char *path)
+{
+    struct stat own, root;
+    bool exists;
+    int fd = walk(path, false, &exists);
+    if (fd < 0)
+        return false;
+
+    bool is_same = !fstat(fd, &own) && !stat("/", &root) && own.st_dev == root.st_dev;
+    (void)close(fd);
+    return is_same;
 }
 
 /* Refuses what remains of a store's directory after its volume was erased. The advice erases
@@ -203,6 +224,10 @@ static bool report_contents(const struct disk_survey *survey, const char *path, 
     else if (error == ENOTEMPTY)
         output_error("cannot use %s, because it is not empty. Give a directory that is empty, or "
                      "that does not exist yet",
+                     path);
+    else if (error == EROFS && is_on_root(path))
+        output_error("cannot use %s, because it is on the root file system, which is read-only. "
+                     "Mount the new disk first, and give a container that mount too",
                      path);
     else if (error)
         output_error("cannot use %s: %s%s", path, strerror(error),

@@ -8,6 +8,7 @@
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/settings/report.h"
 #include "tools/larder/server/settings/table.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/output.h"
@@ -22,7 +23,7 @@ static void gain_access(const struct service *service)
 {
     struct stat info;
     const char *dir = buf_text(&service->config_dir);
-    if (!stat(dir, &info) && info.st_uid != service->uid && access(dir, W_OK))
+    if (service->has_unit && !stat(dir, &info) && info.st_uid != service->uid && access(dir, W_OK))
         service_become_root();
 }
 
@@ -62,6 +63,21 @@ static bool write_file(const struct service *service, const struct buf *path,
     return close_file(service, &file, ok, &why);
 }
 
+/* Works like write_file(), but deletes the file if `text` is empty. */
+static bool write_or_delete(const struct service *service, const struct buf *path,
+                            const struct buf *text)
+{
+    if (text->len || !buf_ok(text))
+        return write_file(service, path, text);
+
+    gain_access(service);
+    bool ok = !unlink(buf_text(path)) || access(buf_text(path), F_OK);
+    service_become_user(service);
+    if (!ok)
+        output_error("cannot delete %s", buf_text(path));
+    return ok;
+}
+
 bool server_conf_read_token(const struct service *service, struct buf *token)
 {
     return read_file(service, &service->token_path, token);
@@ -69,39 +85,19 @@ bool server_conf_read_token(const struct service *service, struct buf *token)
 
 bool server_conf_write_token(const struct service *service, const struct buf *token)
 {
-    const char *path = buf_text(&service->token_path);
-    if (token->len)
-        return write_file(service, &service->token_path, token);
-
-    gain_access(service);
-    bool ok = !unlink(path) || access(path, F_OK);
-    service_become_user(service);
-    if (!ok)
-        output_error("cannot delete %s", path);
-    return ok;
+    return write_or_delete(service, &service->token_path, token);
 }
 
-bool server_conf_write_secret(const struct service *service, const char *path,
-                              const struct buf *secret)
+bool server_conf_write_secret(const struct service *service, const struct buf *secret)
 {
-    SCOPED_BUF usual = BUF_INIT;
-    buf_addf(&usual, "%s/secret", buf_text(&service->config_dir));
-    if (strcmp(path, buf_text(&usual)) == 0)
-        return write_file(service, &usual, secret);
-
-    output_error("the cluster secret in %s is missing or revoked. Copy that file from another "
-                 "machine, and run the command again",
-                 path);
-    return false;
+    return write_file(service, &service->secret_path, secret);
 }
 
 bool server_conf_install_secret(const struct service *service, struct buf *text,
                                 const struct buf *secret)
 {
-    SCOPED_BUF path = BUF_INIT;
-    buf_addf(&path, "%s/secret", buf_text(&service->config_dir));
-    conf_edit_set(text, "secret", buf_text(&path));
-    return write_file(service, &path, secret);
+    conf_edit_set(text, "secret", buf_text(&service->secret_path));
+    return server_conf_write_secret(service, secret);
 }
 
 void server_conf_find_password(const struct service *service, struct buf *path)
@@ -160,7 +156,42 @@ void server_conf_free(struct server_conf *conf)
     options_free(&program);
     buf_free(&conf->text);
     buf_free(&conf->saved);
+    buf_free(&conf->marks);
+    buf_free(&conf->saved_marks);
+    buf_free(&conf->marks_file);
     memset(conf, 0, sizeof *conf);
+}
+
+static bool load_marks(struct server_conf *conf, const struct service *service)
+{
+    bool has_folder = service->has_unit || !access(buf_text(&service->state_dir), F_OK);
+    if (has_folder && !read_file(service, &service->marks_path, &conf->marks_file))
+        return false;
+    if (!unfinished_check(&conf->marks_file, buf_text(&service->marks_path)))
+        return false;
+
+    buf_assign(&conf->saved_marks, &conf->marks_file);
+    unfinished_read_comments(&conf->saved_marks, &conf->saved);
+    buf_assign(&conf->marks, &conf->saved_marks);
+    if (buf_ok(&conf->saved_marks))
+        return true;
+    output_error("out of memory");
+    return false;
+}
+
+/* Writes lines for the settings that the jobs need to know, as the last start has reported them. */
+static void describe_last_start(const struct service *service, struct buf *text)
+{
+    static const char *const names[] = {"without", "machines", "port", "volume-port",
+                                        "encrypted-disks"};
+    struct settings_report report;
+    bool has_report = !settings_report_open(&report, buf_text(&service->disk));
+    for (size_t i = 0; has_report && i < sizeof names / sizeof *names; i++) {
+        struct setting_row row = settings_report_row(&report, names[i]);
+        if (row.origin != FROM_DEFAULT && conf_edit_can_put(row.value))
+            conf_edit_put(text, names[i], row.value);
+    }
+    settings_report_close(&report);
 }
 
 bool server_conf_load(struct server_conf *conf, const struct service *service)
@@ -171,10 +202,14 @@ bool server_conf_load(struct server_conf *conf, const struct service *service)
 
     server_conf_free(conf);
     options->port = DEFAULT_PORT;
-    if (!read_file(service, &service->conf_path, &conf->saved))
+    if (!service->has_unit)
+        describe_last_start(service, &conf->saved);
+    else if (!read_file(service, &service->conf_path, &conf->saved))
         return false;
     if (!options_config_subset(&program, buf_text(&conf->saved), conf->saved.len,
                                buf_text(&service->conf_path)))
+        return false;
+    if (!load_marks(conf, service))
         return false;
 
     buf_adds(&conf->text, buf_text(&conf->saved));
@@ -201,6 +236,9 @@ bool server_conf_check(const struct service *service)
 {
     SCOPED_BUF version = BUF_INIT;
     struct child command = {0};
+    if (!service->has_unit)
+        return true;
+
     service_begin_setup(service, &command);
     child_add(&command, "--version");
 
@@ -212,21 +250,37 @@ bool server_conf_check(const struct service *service)
     return false;
 }
 
-bool server_conf_save(struct server_conf *conf, const struct service *service)
+/* Checks that the file still has the text `saved`. */
+static bool check_unedited(const struct service *service, const struct buf *path,
+                           const struct buf *saved)
 {
     SCOPED_BUF now = BUF_INIT;
-    if (buf_ok(&conf->text) && buf_equal(&conf->text, &conf->saved))
+    if (!read_file(service, path, &now))
+        return false;
+    if (buf_equal(&now, saved))
         return true;
 
-    if (!read_file(service, &service->conf_path, &now))
-        return false;
-    if (!buf_equal(&now, &conf->saved)) {
-        output_error("%s was edited while this command ran. Run the command again",
-                     buf_text(&service->conf_path));
-        return false;
-    }
+    output_error("%s was edited while this command ran. Run the command again", buf_text(path));
+    return false;
+}
 
-    if (!write_file(service, &service->conf_path, &conf->text))
+bool server_conf_save(struct server_conf *conf, const struct service *service)
+{
+    unfinished_remove_comments(&conf->text);
+    bool changes_text =
+        service->has_unit && (!buf_ok(&conf->text) || !buf_equal(&conf->text, &conf->saved));
+    bool changes_marks = !buf_ok(&conf->marks) || !buf_equal(&conf->marks, &conf->marks_file);
+    if (!changes_text && !changes_marks)
+        return true;
+
+    if (changes_text && !check_unedited(service, &service->conf_path, &conf->saved))
+        return false;
+    if (changes_marks && !check_unedited(service, &service->marks_path, &conf->marks_file))
+        return false;
+
+    if (changes_marks && !write_or_delete(service, &service->marks_path, &conf->marks))
+        return false;
+    if (changes_text && !write_file(service, &service->conf_path, &conf->text))
         return false;
     return server_conf_load(conf, service);
 }

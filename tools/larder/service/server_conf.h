@@ -1,6 +1,7 @@
 /*
- * Reads and replaces the service's server.conf and its token. A caller changes `text` with the
- * functions of conf_edit.h, and then saves all its changes in one step.
+ * Reads and replaces the service's server.conf, and the files beside it. A caller changes `text`
+ * with the functions of conf_edit.h, and `marks` with those of unfinished.h. It then saves both in
+ * one call. Without a unit, `text` describes the server's last start, and is never saved.
  *
  * Functions that return false have printed an error.
  */
@@ -12,10 +13,14 @@
 #include "common/base/options/options.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/service/service.h"
+#include "tools/larder/service/unfinished.h"
 
 struct server_conf {
     struct buf text;
     struct buf saved; /* The text as it was last loaded or saved. */
+    /* The same for the marks of unfinished jobs, including those in comments of `saved`. */
+    struct buf marks, saved_marks;
+    struct buf marks_file; /* The text of their own file. */
     /* The options in `saved` that concern directories, addresses, TLS and the root access key.
      * The others are zero. */
     struct server_options options;
@@ -23,11 +28,12 @@ struct server_conf {
     char *s3, *console; /* The values of those lines, or NULL. */
 };
 
-/* Loads the file into a struct that is zeroed or holds an earlier result. */
+/* Loads both files into a struct that is zeroed or holds an earlier result. */
 bool server_conf_load(struct server_conf *conf, const struct service *service) MUST_CHECK;
 /* Checks that `larder server` accepts every line, so that a restart does not end in an outage. */
 bool server_conf_check(const struct service *service) MUST_CHECK;
-/* Replaces the file atomically with `text`. It fails if someone else has changed the file. */
+/* Saves `marks` and then `text`, each atomically, so that a job is marked before it changes the
+ * service. It fails if someone else has changed either file. */
 bool server_conf_save(struct server_conf *conf, const struct service *service) MUST_CHECK;
 /* Appends a sentence that names the ports that a firewall must open. */
 void server_conf_describe_ports(const struct server_conf *conf, struct buf *text);
@@ -37,10 +43,8 @@ void server_conf_free(struct server_conf *conf);
 bool server_conf_read_token(const struct service *service, struct buf *token) MUST_CHECK;
 /* Replaces that token atomically. If `token` is empty, the file is deleted. */
 bool server_conf_write_token(const struct service *service, const struct buf *token) MUST_CHECK;
-/* Writes the cluster secret to `path`, if that is the file `secret` beside server.conf. The path
- * may come from a false record, so any other path is refused. */
-bool server_conf_write_secret(const struct service *service, const char *path,
-                              const struct buf *secret) MUST_CHECK;
+/* Writes the cluster secret to the file `secret` beside server.conf. */
+bool server_conf_write_secret(const struct service *service, const struct buf *secret) MUST_CHECK;
 /* Writes that file, and names it in the line `secret` of `text`. */
 bool server_conf_install_secret(const struct service *service, struct buf *text,
                                 const struct buf *secret) MUST_CHECK;

@@ -1,6 +1,7 @@
 /* Runs systemctl as root, and larder's own commands as the service's user. */
 #include "tools/larder/service/service.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -19,9 +20,11 @@
 #include <unistd.h>
 
 #include "common/base/files/durable.h"
+#include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/signals.h"
+#include "tools/larder/service/unfinished.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
@@ -32,9 +35,14 @@ enum { OUTPUT_MAX = 512 * 1024, NOT_EXECUTED = 127, SERVICE_UMASK = 027 };
 
 /* --- Identities --- */
 
-/* The saved IDs stay root's, which also keeps the service's user from tracing this process. */
+/* The saved IDs stay root's, which also keeps the service's user from tracing this process. A
+ * process that another user has started keeps its identity. */
 static void become(uid_t uid, gid_t gid)
 {
+    uid_t real, effective, saved;
+    if (!getresuid(&real, &effective, &saved) && saved != 0)
+        return;
+
     if (!setresuid(0, 0, 0) && !setresgid(gid, gid, 0) && !setresuid(uid, uid, 0))
         return;
     output_error("cannot change to the user with the ID %u: %s", uid, strerror(errno));
@@ -162,6 +170,11 @@ void service_begin_setup(const struct service *service, struct child *command)
     child_add(command, "server");
     child_add(command, "--config=%s", buf_text(&service->conf_path));
     child_add(command, "--setup-only");
+
+    /* After a reinstallation, the missing file keeps an old server.conf from changing the store. A
+     * file that exists is left out, because the commands have their own checks for empty disks. */
+    if (access(SERVICE_STATE_DIR, F_OK) == 0 && access(SERVICE_STATE_FILE, F_OK))
+        child_add(command, "--state-file=" SERVICE_STATE_FILE);
 }
 
 /* Runs one of systemd's programs for the unit, as the present user. It prints no error itself. */
@@ -192,6 +205,9 @@ static const char *show(const char *property, struct buf *value)
 static bool learn_state(struct service *service)
 {
     SCOPED_BUF value = BUF_INIT;
+    if (!service->has_unit) /* job_reload() learns the state from the disks' locks. */
+        return false;
+
     const char *state = show("ActiveState", &value);
     service->is_active = strcmp(state, "active") == 0;
     service->is_stopped = strcmp(state, "inactive") == 0 || strcmp(state, "failed") == 0;
@@ -201,11 +217,14 @@ static bool learn_state(struct service *service)
 bool service_open(struct service *service, const char *by_hand)
 {
     SCOPED_BUF value = BUF_INIT;
-    *service = (struct service){0};
+    *service = (struct service){.has_unit = true};
     network_host_name(service->host_name);
     local_config_find_dir(&service->config_dir);
+    buf_adds(&service->state_dir, SERVICE_STATE_DIR);
     buf_addf(&service->conf_path, "%s/server.conf", buf_text(&service->config_dir));
     buf_addf(&service->token_path, "%s/token", buf_text(&service->config_dir));
+    buf_addf(&service->secret_path, "%s/secret", buf_text(&service->config_dir));
+    buf_addf(&service->marks_path, "%s/" UNFINISHED_FILE, buf_text(&service->config_dir));
 
     const struct passwd *user = NULL;
     if (service->config_dir.len)
@@ -235,6 +254,56 @@ bool service_open(struct service *service, const char *by_hand)
     return true;
 }
 
+bool service_has_unit(void)
+{
+    SCOPED_BUF dir = BUF_INIT, user = BUF_INIT;
+    local_config_find_dir(&dir);
+    return dir.len && *show("User", &user);
+}
+
+bool service_open_without_unit(struct service *service, const char *dir)
+{
+    SCOPED_BUF record = BUF_INIT;
+    struct stat info;
+    *service = (struct service){.uid = geteuid(), .gid = getegid()};
+    network_host_name(service->host_name);
+    buf_adds(&service->writable, "/");
+    service_use_disk(service, dir);
+
+    /* No link is followed, or the store's user could choose whose privileges the job keeps. */
+    buf_addf(&record, "%s/" RECORD_FILE, dir);
+    if (lstat(buf_text(&record), &info)) {
+        output_error("cannot read %s: %s. Add --store DIR, with a disk of the store that works",
+                     buf_text(&record), strerror(errno));
+        return false;
+    }
+    if (info.st_uid == service->uid)
+        return true;
+
+    /* The server must be able to use the files that the job creates. */
+    if (service->uid != 0 || setgroups(1, &info.st_gid)) {
+        output_error("the store in %s belongs to the user with the ID %u. Run the command as that "
+                     "user, or as root",
+                     dir, info.st_uid);
+        return false;
+    }
+    service->uid = info.st_uid;
+    service->gid = info.st_gid;
+    service_become_user(service);
+    return true;
+}
+
+/* The files are in a folder, because editing one locks its directory, as the server does too. */
+void service_use_disk(struct service *service, const char *dir)
+{
+    buf_clear(&service->disk);
+    buf_adds(&service->disk, dir);
+    buf_clear(&service->state_dir);
+    buf_addf(&service->state_dir, "%s/" SERVICE_JOBS_FOLDER, dir);
+    buf_clear(&service->marks_path);
+    buf_addf(&service->marks_path, "%s/" SERVICE_JOBS_FOLDER "/" UNFINISHED_FILE, dir);
+}
+
 void service_close(struct service *service)
 {
     if (service->owes_start)
@@ -244,14 +313,33 @@ void service_close(struct service *service)
     buf_free(&service->config_dir);
     buf_free(&service->conf_path);
     buf_free(&service->token_path);
+    buf_free(&service->secret_path);
+    buf_free(&service->marks_path);
+    buf_free(&service->state_dir);
+    buf_free(&service->disk);
     buf_free(&service->writable);
+}
+
+const char *service_how_to_start(const struct service *service)
+{
+    return service->has_unit ? "run 'systemctl start " SERVICE_UNIT "'" : "start 'larder server'";
+}
+
+const char *service_how_to_stop(const struct service *service)
+{
+    return service->has_unit ? "run 'systemctl stop " SERVICE_UNIT "'" : "stop 'larder server'";
+}
+
+const char *service_log_name(const struct service *service)
+{
+    return service->has_unit ? "'journalctl -u " SERVICE_UNIT "'" : "the log of 'larder server'";
 }
 
 enum lifetime service_lifetime_of(const struct service *service, const char *path)
 {
     SCOPED_BUF value = BUF_INIT, pattern = BUF_INIT;
     const char *top = files_is_inside(path, "/tmp") ? "/tmp" : "/var/tmp";
-    if (!files_is_inside(path, top))
+    if (!service->has_unit || !files_is_inside(path, top))
         return PATH_LASTS;
 
     /* Find the place where systemd keeps the service's own copy of that directory. */
@@ -275,15 +363,23 @@ enum lifetime service_lifetime_of(const struct service *service, const char *pat
 
 bool service_lock(struct service *service)
 {
-    service_become_root();
-    int fd = open(LOCK_FILE, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    SCOPED_BUF path = BUF_INIT;
+    if (service->has_unit) {
+        buf_adds(&path, LOCK_FILE);
+        service_become_root();
+    } else {
+        buf_addf(&path, "%s/lock", buf_text(&service->state_dir));
+        (void)mkdir(buf_text(&service->state_dir), 0700);
+    }
+
+    int fd = open(buf_text(&path), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB))
         output_note("Waiting for another command that is changing this machine.");
     service->lock_fd = fd < 0 ? 0 : fd;
 
     bool ok = fd >= 0 && flock(fd, LOCK_EX) == 0;
     if (!ok)
-        output_file_error("cannot lock", LOCK_FILE, strerror(errno));
+        output_file_error("cannot lock", buf_text(&path), strerror(errno));
 
     (void)learn_state(service);
     service_become_user(service);
@@ -297,12 +393,29 @@ void service_unlock(struct service *service)
     service->lock_fd = 0;
 }
 
+/* Appends the last lines that the unit has logged since that time. It asks for them in reverse,
+ * because before systemd 254, --since and --lines otherwise select the first lines. */
+static void read_log(time_t since, struct buf *log)
+{
+    SCOPED_BUF option = BUF_INIT, lines = BUF_INIT;
+    buf_addf(&option, "--since=@%lld", (long long)since);
+    const char *const words[] = {"-qn12", "-ocat", "--reverse", buf_text(&option), "-u", NULL};
+    (void)run_for_unit("journalctl", words, &lines);
+
+    while (lines.len) {
+        const char *newline = memrchr(lines.data, '\n', lines.len - 1);
+        const char *last = newline ? newline + 1 : lines.data;
+        buf_adds(log, last);
+        buf_truncate(&lines, (size_t)(last - lines.data));
+    }
+}
+
 /* Runs `systemctl VERB OPTION` as root, and updates the service's state. The option may be NULL.
  * After a failure, it prints the last lines that the unit has logged since. */
 static bool control(struct service *service, const char *verb, const char *option)
 {
-    SCOPED_BUF since = BUF_INIT, log = BUF_INIT;
-    buf_addf(&since, "--since=@%lld", (long long)time(NULL));
+    SCOPED_BUF log = BUF_INIT;
+    time_t began = time(NULL);
 
     service_become_root();
     /* Reset systemd's limit of five starts in ten seconds. An inactive unit may not be loaded. */
@@ -312,8 +425,7 @@ static bool control(struct service *service, const char *verb, const char *optio
 
     bool ok = run_for_unit("systemctl", (const char *[]){verb, "--quiet", option, NULL}, NULL);
     if (!ok)
-        (void)run_for_unit("journalctl",
-                           (const char *[]){"-qn12", "-ocat", buf_text(&since), "-u", NULL}, &log);
+        read_log(began, &log);
 
     (void)learn_state(service);
     service_become_user(service);
@@ -329,6 +441,7 @@ static bool control(struct service *service, const char *verb, const char *optio
 
 bool service_stop(struct service *service)
 {
+    assert(service->has_unit);
     if (!service->is_stopped) {
         signals_hold();
         service->owes_start = true;
@@ -338,6 +451,13 @@ bool service_stop(struct service *service)
 
 bool service_start(struct service *service)
 {
+    if (!service->has_unit) {
+        if (!service->is_active)
+            output_error("'larder server' is not running. Start it as usual, and run this command "
+                         "again where it runs, as with 'docker exec'");
+        return service->is_active;
+    }
+
     if (!service->is_active)
         output_note("Starting the service.");
 

@@ -5,6 +5,9 @@
  * process therefore runs as that user, and becomes root again only for single steps. The process
  * must have no other threads while it does so.
  *
+ * On a machine without that unit, as in a container, a `struct service` can stand for a `larder
+ * server` that the operator runs. It cannot be stopped or started, and has no server.conf.
+ *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
 #ifndef LARDER_TOOLS_SERVICE_H
@@ -20,6 +23,7 @@
 #define SERVICE_UNIT        "larder-server"
 #define SERVICE_STATE_DIR   "/var/lib/larder"
 #define SERVICE_SECRETS_DIR SERVICE_STATE_DIR "/secrets"
+#define SERVICE_JOBS_FOLDER "jobs" /* Without a unit, this is the state directory, on a disk. */
 #define SERVICE_STATE_FILE  SERVICE_STATE_DIR "/has-store"
 
 struct child;
@@ -28,7 +32,10 @@ struct service {
     char host_name[NETWORK_HOST_SIZE];
     uid_t uid;
     gid_t gid;
-    struct buf config_dir, conf_path, token_path;
+    bool has_unit;
+    struct buf config_dir, conf_path, token_path, secret_path, marks_path;
+    struct buf state_dir; /* The place for a job's logs and temporary files. */
+    struct buf disk;      /* Without a unit, this is the working disk that has `state_dir`. */
     /* The directories below which the unit may write, in the syntax of ReadWritePaths=. */
     struct buf writable;
     bool is_active, is_stopped; /* Neither is set while the unit starts or stops. */
@@ -39,8 +46,19 @@ struct service {
 /* Finds the service, and becomes its user. If there is no such service, the error ends with
  * `by_hand`, which says what to do instead. Call service_close() even after a failure. */
 bool service_open(struct service *service, const char *by_hand) MUST_CHECK;
+bool service_has_unit(void) MUST_CHECK;
+/* Opens a server without a unit, which has the directory `dir`. Root becomes the store's user. */
+bool service_open_without_unit(struct service *service, const char *dir) MUST_CHECK;
+/* Chooses the disk on which the jobs of such a server keep their files. */
+void service_use_disk(struct service *service, const char *dir);
 /* Starts the service if the process still owes that, and frees the struct's members. */
 void service_close(struct service *service);
+
+/* These return pieces of advice that suit the service: how to start or stop it, as an imperative in
+ * lower case, and where its log is, as a noun. */
+const char *service_how_to_start(const struct service *service);
+const char *service_how_to_stop(const struct service *service);
+const char *service_log_name(const struct service *service);
 
 enum lifetime {
     PATH_LASTS,
@@ -59,7 +77,8 @@ void service_unlock(struct service *service);
 
 /* If the service was running, this holds the signals (signals.h) until it is started again. */
 bool service_stop(struct service *service) MUST_CHECK;
-/* These wait until the service is ready. If it fails, they print the end of its log. */
+/* These wait until the service is ready. If it fails, they print the end of its log. Without a
+ * unit, service_start() only checks that the server is running. */
 bool service_start(struct service *service) MUST_CHECK;
 bool service_restart(struct service *service) MUST_CHECK;
 /* Makes the service start at every boot. */

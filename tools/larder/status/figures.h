@@ -31,7 +31,7 @@ struct scrub_lines {
 struct scrub_lines figures_begin_scrubs(void);
 void figures_end_scrubs(struct scrub_lines *scrubs);
 /* Prints a line such as "scrub: ended 0:07 ago: 1.2G of 1.2G read, 0 corrupt". Prints nothing if
- * the volume server does not respond promptly or is too old. */
+ * the volume server does not respond promptly. */
 void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_volume *volume,
                          const char *indent);
 

@@ -151,6 +151,10 @@ static void print_remarks(const struct store_status *status, const struct volume
     section_remark(0, "warning              ", &text);
     report_describe_encryption(&text, volumes);
     section_remark(0, "encryption           ", &text);
+    report_advise_backup(&text, status);
+    section_remark(0, "advice               ", &text);
+    report_advise_alerts(&text, status);
+    section_remark(0, "advice               ", &text);
     if (has_errors(volumes))
         say("%-20s ERRORS counts requests without a response since the master started\n", "legend");
 }

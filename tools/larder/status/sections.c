@@ -117,6 +117,8 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
     print_statement(&status->survives.statement, "survives", columns, verbose);
     print_statement(&status->availability.statement, "availability", columns, verbose);
     print_offsite(status, columns);
+    if (*status->unfinished_upgrade)
+        section_line(columns, "note: %s.", status->unfinished_upgrade);
 
     const char *warning = status->erasure.warning;
     if (*warning)

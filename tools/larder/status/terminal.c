@@ -71,6 +71,11 @@ static void print_summary(const struct store_status *status, const struct volume
     figures_add_wake_hours(&text, status);
     section_remark(columns, "wake hours: ", &text);
 
+    report_advise_backup(&text, status);
+    section_remark(columns, "advice: ", &text);
+    report_advise_alerts(&text, status);
+    section_remark(columns, "advice: ", &text);
+
     say("\n");
 }
 

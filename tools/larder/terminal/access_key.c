@@ -28,6 +28,12 @@ static char name[WORD_SIZE], secret[WORD_SIZE];
 void access_key_sign(const char *access_key, const char *secret_key, const char *token,
                      struct buf *lines, const struct http_head *head)
 {
+    /* A request that has x-amz- headers of its own includes this one, and needs them all signed. */
+    if (!token && http_head_header(head, "x-amz-content-sha256")) {
+        signature_sign_headers(lines, access_key, secret_key, "us-east-1", head, loop_wall_ms());
+        return;
+    }
+
     char target[HTTP_HEAD_MAX];
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);

@@ -182,6 +182,24 @@ bool destination_rewind(struct destination *output)
     return true;
 }
 
+static int rename_temp(const struct destination *output)
+{
+    int dir = output->dir;
+    if (!output->only_creates)
+        return renameat(dir, output->temp, dir, output->file);
+
+    int result = renameat2(dir, output->temp, dir, output->file, RENAME_NOREPLACE);
+    if (!result || errno != EINVAL)
+        return result;
+
+    /* NFS and some FUSE file systems lack that flag. */
+    if (!faccessat(dir, output->file, F_OK, AT_SYMLINK_NOFOLLOW)) {
+        errno = EEXIST;
+        return -1;
+    }
+    return renameat(dir, output->temp, dir, output->file);
+}
+
 bool destination_finish(struct destination *output)
 {
     if (!output->temp)
@@ -189,7 +207,7 @@ bool destination_finish(struct destination *output)
 
     int failed = close(output->fd);
     output->fd = -1;
-    if (failed || renameat(output->dir, output->temp, output->dir, output->file) != 0)
+    if (failed || rename_temp(output) != 0)
         return destination_fail(output, "could not save");
 
     free(output->temp);

@@ -14,6 +14,7 @@ struct destination {
     char *file;        /* The final name of the file. */
     char *temp;        /* The temporary name, or NULL if the output is written directly. */
     uint64_t written;  /* The number of bytes written since the start or the last rewind. */
+    bool only_creates; /* Set this after opening if an existing file must not be replaced. */
     bool full; /* Whether the last failure was caused by a full disk or an exceeded quota. */
     struct control_filter filter; /* Used for text that goes to a terminal. */
 };

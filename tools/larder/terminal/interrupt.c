@@ -28,11 +28,25 @@ static void on_signal(int number UNUSED)
     errno = saved;
 }
 
+static _Thread_local bool is_shielded;
+
+bool interrupt_shield(bool shields)
+{
+    bool was_shielded = is_shielded;
+    is_shielded = shields;
+    return was_shielded;
+}
+
+static bool should_abort_request(void)
+{
+    return !is_shielded && interrupt_seen();
+}
+
 void interrupt_watch(void)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     (void)sigemptyset(&action.sa_mask);
-    http_fetch_set_stop(interrupt_seen); /* Let a signal abort requests to unresponsive servers. */
+    http_fetch_set_stop(should_abort_request); /* The server may be unresponsive. */
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
 }

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/access/secret.h"
@@ -26,7 +27,7 @@ enum { DEFAULT_PORT = 3000, MASTERS_KEPT = 8 };
 /* The options that matter to a client, from any of the configuration files. */
 struct settings {
     struct option_list dirs, masters;
-    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts, *s3, *s3_url;
+    char *listen, *advertise, *cert, *ca, *secret, *credentials, *accounts, *s3, *s3_url, *offsite;
     unsigned port;
 };
 
@@ -44,6 +45,7 @@ static const struct option_spec options[] = {
     {.name = "accounts", .kind = OPTION_TEXT, .target = &parsed.accounts},
     {.name = "s3", .kind = OPTION_TEXT, .target = &parsed.s3},
     {.name = "s3-url", .kind = OPTION_TEXT, .target = &parsed.s3_url},
+    {.name = "offsite", .kind = OPTION_TEXT, .target = &parsed.offsite},
 };
 static const struct option_program program = {
     .name = "larder", .options = options, .count = sizeof options / sizeof *options};
@@ -228,6 +230,14 @@ static bool is_same_path(const char *a, const char *b)
     return !a[same + strspn(a + same, "/")] && !b[same + strspn(b + same, "/")];
 }
 
+/* Takes the list of disks out of `parsed`, so that the next file can be read into that. */
+static struct option_list take_dirs(void)
+{
+    struct option_list dirs = parsed.dirs;
+    parsed.dirs = (struct option_list){0};
+    return dirs;
+}
+
 /* Loads the first disk in the file `name` whose files can be read, or else the last that has a
  * client.conf. If `member` is not NULL, this does nothing unless that is one of the disks. Returns
  * whether a client.conf is loaded afterwards. */
@@ -236,9 +246,7 @@ static bool try_server(const char *config_dir, const char *name, const char *mem
     if (read_file(config_dir, name))
         return false;
 
-    /* Take the list out of `parsed`, because load_disk() reads the next file into that. */
-    struct option_list dirs = parsed.dirs;
-    parsed.dirs = (struct option_list){0};
+    struct option_list dirs = take_dirs();
     bool applies = !member;
     for (size_t i = 0; i < dirs.count && !applies; i++)
         applies = is_same_path(dirs.items[i], member);
@@ -252,6 +260,11 @@ static bool try_server(const char *config_dir, const char *name, const char *mem
     return from_server;
 }
 
+const char *local_config_advise_user(void)
+{
+    return geteuid() ? "with sudo" : "as the user who owns the store's files, instead of root";
+}
+
 static void report_unusable_store(const char *dir, int error)
 {
     static const char other_disk[] = "If that disk has failed, name another disk of the store";
@@ -261,9 +274,12 @@ static void report_unusable_store(const char *dir, int error)
                      "name another disk of "
                      "the store, or name a master with -m URL",
                      dir);
+    else if (error == EACCES)
+        output_error("--store or LARDER_STORE: cannot read %s/client.conf: %s. Run the command %s",
+                     dir, strerror(error), local_config_advise_user());
     else if (error != EINVAL)
         output_error("--store or LARDER_STORE: cannot read %s/client.conf: %s. %s", dir,
-                     strerror(error), error == EACCES ? "Run the command with sudo" : other_disk);
+                     strerror(error), other_disk);
     else
         output_error("--store or LARDER_STORE: %s/client.conf is invalid or names no master. "
                      "Restart 'larder server' to write it again",
@@ -421,6 +437,62 @@ bool local_config_awaits_store(void)
     return access(buf_text(&path), F_OK) == 0 && access("/run/systemd/system", F_OK) == 0;
 }
 
+bool local_config_is_image(void)
+{
+    return access("/etc/larder/image.conf", F_OK) == 0;
+}
+
+/* --- The folder of `larder offsite` --- */
+
+/* Another user's server could not read this user's files, and could make it write anywhere. */
+static void read_offsite(const char *dir, struct buf *folder)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct stat info;
+    buf_addf(&path, "%s/client.conf", dir);
+    bool is_own = !stat(buf_text(&path), &info) && info.st_uid == geteuid();
+    if (is_own && !read_file(dir, "client.conf"))
+        keep_path(folder, parsed.offsite);
+}
+
+/* Tries each disk in the file `name` of the configuration's directory. */
+static void search_offsite(const char *name, struct buf *folder)
+{
+    SCOPED_BUF config_dir = BUF_INIT;
+    local_config_find_dir(&config_dir);
+    if (!config_dir.len || read_file(config_dir.data, name))
+        return;
+
+    struct option_list dirs = take_dirs();
+    for (size_t i = 0; i < dirs.count; i++) {
+        if (!folder->len)
+            read_offsite(dirs.items[i], folder);
+        free(dirs.items[i]);
+    }
+    free(dirs.items);
+}
+
+bool local_config_find_offsite(struct buf *folder)
+{
+    SCOPED_BUF running = BUF_INIT;
+    const char *named = getenv("LARDER_STORE");
+    buf_clear(folder);
+
+    if (is_set(named)) {
+        read_offsite(named, folder);
+    } else {
+        search_offsite("server.conf", folder);
+        search_offsite("image.conf", folder);
+        if (!folder->len && running_store_find(&running))
+            read_offsite(buf_text(&running), folder);
+    }
+
+    options_free(&program);
+    return folder->len > 0;
+}
+
+/* --- The results --- */
+
 static const char *text_or_null(const struct buf *result)
 {
     return result->len ? buf_text(result) : NULL;
@@ -467,10 +539,12 @@ void local_config_skip(const char *path)
     if (skipped.len)
         return;
     int error = read_error(path);
-    buf_addf(&skipped, ". This machine's %s could not be %s (%s); %s", path,
-             error ? "read" : "used", error ? strerror(error) : "its content is invalid",
-             error == EACCES ? "run the command with sudo"
-                             : "restore the file, or name another disk with --store");
+    buf_addf(&skipped, ". This machine's %s could not be %s (%s); ", path, error ? "read" : "used",
+             error ? strerror(error) : "its content is invalid");
+    if (error == EACCES)
+        buf_addf(&skipped, "run the command %s", local_config_advise_user());
+    else
+        buf_adds(&skipped, "restore the file, or name another disk with --store");
     has_skipped_file = true;
 }
 

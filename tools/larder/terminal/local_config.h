@@ -32,6 +32,11 @@ void local_config_discover(void);
 bool local_config_is_service(void);
 /* Returns whether that search has found the package's server.conf, but no store. */
 bool local_config_awaits_store(void);
+/* Returns whether this process runs in larder's container image. */
+bool local_config_is_image(void);
+/* Sets `folder` to that in which this user's `larder server` expects the files of `larder offsite`.
+ * Returns false if there is no such store. It leaves the loaded settings as they are. */
+bool local_config_find_offsite(struct buf *folder) MUST_CHECK;
 
 /* Returns the masters, in the syntax of --master. */
 const char *local_config_master(void);
@@ -57,5 +62,8 @@ void local_config_skip(const char *path);
  * running_store_find() finds, and the user has given no credentials, the sentence names its
  * directory. */
 void local_config_advise(struct buf *message);
+/* Returns the words after "Run the command" for a user who may not use the store's files. Root is
+ * refused too if it has no capabilities, as in a container. */
+const char *local_config_advise_user(void);
 
 #endif

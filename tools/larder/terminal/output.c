@@ -24,10 +24,16 @@
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool transient_shown; /* Whether a transient line is on the terminal. Protected by `lock`. */
 static output_observer *current_observer;
+static _Thread_local bool mutes_errors;
 
 void output_observe(output_observer *observer)
 {
     current_observer = observer;
+}
+
+void output_mute_errors(bool mutes)
+{
+    mutes_errors = mutes;
 }
 
 bool output_is_terminal(void)
@@ -93,6 +99,9 @@ static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_
 /* Errors in writing to standard error are ignored, because there is nowhere to report them. */
 void output_error(const char *format, ...)
 {
+    if (mutes_errors)
+        return;
+
     va_list args;
     va_start(args, format);
     (void)pthread_mutex_lock(&lock);

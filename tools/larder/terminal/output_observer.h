@@ -1,6 +1,9 @@
-/* Lets a command keep a record of what it prints (output.h), except for its progress. */
+/* Lets a command keep a record of what it prints (output.h), except for its progress, or drop the
+ * errors of a step that may fail. */
 #ifndef LARDER_TOOLS_OUTPUT_OBSERVER_H
 #define LARDER_TOOLS_OUTPUT_OBSERVER_H
+
+#include <stdbool.h>
 
 /* These come from say(), output_note() and output_error(). Only a result has its newlines. */
 enum output_kind { OUTPUT_RESULT, OUTPUT_NOTE, OUTPUT_ERROR };
@@ -9,5 +12,8 @@ enum output_kind { OUTPUT_RESULT, OUTPUT_NOTE, OUTPUT_ERROR };
 typedef void output_observer(enum output_kind kind, const char *text);
 /* Sets the observer, which may be NULL. Call this while there are no other threads. */
 void output_observe(output_observer *observer);
+
+/* Sets whether output_error() drops the messages of the calling thread. */
+void output_mute_errors(bool mutes);
 
 #endif

@@ -1,8 +1,8 @@
 /*
  * Implements worker threads with a bounded queue, and a rate limiter for them.
  *
- * The queue is a ring buffer under one lock. The producer and the workers wait on the same
- * condition variable, so every change is broadcast; a single signal could wake the wrong side.
+ * The queue is a ring buffer under one lock. A new item wakes one worker, and a free slot one
+ * producer, because waking all workers would cost more than a small item does.
  *
  * The thread that creates the workers also creates and destroys their states, before they start and
  * after they exit. The begin() and end() callbacks therefore need no locks.
@@ -32,7 +32,7 @@ struct workers {
     unsigned prepared;    /* The number of workers that have a state. */
     unsigned started;     /* The number of workers that have a thread. */
     pthread_mutex_t lock; /* Protects the queue and `closed`. */
-    pthread_cond_t changed;
+    pthread_cond_t has_item, has_slot;
     void *queue[QUEUE_SIZE];
     size_t first, count;
     bool closed; /* Set when no more items will be added. */
@@ -46,12 +46,12 @@ static void *next_item(struct workers *workers)
     void *item = NULL;
     (void)pthread_mutex_lock(&workers->lock);
     while (workers->count == 0 && !workers->closed)
-        (void)pthread_cond_wait(&workers->changed, &workers->lock);
+        (void)pthread_cond_wait(&workers->has_item, &workers->lock);
     if (workers->count) {
         item = workers->queue[workers->first];
         workers->first = (workers->first + 1) % QUEUE_SIZE;
         workers->count--;
-        (void)pthread_cond_broadcast(&workers->changed);
+        (void)pthread_cond_signal(&workers->has_slot);
     }
     (void)pthread_mutex_unlock(&workers->lock);
     return item;
@@ -76,7 +76,8 @@ struct workers *workers_new(unsigned threads, const struct workers_callbacks *wo
 
     workers->work = *work;
     (void)pthread_mutex_init(&workers->lock, NULL);
-    (void)pthread_cond_init(&workers->changed, NULL);
+    (void)pthread_cond_init(&workers->has_item, NULL);
+    (void)pthread_cond_init(&workers->has_slot, NULL);
 
     while (workers->prepared < threads) {
         struct worker *worker = &workers->list[workers->prepared];
@@ -104,10 +105,10 @@ void workers_submit(struct workers *workers, void *item)
 {
     (void)pthread_mutex_lock(&workers->lock);
     while (workers->count == QUEUE_SIZE)
-        (void)pthread_cond_wait(&workers->changed, &workers->lock);
+        (void)pthread_cond_wait(&workers->has_slot, &workers->lock);
     workers->queue[(workers->first + workers->count) % QUEUE_SIZE] = item;
     workers->count++;
-    (void)pthread_cond_broadcast(&workers->changed);
+    (void)pthread_cond_signal(&workers->has_item);
     (void)pthread_mutex_unlock(&workers->lock);
 }
 
@@ -130,7 +131,7 @@ void workers_finish(struct workers *workers)
 
     (void)pthread_mutex_lock(&workers->lock);
     workers->closed = true;
-    (void)pthread_cond_broadcast(&workers->changed);
+    (void)pthread_cond_broadcast(&workers->has_item);
     (void)pthread_mutex_unlock(&workers->lock);
 
     for (unsigned i = 0; i < workers->started; i++)
@@ -138,7 +139,8 @@ void workers_finish(struct workers *workers)
     for (unsigned i = 0; i < workers->prepared; i++)
         workers->work.end(workers->list[i].state);
 
-    (void)pthread_cond_destroy(&workers->changed);
+    (void)pthread_cond_destroy(&workers->has_item);
+    (void)pthread_cond_destroy(&workers->has_slot);
     (void)pthread_mutex_destroy(&workers->lock);
     free(workers);
 }

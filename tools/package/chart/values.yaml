@@ -9,7 +9,8 @@ shrinkTo: 0
 # create a ValidatingAdmissionPolicy. Without it, only `helm upgrade` checks the pods, and only at its start.
 # Turn it on only while all pods are ready. While a rollout waits, the StatefulSet gets FailedDelete events.
 rolloutPolicy: false
-# Skips that check for one revision of the release. The refusal names the number.
+# Skips that check for one revision of the release. The refusal names the number. Without rolloutPolicy, the
+# rollout then starts at once, and can stop the store for a while.
 forceRevision: 0
 
 # An erasure code for large objects, such as "2+1"; read larder-erasure(7) first. K+M needs that many
@@ -122,7 +123,8 @@ clusterDomain: cluster.local
 
 # Further options for `larder server`, such as ["--replicas", "2"].
 extraArgs: []
-# Further variables, volumes and mounts, written as in a pod. They can supply a file that extraArgs names.
+# Further variables, volumes and mounts, written as in a pod. They can supply a file that extraArgs names,
+# a directory for the backup, or an rclone.conf that the variable RCLONE_CONFIG names.
 extraEnv: [] # For example: [{name: TZ, value: UTC}]
 extraVolumes: [] # For example: [{name: options, configMap: {name: larder-options}}]
 extraVolumeMounts: [] # For example: [{name: options, mountPath: /run/options}]

@@ -80,9 +80,7 @@ func run(clients []*client, least, most int, seconds float64, op func(*client, i
 	times := make([][]float64, len(clients))
 	began := time.Now()
 	for n, c := range clients {
-		all.Add(1)
-		go func() {
-			defer all.Done()
+		all.Go(func() {
 			for failure.Load() == nil && !c.stopped.Load() {
 				i, at := int(next.Add(1))-1, time.Now()
 				if i >= most || (i >= least && at.Sub(began).Seconds() >= seconds) {
@@ -99,7 +97,7 @@ func run(clients []*client, least, most int, seconds float64, op func(*client, i
 				}
 				times[n] = append(times[n], time.Since(at).Seconds())
 			}
-		}()
+		})
 	}
 	all.Wait()
 	var joined []float64

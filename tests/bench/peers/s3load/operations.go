@@ -67,10 +67,26 @@ func (c *client) multipart(key string, res *result) error {
 	return err
 }
 
+func contentMD5(body []byte) string {
+	sum := md5.Sum(body)
+	return "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:]) + "\r\n"
+}
+
+func (c *client) createVersionedBucket() error {
+	if _, err := c.do(&request{method: "PUT", status: 200}); err != nil {
+		return err
+	}
+	doc := []byte("<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+	_, err := c.do(&request{method: "PUT", query: "versioning=", body: doc, status: 200, extra: contentMD5(doc)})
+	return err
+}
+
 func (c *client) operation(i int, res *result) (err error) {
 	switch c.Op {
 	case "bucket":
 		_, err = c.do(&request{method: "PUT", status: 200})
+	case "versioned-bucket":
+		err = c.createVersionedBucket()
 	case "put":
 		key := c.key(c.Name, i)
 		_, err = c.do(&request{method: "PUT", key: key, body: content(key, c.Size), status: 200})
@@ -107,9 +123,8 @@ func (c *client) operation(i int, res *result) (err error) {
 			doc = append(doc, "<Object><Key>"+c.key(c.Name, n)+"</Key></Object>"...)
 		}
 		doc = append(doc, "</Delete>"...)
-		sum := md5.Sum(doc)
 		err = c.expectCount(&request{method: "POST", query: "delete=", body: doc, status: 200,
-			extra: "Content-MD5: " + base64.StdEncoding.EncodeToString(sum[:]) + "\r\n"}, "<Deleted>", last-i*1000)
+			extra: contentMD5(doc)}, "<Deleted>", last-i*1000)
 	case "delete-one":
 		_, err = c.do(&request{method: "DELETE", key: c.key(c.Name, i), status: 204})
 	case "missing":

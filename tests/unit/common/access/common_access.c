@@ -111,7 +111,7 @@ static bool may_see(const struct account *account, const char *key)
     return account_may_see(account, key, strlen(key));
 }
 
-START_TEST(rights_and_prefixes_outlive_a_reload)
+TEST(rights_and_prefixes_outlive_a_reload)
 {
     /* The file has a byte order mark, CRLF, a tab, mixed case, an encoded prefix and comments. */
     ck_ok(load_credentials("\xef\xbb\xbf# who\r\n\r\nK\tsecret Read, WRITE /a/ b%20c # /d\r\n"));
@@ -137,16 +137,14 @@ START_TEST(rights_and_prefixes_outlive_a_reload)
     ck_assert(may(found, RIGHT_WRITE, "/x"));
     account_release(found);
 }
-END_TEST
 
-START_TEST(a_store_without_credentials_allows_everything)
+TEST(a_store_without_credentials_allows_everything)
 {
     const struct account *no_account = NULL;
     ck_assert(may(no_account, RIGHT_ADMIN, "/"));
 }
-END_TEST
 
-START_TEST(an_invalid_file_leaves_the_old_credentials_in_force)
+TEST(an_invalid_file_leaves_the_old_credentials_in_force)
 {
     static const struct {
         const char *name;
@@ -175,34 +173,30 @@ START_TEST(an_invalid_file_leaves_the_old_credentials_in_force)
         ck_row(authenticate(heads[V4]) == ST_OK);
     }
 }
-END_TEST
 
-START_TEST(an_empty_file_leaves_the_old_credentials_in_force)
+TEST(an_empty_file_leaves_the_old_credentials_in_force)
 {
     ck_assert_int_ne(load_credentials(""), ST_OK);
     ck_ok(authenticate(heads[V4]));
 }
-END_TEST
 
-START_TEST(a_directory_is_refused_as_a_credentials_file)
+TEST(a_directory_is_refused_as_a_credentials_file)
 {
     struct credentials *none;
     ck_assert_int_ne(credentials_open(&none, "/", &why), ST_OK);
     ck_assert(strstr(buf_text(&why), "directory"));
 }
-END_TEST
 
 /* --- The requests of real clients --- */
 
-START_TEST(the_signatures_of_real_clients_are_accepted)
+TEST(the_signatures_of_real_clients_are_accepted)
 {
     ck_ok(load_credentials("K secret read"));
     for (int i = 0; i < HEADS; i++)
         ck_assert_msg(authenticate(heads[i]) == ST_OK, "%s", heads[i]);
 }
-END_TEST
 
-START_TEST(a_signature_is_refused_for_another_path)
+TEST(a_signature_is_refused_for_another_path)
 {
     ck_ok(load_credentials("K secret read"));
     for (int i = 0; i < HEADS; i++) {
@@ -211,9 +205,8 @@ START_TEST(a_signature_is_refused_for_another_path)
         ck_assert_ptr_null(signer.account);
     }
 }
-END_TEST
 
-START_TEST(a_signature_is_refused_after_more_than_an_hour)
+TEST(a_signature_is_refused_after_more_than_an_hour)
 {
     enum { MORE_THAN_AN_HOUR_MS = 3700000 };
     ck_ok(load_credentials("K secret read"));
@@ -226,9 +219,8 @@ START_TEST(a_signature_is_refused_after_more_than_an_hour)
         ck_assert_int_eq(authenticate(heads[i]), is_presigned ? ST_EXPIRED : ST_SKEWED);
     }
 }
-END_TEST
 
-START_TEST(a_signature_is_refused_once_the_secret_key_has_changed)
+TEST(a_signature_is_refused_once_the_secret_key_has_changed)
 {
     for (int i = 0; i < HEADS; i++) {
         ck_ok(load_credentials("K secret read"));
@@ -240,9 +232,8 @@ START_TEST(a_signature_is_refused_once_the_secret_key_has_changed)
         ck_assert_int_eq(authenticate(heads[i]), i == CURL7_UPLOAD ? ST_BODY_SIGNED : ST_SIGNATURE);
     }
 }
-END_TEST
 
-START_TEST(a_signature_is_refused_once_the_access_key_is_gone)
+TEST(a_signature_is_refused_once_the_access_key_is_gone)
 {
     for (int i = 0; i < HEADS; i++) {
         ck_ok(load_credentials("K secret read"));
@@ -252,9 +243,8 @@ START_TEST(a_signature_is_refused_once_the_access_key_is_gone)
         ck_assert_int_eq(authenticate(heads[i]), ST_NO_ACCOUNT);
     }
 }
-END_TEST
 
-START_TEST(only_equivalent_changes_keep_a_signature_valid)
+TEST(only_equivalent_changes_keep_a_signature_valid)
 {
     static const struct {
         const char *name;
@@ -335,16 +325,14 @@ START_TEST(only_equivalent_changes_keep_a_signature_valid)
         ck_row(authenticate(edited) == row->expected);
     }
 }
-END_TEST
 
 /* With --data, curl 7 signs the hash of the body, but does not send that hash. */
-START_TEST(a_signed_body_without_its_hash_gets_its_own_status)
+TEST(a_signed_body_without_its_hash_gets_its_own_status)
 {
     ck_assert_int_eq(authenticate(curl7_signed_data), ST_BODY_SIGNED);
 }
-END_TEST
 
-START_TEST(a_version_2_signature_covers_a_bucket_that_is_named_in_the_host)
+TEST(a_version_2_signature_covers_a_bucket_that_is_named_in_the_host)
 {
     context.host_bucket = "b";
     const char *without_bucket_in_path = edit(heads[V2_URL], "/b/", "/");
@@ -352,11 +340,10 @@ START_TEST(a_version_2_signature_covers_a_bucket_that_is_named_in_the_host)
     ck_ok(authenticate(without_bucket_in_path));
     ck_assert(signer.version2);
 }
-END_TEST
 
 /* --- Requests without a signature --- */
 
-START_TEST(an_unsigned_request_needs_the_anonymous_account)
+TEST(an_unsigned_request_needs_the_anonymous_account)
 {
     ck_assert_int_eq(authenticate(PUT), ST_UNSIGNED);
 
@@ -364,17 +351,15 @@ START_TEST(an_unsigned_request_needs_the_anonymous_account)
     ck_ok(authenticate(PUT));
     ck_assert(account_is_anonymous(signer.account));
 }
-END_TEST
 
-START_TEST(basic_authentication_is_refused_unless_it_is_enabled)
+TEST(basic_authentication_is_refused_unless_it_is_enabled)
 {
     ck_ok(load_credentials("K secret read\nAnonymous - read"));
     /* The Base64 text is "K:secret". */
     ck_assert_int_eq(authenticate(PUT "Authorization: Basic SzpzZWNyZXQ=\r\n"), ST_BASIC_EXPOSED);
 }
-END_TEST
 
-START_TEST(basic_authentication_needs_the_secret_key_of_a_real_account)
+TEST(basic_authentication_needs_the_secret_key_of_a_real_account)
 {
     static const struct {
         const char *name; /* The decoded text. */
@@ -392,7 +377,6 @@ START_TEST(basic_authentication_needs_the_secret_key_of_a_real_account)
     FOR_EACH (row, rows)
         ck_row(authenticate(row->request) == row->expected);
 }
-END_TEST
 
 /* --- Signing keys. Each is derived from a secret key and a scope, which includes the day. --- */
 
@@ -419,7 +403,7 @@ static bool is_cached(const char *secret, const char *scope)
     return true;
 }
 
-START_TEST(a_failed_check_adds_no_signing_key_to_the_cache)
+TEST(a_failed_check_adds_no_signing_key_to_the_cache)
 {
     /* A successful check shows today's scope, and caches the signing key of the old secret key. */
     ck_ok(check_signed_by("K", "secret"));
@@ -434,9 +418,8 @@ START_TEST(a_failed_check_adds_no_signing_key_to_the_cache)
     ck_assert(!is_cached("first", scope));
     ck_assert(!is_cached("the secret of no account", scope));
 }
-END_TEST
 
-START_TEST(a_cached_signing_key_serves_only_its_account_and_day)
+TEST(a_cached_signing_key_serves_only_its_account_and_day)
 {
     ck_ok(load_credentials("K first read\nL second read"));
 
@@ -461,7 +444,6 @@ START_TEST(a_cached_signing_key_serves_only_its_account_and_day)
     ck_ok(load_credentials("L second read"));
     ck_assert_int_eq(check_signed_by("K", "first"), ST_NO_ACCOUNT);
 }
-END_TEST
 
 /* Computes an HMAC with some key, and then writes the HMAC of an empty text with an empty key to
  * `hex`. Both use this thread's context. A failure leaves `hex` as it is. */
@@ -478,7 +460,7 @@ static void *hmac_after_another_key(void *hex)
 }
 
 /* With a sanitizer, this also shows that the thread's contexts are freed. */
-START_TEST(a_reused_context_forgets_its_key)
+TEST(a_reused_context_forgets_its_key)
 {
     char hex[SHA256_HEX + 1] = "";
     pthread_t thread;
@@ -488,9 +470,8 @@ START_TEST(a_reused_context_forgets_its_key)
     /* This is the HMAC-SHA256 of an empty text with an empty key. */
     ck_assert_str_eq(hex, "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
 }
-END_TEST
 
-START_TEST(any_key_can_be_granted_and_signed_for)
+TEST(any_key_can_be_granted_and_signed_for)
 {
     for (int round = 0; round < 300; round++) {
         char key[20] = "/";
@@ -520,7 +501,6 @@ START_TEST(any_key_can_be_granted_and_signed_for)
         ck_assert(!account_may_see(signer.account, key, sizeof key));
     }
 }
-END_TEST
 
 /* --- Bodies --- */
 
@@ -601,7 +581,7 @@ static enum status upload(const char *request, const char *body)
     return outcome;
 }
 
-START_TEST(a_body_must_match_its_hash_or_checksum)
+TEST(a_body_must_match_its_hash_or_checksum)
 {
     static const struct {
         const char *name; /* A header that describes the body "123456789". */
@@ -627,18 +607,16 @@ START_TEST(a_body_must_match_its_hash_or_checksum)
         }
     }
 }
-END_TEST
 
 #define MALFORMED_CHECKSUM PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n"
 
-START_TEST(a_malformed_hash_or_checksum_is_refused)
+TEST(a_malformed_hash_or_checksum_is_refused)
 {
     ck_assert_int_eq(upload(PUT "x-amz-content-sha256: x\r\n", ""), ST_PAYLOAD_HASH);
     ck_assert_int_eq(upload(MALFORMED_CHECKSUM, ""), ST_CHECKSUM);
 }
-END_TEST
 
-START_TEST(a_checksum_that_does_not_describe_the_body_is_ignored)
+TEST(a_checksum_that_does_not_describe_the_body_is_ignored)
 {
     ck_assert_int_eq(authenticate(MALFORMED_CHECKSUM), ST_UNSIGNED);
     head.length = 0;
@@ -648,35 +626,31 @@ START_TEST(a_checksum_that_does_not_describe_the_body_is_ignored)
     ck_ok(payload_new(&payload, NULL, &head, &signer, checksums_describe_body, &reason));
     payload_free(payload);
 }
-END_TEST
 
 /* This is "abc" in two chunks, without a trailer. */
 static const char abc_in_chunks[] = "1\r\na\r\n2\r\nbc\r\n0\r\n\r\n";
 
-START_TEST(unsigned_chunks_are_decoded)
+TEST(unsigned_chunks_are_decoded)
 {
     ck_ok(upload(CHUNKED_PUT, abc_in_chunks));
     ck_assert_str_eq(buf_text(&received), "abc");
 }
-END_TEST
 
-START_TEST(a_sink_can_end_a_body_between_chunks)
+TEST(a_sink_can_end_a_body_between_chunks)
 {
     const char *body = edit(abc_in_chunks, "a", "!"); /* The sink fails at the '!'. */
     ck_assert_int_eq(upload(CHUNKED_PUT, body), ST_TOO_LARGE);
 }
-END_TEST
 
-START_TEST(unsigned_chunks_must_have_the_announced_length)
+TEST(unsigned_chunks_must_have_the_announced_length)
 {
     ck_assert_int_eq(upload(CHUNKED_PUT "x-amz-decoded-content-length: 2\r\n", abc_in_chunks),
                      ST_INCOMPLETE);
     ck_assert_int_eq(upload(CHUNKED_PUT "x-amz-decoded-content-length: 4\r\n", abc_in_chunks),
                      ST_INCOMPLETE);
 }
-END_TEST
 
-START_TEST(an_announced_trailer_must_arrive_and_match)
+TEST(an_announced_trailer_must_arrive_and_match)
 {
     const char *request = CHUNKED_PUT "x-amz-trailer: x-amz-checksum-crc32\r\n";
     ck_assert_int_eq(upload(request, abc_in_chunks), ST_INCOMPLETE);
@@ -685,11 +659,10 @@ START_TEST(an_announced_trailer_must_arrive_and_match)
     ck_ok(upload(request, "0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"));
     ck_assert_int_eq(upload(request, "0\r\nx-amz-checksum-crc32:BAAAAA==\r\n\r\n"), ST_CHECKSUM);
 }
-END_TEST
 
 /* `stream_body` belongs to heads[STREAM]. It is "123456789" in signed chunks, with a checksum in
  * its trailer. */
-START_TEST(signed_chunks_allow_no_change_and_no_cut)
+TEST(signed_chunks_allow_no_change_and_no_cut)
 {
     for (size_t i = 0; i < strlen(stream_body); i++) {
         char body[sizeof stream_body];
@@ -705,9 +678,8 @@ START_TEST(signed_chunks_allow_no_change_and_no_cut)
         ck_assert_msg(upload(heads[STREAM], body) != ST_OK, "cut at %zu", i);
     }
 }
-END_TEST
 
-START_TEST(a_store_without_credentials_ignores_the_signatures_of_chunks)
+TEST(a_store_without_credentials_ignores_the_signatures_of_chunks)
 {
     credentials_free(credentials);
     credentials = NULL;
@@ -715,11 +687,10 @@ START_TEST(a_store_without_credentials_ignores_the_signatures_of_chunks)
     const char *wrongly_signed = edit(stream_body, "signature=", "signature=x");
     ck_ok(upload(heads[STREAM], wrongly_signed));
 }
-END_TEST
 
 /* --- Times --- */
 
-START_TEST(a_signature_is_valid_only_in_its_time_and_scope)
+TEST(a_signature_is_valid_only_in_its_time_and_scope)
 {
     static const struct {
         const char *name;
@@ -841,42 +812,8 @@ START_TEST(a_signature_is_valid_only_in_its_time_and_scope)
             ck_row(signer.in_url == is_presigned);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {rights_and_prefixes_outlive_a_reload,
-                                  a_store_without_credentials_allows_everything,
-                                  an_invalid_file_leaves_the_old_credentials_in_force,
-                                  an_empty_file_leaves_the_old_credentials_in_force,
-                                  a_directory_is_refused_as_a_credentials_file,
-                                  the_signatures_of_real_clients_are_accepted,
-                                  a_signature_is_refused_for_another_path,
-                                  a_signature_is_refused_after_more_than_an_hour,
-                                  a_signature_is_refused_once_the_secret_key_has_changed,
-                                  a_signature_is_refused_once_the_access_key_is_gone,
-                                  only_equivalent_changes_keep_a_signature_valid,
-                                  a_signed_body_without_its_hash_gets_its_own_status,
-                                  a_version_2_signature_covers_a_bucket_that_is_named_in_the_host,
-                                  an_unsigned_request_needs_the_anonymous_account,
-                                  basic_authentication_is_refused_unless_it_is_enabled,
-                                  basic_authentication_needs_the_secret_key_of_a_real_account,
-                                  a_failed_check_adds_no_signing_key_to_the_cache,
-                                  a_cached_signing_key_serves_only_its_account_and_day,
-                                  a_reused_context_forgets_its_key,
-                                  any_key_can_be_granted_and_signed_for,
-                                  a_body_must_match_its_hash_or_checksum,
-                                  a_malformed_hash_or_checksum_is_refused,
-                                  a_checksum_that_does_not_describe_the_body_is_ignored,
-                                  unsigned_chunks_are_decoded,
-                                  a_sink_can_end_a_body_between_chunks,
-                                  unsigned_chunks_must_have_the_announced_length,
-                                  an_announced_trailer_must_arrive_and_match,
-                                  signed_chunks_allow_no_change_and_no_cut,
-                                  a_store_without_credentials_ignores_the_signatures_of_chunks,
-                                  a_signature_is_valid_only_in_its_time_and_scope,
-                                  NULL};
-    Suite *suite = suite_create("common_access");
-    tcase_add_checked_fixture(suite_case(suite, "access", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

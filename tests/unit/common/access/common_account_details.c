@@ -25,7 +25,7 @@ static void set_random_detail(struct account_text *account, enum account_detail 
     account_text_set(account, detail, text.data);
 }
 
-START_TEST(any_text_survives_the_line)
+TEST(any_text_survives_the_line)
 {
     static const uint64_t expiries_ms[] = {0, 5000, 10000}; /* 0 means never. */
     unsigned seed = 7;
@@ -56,7 +56,6 @@ START_TEST(any_text_survives_the_line)
         account_text_free(&parsed);
     }
 }
-END_TEST
 
 /* Stands in for the parser of policies, and accepts any document except "invalid". */
 static void *parse_policy(const char *document, const char *dialect UNUSED)
@@ -81,7 +80,7 @@ static const char corrupt_references[] = "missing s admin #+iam policies=readwri
                                          "of-policy s admin #+iam parent=policy#readwrite\n"
                                          "policy#bad s admin #+iam document=invalid\n";
 
-START_TEST(a_policy_cannot_be_used_as_an_access_key)
+TEST(a_policy_cannot_be_used_as_an_access_key)
 {
     struct credentials *set = credentials_new(&reader);
     load(set, corrupt_references);
@@ -91,9 +90,8 @@ START_TEST(a_policy_cannot_be_used_as_an_access_key)
 
     credentials_free(set);
 }
-END_TEST
 
-START_TEST(corrupt_references_grant_nothing)
+TEST(corrupt_references_grant_nothing)
 {
     static const struct {
         const char *name;
@@ -120,7 +118,6 @@ START_TEST(corrupt_references_grant_nothing)
 
     credentials_free(set);
 }
-END_TEST
 
 /* The service account "job" belongs to the user "ann", whose policy has this document. */
 #define JOB_OF_ANN(document)                                                                       \
@@ -128,7 +125,7 @@ END_TEST
     "ann s read #+iam policies=p\n"                                                                \
     "policy#p s read #+iam document=" document
 
-START_TEST(a_change_of_the_parents_policy_is_noticed)
+TEST(a_change_of_the_parents_policy_is_noticed)
 {
     struct credentials *set = credentials_new(&reader);
     load(set, JOB_OF_ANN("text"));
@@ -145,14 +142,8 @@ START_TEST(a_change_of_the_parents_policy_is_noticed)
     account_release(job);
     credentials_free(set);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        any_text_survives_the_line, a_policy_cannot_be_used_as_an_access_key,
-        corrupt_references_grant_nothing, a_change_of_the_parents_policy_is_noticed, NULL};
-    Suite *suite = suite_create("common_account_details");
-    suite_case(suite, "details", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -68,7 +68,7 @@ static enum status import_and_free_table(struct account_import import, struct ac
     return status;
 }
 
-START_TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
+TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
 {
     static const struct {
         const char *name;
@@ -141,13 +141,12 @@ START_TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
         ck_row(strcmp(buf_text(&added), row->added) == 0);
     }
 }
-END_TEST
 
 /* The importing store has another guard than the one that the export needs. */
 #define OTHER_GUARD              EXPORT_GUARD "the Deny of docs2\n"
 #define A_B_AND_A_POLICY_ON_TAGS "a secret read\nb secret read\n" POLICY("p", "ExistingObjectTag")
 
-START_TEST(an_import_is_refused_if_the_store_lacks_a_guard)
+TEST(an_import_is_refused_if_the_store_lacks_a_guard)
 {
     SCOPED_BUF file = BUF_INIT;
     export_lines(A_B_AND_A_POLICY_ON_TAGS, &file);
@@ -159,9 +158,8 @@ START_TEST(an_import_is_refused_if_the_store_lacks_a_guard)
 
     ck_assert_str_eq(buf_text(&added), "");
 }
-END_TEST
 
-START_TEST(force_overrides_guards_and_tags_but_no_revocation)
+TEST(force_overrides_guards_and_tags_but_no_revocation)
 {
     SCOPED_BUF file = BUF_INIT;
     export_lines(A_B_AND_A_POLICY_ON_TAGS, &file);
@@ -179,9 +177,36 @@ START_TEST(force_overrides_guards_and_tags_but_no_revocation)
 
     ck_assert_str_eq(buf_text(&added), "policy#p");
 }
-END_TEST
 
-START_TEST(an_export_may_have_any_line_ends_but_must_be_complete)
+TEST(a_policy_or_group_that_a_file_has_removed_is_imported_only_with_force)
+{
+    static const struct {
+        const char *name;
+        bool force;
+        const char *added;
+    } rows[] = {
+        {"by default", .force = false, .added = "policy#q"},
+        {"with force", .force = true, .added = "policy#p policy#q policy#group#g"},
+    };
+    FOR_EACH (row, rows) {
+        SCOPED_BUF file = BUF_INIT;
+        export_lines(POLICY("p", "{}") POLICY("q", "{}") GROUP_G("policies="), &file);
+
+        /* Unlike a command, a file removes an entry without revoking it. */
+        struct account_table table = {0};
+        load(&table, POLICY("p", "{}") GROUP_G("policies="));
+        account_table_import(&table, "policy#p", NULL);
+        account_table_import(&table, "policy#group#g", NULL);
+
+        const struct account_import import = {.file = &file, .guards = GUARD, .force = row->force};
+        SCOPED_BUF added = BUF_INIT;
+        ck_row(import_and_free_table(import, &table, &added) == ST_OK);
+
+        ck_row(strcmp(buf_text(&added), row->added) == 0);
+    }
+}
+
+TEST(an_export_may_have_any_line_ends_but_must_be_complete)
 {
     unsigned seed = 1;
     for (int round = 0; round < 200; round++) {
@@ -209,9 +234,8 @@ START_TEST(an_export_may_have_any_line_ends_but_must_be_complete)
         ck_assert_str_eq(buf_text(&added), "app job");
     }
 }
-END_TEST
 
-START_TEST(an_export_may_have_blanks_at_the_ends_of_its_lines)
+TEST(an_export_may_have_blanks_at_the_ends_of_its_lines)
 {
     SCOPED_BUF original = BUF_INIT;
     export_lines(ANN_AS_ROOT("hidden") JOB_OF_ANN "app secret read /docs/\n", &original);
@@ -231,17 +255,65 @@ START_TEST(an_export_may_have_blanks_at_the_ends_of_its_lines)
 
     ck_assert_str_eq(buf_text(&added), "app job");
 }
-END_TEST
+
+TEST(a_policy_on_tags_is_imported_if_the_objects_have_their_tags_but_guards_still_count)
+{
+    SCOPED_BUF file = BUF_INIT;
+    export_lines(ANN_WITH_POLICY_P POLICY("p", "ExistingObjectTag"), &file);
+    struct account_table table = {0};
+    SCOPED_BUF added = BUF_INIT;
+
+    struct account_import import = {.file = &file, .guards = OTHER_GUARD, .has_tags = true};
+    ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_CONDITION);
+
+    import.guards = GUARD;
+    ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
+    ck_assert_str_eq(buf_text(&added), "policy#p ann");
+}
+
+#define UNTIL(year) ",expires=" #year "-01-01"
+
+TEST(a_restore_leaves_out_what_has_expired_and_what_depends_on_it)
+{
+    static const struct {
+        const char *name, *saved, *added;
+    } rows[] = {
+        {"not yet expired", "ann secret read" UNTIL(2031) "\n" JOB_OF_ANN, "ann job"},
+        {"expired", "ann secret read" UNTIL(2029) "\nbob secret read\n", "bob"},
+        {"expired just now", "ann secret read" UNTIL(2030) "\n", ""},
+        {"an expired parent", "ann secret read" UNTIL(2029) "\n" JOB_OF_ANN, ""},
+        {"a group", GROUP_G("policies=") ANN_IN_GROUP_G JOB_OF_ANN, "policy#group#g ann job"},
+        {"an expired group",
+         "policy#group#g x download" UNTIL(2029) " #+iam policies=\n" ANN_IN_GROUP_G JOB_OF_ANN,
+         ""},
+        {"a service account of the root", ANN_AS_ROOT("hidden") JOB_OF_ANN, "job"},
+        {"a service account of the job", "ann hidden read / " OFFSITE_KEY_MARK "\n" JOB_OF_ANN, ""},
+    };
+    uint64_t now_ms;
+    ck_assert(credentials_parse_time("2030-01-01", &now_ms));
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF whole = BUF_INIT;
+        SCOPED_BUF file = BUF_INIT;
+        struct account_table kept = {0};
+        export_lines(row->saved, &whole);
+        ck_row(account_export_keep_valid(buf_text(&whole), now_ms, &file, &kept));
+        ck_row(strstr(buf_text(&file), GUARD));
+
+        struct account_table table = {0};
+        if (strstr(row->saved, "#root-user"))
+            load(&table, ANN_AS_ROOT("new"));
+        const struct account_import import = {.file = &file, .guards = GUARD};
+        SCOPED_BUF added = BUF_INIT;
+        ck_row(import_and_free_table(import, &table, &added) == ST_OK);
+
+        ck_row(strcmp(buf_text(&added), row->added) == 0);
+        ck_row(!account_table_line(&kept, "job") == !strstr(row->added, "job"));
+        account_table_free(&kept);
+    }
+}
 
 int main(void)
 {
-    const TTest *const tests[] = {an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same,
-                                  an_import_is_refused_if_the_store_lacks_a_guard,
-                                  force_overrides_guards_and_tags_but_no_revocation,
-                                  an_export_may_have_any_line_ends_but_must_be_complete,
-                                  an_export_may_have_blanks_at_the_ends_of_its_lines,
-                                  NULL};
-    Suite *suite = suite_create("common_account_export");
-    suite_case(suite, "account_export", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -148,7 +148,7 @@ static bool ann_has(const char *expected)
     return strcmp(buf_text(&actual), expected) == 0;
 }
 
-START_TEST(a_member_gets_the_policies_of_its_groups_or_is_disabled)
+TEST(a_member_gets_the_policies_of_its_groups_or_is_disabled)
 {
     static const struct {
         const char *name, *lines, *expected;
@@ -181,9 +181,8 @@ START_TEST(a_member_gets_the_policies_of_its_groups_or_is_disabled)
         ck_row(reload_account(GROUP_ENTRY "g") == NULL); /* A group is no access key. */
     }
 }
-END_TEST
 
-START_TEST(a_file_with_misplaced_group_details_is_refused)
+TEST(a_file_with_misplaced_group_details_is_refused)
 {
     static const struct {
         const char *name, *lines;
@@ -201,9 +200,8 @@ START_TEST(a_file_with_misplaced_group_details_is_refused)
         ck_row(try_to_start_with(row->lines) != ST_OK);
     }
 }
-END_TEST
 
-START_TEST(a_request_changes_the_policies_of_a_member_and_its_service_account)
+TEST(a_request_changes_the_policies_of_a_member_and_its_service_account)
 {
     static const struct {
         const char *name, *action, *request, *expected;
@@ -239,9 +237,8 @@ START_TEST(a_request_changes_the_policies_of_a_member_and_its_service_account)
         account_release(job);
     }
 }
-END_TEST
 
-START_TEST(refusals_name_the_cause)
+TEST(refusals_name_the_cause)
 {
     static const struct {
         const char *action, *request, *cause;
@@ -280,9 +277,8 @@ START_TEST(refusals_name_the_cause)
         ck_assert_msg(strstr(buf_text(&why), row->cause), "%s: %s", row->request, buf_text(&why));
     }
 }
-END_TEST
 
-START_TEST(a_membership_ends_with_its_user)
+TEST(a_membership_ends_with_its_user)
 {
     start_with(ANN_WITH_A_AND_B);
 
@@ -291,10 +287,9 @@ START_TEST(a_membership_ends_with_its_user)
 
     ck_assert(ann_has(""));
 }
-END_TEST
 
 /* ann is disabled because the line of her group is lost. A new group would unlock her. */
-START_TEST(a_new_group_cannot_take_the_name_of_a_lost_group_with_members)
+TEST(a_new_group_cannot_take_the_name_of_a_lost_group_with_members)
 {
     start_with(BASE ANN_IN_G);
 
@@ -302,9 +297,8 @@ START_TEST(a_new_group_cannot_take_the_name_of_a_lost_group_with_members)
 
     ck_assert_ptr_nonnull(strstr(why.data, "'ann'"));
 }
-END_TEST
 
-START_TEST(a_group_may_keep_a_lost_policy_but_its_members_stay_disabled)
+TEST(a_group_may_keep_a_lost_policy_but_its_members_stay_disabled)
 {
     start_with(BASE ANN_IN_G GROUP_G "policies=lost\n");
 
@@ -312,9 +306,8 @@ START_TEST(a_group_may_keep_a_lost_policy_but_its_members_stay_disabled)
 
     ck_assert(ann_has("disabled"));
 }
-END_TEST
 
-START_TEST(the_service_account_of_a_member_expires_with_the_group)
+TEST(the_service_account_of_a_member_expires_with_the_group)
 {
     const uint64_t one_day_ms = 86400000;
     start_with(BASE ANN_IN_G GROUP_G "policies=b expires=1970-01-02\n");
@@ -324,11 +317,10 @@ START_TEST(the_service_account_of_a_member_expires_with_the_group)
     ck_assert_uint_eq(account_expires_ms(job), one_day_ms);
     account_release(job);
 }
-END_TEST
 
 #define ANN_OUTSIDE_G BASE GROUP_G "policies=b\nann" IAM "policies=a\n"
 
-START_TEST(a_file_ends_a_membership_that_a_file_began)
+TEST(a_file_ends_a_membership_that_a_file_began)
 {
     start_with(ANN_WITH_A_AND_B);
 
@@ -336,9 +328,8 @@ START_TEST(a_file_ends_a_membership_that_a_file_began)
 
     ck_assert(ann_has("A"));
 }
-END_TEST
 
-START_TEST(a_file_cannot_end_a_membership_that_a_request_began)
+TEST(a_file_cannot_end_a_membership_that_a_request_began)
 {
     start_with(BASE GROUP_G "policies=b\n");
     ck_assert(post("add", "'access_key':'ann','policies':[],'groups':['g']"));
@@ -354,13 +345,12 @@ START_TEST(a_file_cannot_end_a_membership_that_a_request_began)
     import_file(ANN_OUTSIDE_G);
     ck_assert(ann_has("A"));
 }
-END_TEST
 
 #define OVERRIDE            "policy#readonly" IAM "document=R\n"
 #define GROUP_USES_READONLY BASE ANN_IN_G GROUP_G "policies=readonly\n"
 #define ANN_USES_READONLY   BASE GROUP_G "policies=b\nann" IAM "policies=readonly groups=g\n"
 
-START_TEST(a_file_cannot_remove_an_override_that_a_group_uses)
+TEST(a_file_cannot_remove_an_override_that_a_group_uses)
 {
     start_with(GROUP_USES_READONLY OVERRIDE);
 
@@ -369,9 +359,8 @@ START_TEST(a_file_cannot_remove_an_override_that_a_group_uses)
     ck_assert(ann_has("AR"));
     ck_assert_uint_gt(table.refused.len, 0);
 }
-END_TEST
 
-START_TEST(a_file_can_remove_an_override_together_with_its_group)
+TEST(a_file_can_remove_an_override_together_with_its_group)
 {
     start_with(OVERRIDE BASE GROUP_G "policies=readonly\n");
 
@@ -379,9 +368,8 @@ START_TEST(a_file_can_remove_an_override_together_with_its_group)
 
     ck_assert_uint_eq(table.refused.len, 0);
 }
-END_TEST
 
-START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
+TEST(a_builtin_policy_does_not_replace_a_removed_override)
 {
     static const struct {
         const char *name, *lines, *update, *expected;
@@ -415,10 +403,9 @@ START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
             ck_row(!strstr(line, "overrides="));
     }
 }
-END_TEST
 
 /* The store adds "overrides=" to a member's line, but that line must still count as unchanged. */
-START_TEST(a_line_with_overrides_counts_as_unchanged)
+TEST(a_line_with_overrides_counts_as_unchanged)
 {
     start_with(ANN_USES_READONLY OVERRIDE);
 
@@ -439,9 +426,8 @@ START_TEST(a_line_with_overrides_counts_as_unchanged)
     ck_assert(ann_has("R"));
     ck_assert_uint_eq(table.refused.len, 0);
 }
-END_TEST
 
-START_TEST(an_override_is_recorded_even_in_a_full_table)
+TEST(an_override_is_recorded_even_in_a_full_table)
 {
     start_with(ANN_USES_READONLY);
     SCOPED_BUF stored = BUF_INIT;
@@ -461,7 +447,6 @@ START_TEST(an_override_is_recorded_even_in_a_full_table)
     ck_assert_ptr_nonnull(strstr(why.data, "is locked out"));
     ck_assert(ann_has("disabled"));
 }
-END_TEST
 
 enum { MOST_GROUPS = 32, MOST_POLICIES = 32 };
 
@@ -481,7 +466,7 @@ static bool add_ann_to_group(int group)
     return post("add", request);
 }
 
-START_TEST(a_user_can_be_in_32_groups_of_32_policies_but_no_more)
+TEST(a_user_can_be_in_32_groups_of_32_policies_but_no_more)
 {
     /* Policies and groups have numbers as names. ann has the policies 0 to 31, the group 1 has 32
      * to 63, and so on. */
@@ -521,29 +506,8 @@ START_TEST(a_user_can_be_in_32_groups_of_32_policies_but_no_more)
     ck_assert_str_eq(group->policies.names[MOST_POLICIES - 1], "95");
     wire_memory_free(&list.memory);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_member_gets_the_policies_of_its_groups_or_is_disabled,
-        a_file_with_misplaced_group_details_is_refused,
-        a_request_changes_the_policies_of_a_member_and_its_service_account,
-        refusals_name_the_cause,
-        a_membership_ends_with_its_user,
-        a_new_group_cannot_take_the_name_of_a_lost_group_with_members,
-        a_group_may_keep_a_lost_policy_but_its_members_stay_disabled,
-        the_service_account_of_a_member_expires_with_the_group,
-        a_file_ends_a_membership_that_a_file_began,
-        a_file_cannot_end_a_membership_that_a_request_began,
-        a_file_cannot_remove_an_override_that_a_group_uses,
-        a_file_can_remove_an_override_together_with_its_group,
-        a_builtin_policy_does_not_replace_a_removed_override,
-        a_line_with_overrides_counts_as_unchanged,
-        an_override_is_recorded_even_in_a_full_table,
-        a_user_can_be_in_32_groups_of_32_policies_but_no_more,
-        NULL};
-    Suite *suite = suite_create("common_account_groups");
-    suite_case(suite, "groups", tests);
-    return suite_run(suite);
+    return run_tests();
 }

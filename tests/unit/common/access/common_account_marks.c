@@ -107,7 +107,7 @@ static bool grants_same_when_stored(const struct buf *file, const struct buf *ri
 #define ROOT_LINE   "root s download /a/\n"
 #define ROOT_RIGHTS "<root /a/k 1 >\n"
 
-START_TEST(only_the_mistyped_line_is_disabled)
+TEST(only_the_mistyped_line_is_disabled)
 {
     static const char *const texts[] = {
         /* The mark "#+iam" is misspelled or misplaced. */
@@ -157,9 +157,8 @@ START_TEST(only_the_mistyped_line_is_disabled)
         ck_assert_msg(grants_same_when_stored(&file, &rights), "%s", *text);
     }
 }
-END_TEST
 
-START_TEST(text_that_only_resembles_a_mark_disables_nothing)
+TEST(text_that_only_resembles_a_mark_disables_nothing)
 {
     static const char *const lines[] = {
         "ann s admin #+keys contract expires=2030-01-01",
@@ -190,7 +189,6 @@ START_TEST(text_that_only_resembles_a_mark_disables_nothing)
         ck_assert_msg(grants_same_when_stored(&file, &rights), "%s", *line);
     }
 }
-END_TEST
 
 /* Appends `c`, but sometimes inserts a character before it, drops it, or capitalizes it. */
 static void add_mistyped(struct buf *out, char c, unsigned *seed)
@@ -217,7 +215,7 @@ static void type_file(struct buf *out, const char *pattern, unsigned *seed)
     }
 }
 
-START_TEST(no_spelling_of_a_mark_grants_more)
+TEST(no_spelling_of_a_mark_grants_more)
 {
     /* Each round mistypes the text in brackets. */
     static const char *const patterns[] = {
@@ -258,9 +256,8 @@ START_TEST(no_spelling_of_a_mark_grants_more)
         }
     }
 }
-END_TEST
 
-START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
+TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 {
     /* This is the stored form of a table at revision 9, with one line from that revision. */
     struct account_table table = {0};
@@ -281,11 +278,10 @@ START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
     account_table_free(&table);
     account_table_free(&normalized);
 }
-END_TEST
 
 /* Without the keys permission, the line loses "#+keys". The comment "/b/" after that mark must not
  * turn into a prefix. */
-START_TEST(a_comment_stays_a_comment_without_the_keys_mark)
+TEST(a_comment_stays_a_comment_without_the_keys_mark)
 {
     SCOPED_ACCOUNT_TEXT old = {.permissions = RIGHT_ADMIN | RIGHT_KEYS};
     SCOPED_BUF line = BUF_INIT;
@@ -296,7 +292,6 @@ START_TEST(a_comment_stays_a_comment_without_the_keys_mark)
     account_text_compose(&line, "ann", &(struct account_text){.permissions = RIGHT_READ}, &old);
     ck_assert_str_eq(buf_text(&line), "ann s read /a/ # note: /b/");
 }
-END_TEST
 
 /* Stores the line of "root" that type_file() makes of the pattern, and returns whether the stored
  * line resembles that of the root access key. */
@@ -313,15 +308,14 @@ static bool is_stored_like_root(const char *pattern, unsigned *seed)
     return is_root;
 }
 
-START_TEST(every_spelling_resembles_the_root_mark)
+TEST(every_spelling_resembles_the_root_mark)
 {
     unsigned seed = 1;
     for (int round = 0; round < 300; round++)
         ck_assert(is_stored_like_root("root s admin #[+keys #root-user ]", &seed));
 }
-END_TEST
 
-START_TEST(an_ordinary_comment_does_not_resemble_the_root_mark)
+TEST(an_ordinary_comment_does_not_resemble_the_root_mark)
 {
 
     ck_assert(!is_stored_like_root("root s admin # root user", NULL));
@@ -329,19 +323,8 @@ START_TEST(an_ordinary_comment_does_not_resemble_the_root_mark)
     ck_assert(!is_stored_like_root("root s read #+keys root-user", NULL));
     ck_assert(!is_stored_like_root("root s admin # root-user of the old store", NULL));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_the_mistyped_line_is_disabled,
-                                  text_that_only_resembles_a_mark_disables_nothing,
-                                  no_spelling_of_a_mark_grants_more,
-                                  a_mirror_agrees_with_a_mistyped_line_that_is_stored,
-                                  a_comment_stays_a_comment_without_the_keys_mark,
-                                  every_spelling_resembles_the_root_mark,
-                                  an_ordinary_comment_does_not_resemble_the_root_mark,
-                                  NULL};
-    Suite *suite = suite_create("common_account_marks");
-    suite_case(suite, "account_marks", tests);
-    return suite_run(suite);
+    return run_tests();
 }

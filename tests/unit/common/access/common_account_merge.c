@@ -137,7 +137,7 @@ static void let_the_sides_diverge(uint64_t removal_ms, uint64_t addition_ms, uin
 
 static const uint64_t clocks_ms[] = {1, NOW_MS + 1, LATER_MS, MUCH_LATER_MS};
 
-START_TEST(the_far_side_changes_nothing_whatever_the_clocks_say)
+TEST(the_far_side_changes_nothing_whatever_the_clocks_say)
 {
     FOR_EACH (removal_ms, clocks_ms)
         FOR_EACH (addition_ms, clocks_ms)
@@ -152,9 +152,8 @@ START_TEST(the_far_side_changes_nothing_whatever_the_clocks_say)
                 reset();
             }
 }
-END_TEST
 
-START_TEST(a_far_mirror_without_a_base_changes_nothing_whatever_the_clocks_say)
+TEST(a_far_mirror_without_a_base_changes_nothing_whatever_the_clocks_say)
 {
     /* Without a base, a mirror is trusted if the store has had its revision. This avoids that. */
     const uint64_t far_offset_ms = 500;
@@ -172,9 +171,8 @@ START_TEST(a_far_mirror_without_a_base_changes_nothing_whatever_the_clocks_say)
                 reset();
             }
 }
-END_TEST
 
-START_TEST(edits_on_the_far_side_revive_nothing)
+TEST(edits_on_the_far_side_revive_nothing)
 {
     give_both_sides_admin_and_app();
     set_account(&store, "both", "both 5 read", NOW_MS);
@@ -189,9 +187,8 @@ START_TEST(edits_on_the_far_side_revive_nothing)
     ck_assert_str_eq(stored_accounts(), ADMIN "hand 6 read\n");
     ck_assert_str_eq(buf_text(&refused), "'app', 'both'");
 }
-END_TEST
 
-START_TEST(a_removal_in_a_mirror_wins_over_new_permissions_but_applies_only_once)
+TEST(a_removal_in_a_mirror_wins_over_new_permissions_but_applies_only_once)
 {
     give_both_sides_admin_and_app();
     set_account(&store, "app", "app 2 write", LATER_MS);
@@ -205,9 +202,8 @@ START_TEST(a_removal_in_a_mirror_wins_over_new_permissions_but_applies_only_once
     merge_file(SOURCE_MIRROR);
     ck_assert_str_eq(stored_accounts(), ADMIN APP);
 }
-END_TEST
 
-START_TEST(a_rotation_in_a_mirror_applies_until_the_store_rotates_the_secret_key)
+TEST(a_rotation_in_a_mirror_applies_until_the_store_rotates_the_secret_key)
 {
     give_both_sides_admin_and_app();
     set_account(&store, "app", "app 2 write", LATER_MS);
@@ -228,9 +224,8 @@ START_TEST(a_rotation_in_a_mirror_applies_until_the_store_rotates_the_secret_key
     ck_assert_str_eq(stored_accounts(), ADMIN "app 8 write\n");
     ck_assert_str_eq(buf_text(&refused), "'app'");
 }
-END_TEST
 
-START_TEST(no_old_file_brings_back_a_rotated_secret_key)
+TEST(no_old_file_brings_back_a_rotated_secret_key)
 {
     give_both_sides_admin_and_app();
     set_account(&store, "app", "app 3 read", LATER_MS);
@@ -260,9 +255,8 @@ START_TEST(no_old_file_brings_back_a_rotated_secret_key)
         ck_assert_ptr_nonnull(strstr(stored_accounts(), *edit));
     }
 }
-END_TEST
 
-START_TEST(mirrors_replace_a_lost_table_only_until_the_store_changes)
+TEST(mirrors_replace_a_lost_table_only_until_the_store_changes)
 {
     give_both_sides_admin_and_app();
     account_table_free(&store); /* The table is lost. */
@@ -285,9 +279,8 @@ START_TEST(mirrors_replace_a_lost_table_only_until_the_store_changes)
     merge_file(SOURCE_MIRROR);
     ck_assert_str_eq(stored_accounts(), ADMIN "new 3 read\n");
 }
-END_TEST
 
-START_TEST(an_older_mirror_completes_a_lost_table_that_was_started_again)
+TEST(an_older_mirror_completes_a_lost_table_that_was_started_again)
 {
     give_both_sides_admin_and_app();
     /* The table is lost, and is filled first as by a file without a revision line. */
@@ -299,9 +292,8 @@ START_TEST(an_older_mirror_completes_a_lost_table_that_was_started_again)
 
     ck_assert_str_eq(stored_accounts(), ADMIN APP);
 }
-END_TEST
 
-START_TEST(a_table_does_not_count_as_lost_because_every_account_has_changed)
+TEST(a_table_does_not_count_as_lost_because_every_account_has_changed)
 {
     give_both_sides_admin_and_app();
     set_account(&far, "far", "far 4 read", NOW_MS);
@@ -313,9 +305,8 @@ START_TEST(a_table_does_not_count_as_lost_because_every_account_has_changed)
 
     ck_assert_str_eq(stored_accounts(), "admin 5 admin #+keys\n");
 }
-END_TEST
 
-START_TEST(a_full_table_still_shrinks)
+TEST(a_full_table_still_shrinks)
 {
     give_both_sides_admin_and_app();
     size_t limit = stored_form.len;
@@ -333,7 +324,6 @@ START_TEST(a_full_table_still_shrinks)
     merge_file(SOURCE_MIRROR);
     ck_assert_str_eq(stored_accounts(), ADMIN);
 }
-END_TEST
 
 /* --- One merge for each rule --- */
 
@@ -424,7 +414,7 @@ static void check_merge(const struct merge_row *row, enum account_source source)
     reset();
 }
 
-START_TEST(an_edit_of_a_mirror_applies_unless_it_is_outdated_or_unsafe)
+TEST(an_edit_of_a_mirror_applies_unless_it_is_outdated_or_unsafe)
 {
     static const struct merge_row rows[] = {
         {"an addition", .table = TABLE_A_B, .revision = 100, .base = A B, .file = A B C,
@@ -499,9 +489,8 @@ START_TEST(an_edit_of_a_mirror_applies_unless_it_is_outdated_or_unsafe)
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }
-END_TEST
 
-START_TEST(the_revision_line_decides_how_far_a_mirror_is_trusted)
+TEST(the_revision_line_decides_how_far_a_mirror_is_trusted)
 {
     static const struct merge_row rows[] = {
         {"no base, but the current revision", .table = TABLE_A, .revision = 100, .file = C,
@@ -555,10 +544,9 @@ START_TEST(the_revision_line_decides_how_far_a_mirror_is_trusted)
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }
-END_TEST
 
 /* An imported file is never written, and the lines that differ from its last import count. */
-START_TEST(an_imported_file_applies_its_changes_unless_they_are_unsafe)
+TEST(an_imported_file_applies_its_changes_unless_they_are_unsafe)
 {
     static const struct merge_row rows[] = {
         {"'admin' gains nothing", .table = EMPTY_TABLE, .file = "admin 1 admin\n",
@@ -593,10 +581,9 @@ START_TEST(an_imported_file_applies_its_changes_unless_they_are_unsafe)
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_IMPORT);
 }
-END_TEST
 
 /* The accounts of a separate file exist in addition to the stored ones. */
-START_TEST(a_separate_file_hides_stored_accounts_but_not_the_sign_in_secret)
+TEST(a_separate_file_hides_stored_accounts_but_not_the_sign_in_secret)
 {
     static const struct merge_row rows[] = {
         {"an account", .table = TABLE_A_B, .file = "b 7 write\n" C, .result = A "b 7 write\n" C},
@@ -608,11 +595,10 @@ START_TEST(a_separate_file_hides_stored_accounts_but_not_the_sign_in_secret)
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_SEPARATE);
 }
-END_TEST
 
 /* An ordinary commit never chooses the horizon plus 1 as its revision, even if the clock shows
  * 101. */
-START_TEST(only_a_mirror_leaves_a_table_provisional)
+TEST(only_a_mirror_leaves_a_table_provisional)
 {
     static const uint64_t times_ms[] = {0, 100, 101, 102};
     FOR_EACH (now_ms, times_ms) {
@@ -626,28 +612,8 @@ START_TEST(only_a_mirror_leaves_a_table_provisional)
         reset();
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        the_far_side_changes_nothing_whatever_the_clocks_say,
-        a_far_mirror_without_a_base_changes_nothing_whatever_the_clocks_say,
-        edits_on_the_far_side_revive_nothing,
-        a_removal_in_a_mirror_wins_over_new_permissions_but_applies_only_once,
-        a_rotation_in_a_mirror_applies_until_the_store_rotates_the_secret_key,
-        no_old_file_brings_back_a_rotated_secret_key,
-        mirrors_replace_a_lost_table_only_until_the_store_changes,
-        an_older_mirror_completes_a_lost_table_that_was_started_again,
-        a_table_does_not_count_as_lost_because_every_account_has_changed,
-        a_full_table_still_shrinks,
-        an_edit_of_a_mirror_applies_unless_it_is_outdated_or_unsafe,
-        the_revision_line_decides_how_far_a_mirror_is_trusted,
-        an_imported_file_applies_its_changes_unless_they_are_unsafe,
-        a_separate_file_hides_stored_accounts_but_not_the_sign_in_secret,
-        only_a_mirror_leaves_a_table_provisional,
-        NULL};
-    Suite *suite = suite_create("common_account_merge");
-    tcase_add_checked_fixture(suite_case(suite, "account_merge", tests), NULL, reset);
-    return suite_run(suite);
+    return run_tests_with_fixture(NULL, reset);
 }

@@ -83,7 +83,7 @@ static bool has_line(const char *name, const char *secret, const char *rest)
     return strcmp(account_table_line(&table, name), line.data) == 0;
 }
 
-START_TEST(a_rotation_changes_only_the_secret_key_and_revokes_the_old_one)
+TEST(a_rotation_changes_only_the_secret_key_and_revokes_the_old_one)
 {
     static const struct {
         const char *name, *rest, *secrets, *stored_secret;
@@ -117,9 +117,8 @@ START_TEST(a_rotation_changes_only_the_secret_key_and_revokes_the_old_one)
         reset();
     }
 }
-END_TEST
 
-START_TEST(a_rotation_skips_the_anonymous_account_and_policies)
+TEST(a_rotation_skips_the_anonymous_account_and_policies)
 {
     static const struct {
         const char *name, *rest;
@@ -135,9 +134,8 @@ START_TEST(a_rotation_skips_the_anonymous_account_and_policies)
         reset();
     }
 }
-END_TEST
 
-START_TEST(a_hidden_access_key_and_the_sign_in_secret_are_rotated_without_being_named)
+TEST(a_hidden_access_key_and_the_sign_in_secret_are_rotated_without_being_named)
 {
     static const struct {
         const char *name, *rest;
@@ -153,9 +151,8 @@ START_TEST(a_hidden_access_key_and_the_sign_in_secret_are_rotated_without_being_
         reset();
     }
 }
-END_TEST
 
-START_TEST(a_request_must_match_the_table)
+TEST(a_request_must_match_the_table)
 {
     enum { CURRENT_REVISION = 9, EARLIER_REVISION = 8 };
     static const struct {
@@ -188,7 +185,6 @@ START_TEST(a_request_must_match_the_table)
         reset();
     }
 }
-END_TEST
 
 /* Returns whether merging `file` into a copy of the committed table brings back the secret key
  * "old". */
@@ -210,7 +206,7 @@ static bool revives(const char *file, enum account_source source)
 
 /* A table remembers at most 2,000 revocations, and fewer if it is full. The access key "own" comes
  * from an imported file, and `remembers_own` says whether there is space for its revocations. */
-START_TEST(no_old_file_revives_a_secret_key)
+TEST(no_old_file_revives_a_secret_key)
 {
     static const struct {
         const char *name;
@@ -267,7 +263,6 @@ START_TEST(no_old_file_revives_a_secret_key)
         reset();
     }
 }
-END_TEST
 
 enum step { END, LEAK, ROTATION, LEAK_AND_ROTATION, NEW_PASSWORD };
 
@@ -293,7 +288,7 @@ static void take_steps(const enum step *steps)
 
 /* `is_due` says whether a rotation is still needed after the steps. `can_return` says whether an
  * edited mirror can then set the root password "old" again. */
-START_TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
+TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
 {
     static const struct {
         const char *name;
@@ -323,19 +318,8 @@ START_TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
         reset();
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_rotation_changes_only_the_secret_key_and_revokes_the_old_one,
-        a_rotation_skips_the_anonymous_account_and_policies,
-        a_hidden_access_key_and_the_sign_in_secret_are_rotated_without_being_named,
-        a_request_must_match_the_table,
-        no_old_file_revives_a_secret_key,
-        a_leak_demands_a_rotation_that_no_edit_undoes,
-        NULL};
-    Suite *suite = suite_create("common_account_rotation");
-    suite_case(suite, "account_rotation", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -17,7 +17,7 @@
 /* This line replaces the built-in policy "readwrite", which would apply again without it. */
 #define OVERRIDE "policy#readwrite s download #+iam document={}\n"
 
-START_TEST(an_edit_of_a_separate_file_must_not_add_a_misleading_line)
+TEST(an_edit_of_a_separate_file_must_not_add_a_misleading_line)
 {
     static const struct {
         const char *name, *before, *after;
@@ -55,11 +55,10 @@ START_TEST(an_edit_of_a_separate_file_must_not_add_a_misleading_line)
         ck_row(has_reason == !is_accepted);
     }
 }
-END_TEST
 
 /* "#root-user" marks the root access key, and "#+keys" lets an admin manage access keys. With a
  * space, "# root-user" is an ordinary comment. */
-START_TEST(a_limited_root_key_causes_a_warning)
+TEST(a_limited_root_key_causes_a_warning)
 {
     static const struct {
         const char *name, *line;
@@ -78,12 +77,11 @@ START_TEST(a_limited_root_key_causes_a_warning)
         ck_row(warns == row->warns);
     }
 }
-END_TEST
 
 /* Release 1.6.0 imported the comment "# root-user" as the mark "#root-user". When the same file is
  * imported again, its line must not count as changed, because that would undo the later limit to
  * /photos/. */
-START_TEST(a_guessed_root_mark_does_not_undo_later_limits)
+TEST(a_guessed_root_mark_does_not_undo_later_limits)
 {
     struct account_table table = {0};
     SCOPED_BUF as_guessed = BUF_INIT;
@@ -98,14 +96,8 @@ START_TEST(a_guessed_root_mark_does_not_undo_later_limits)
     ck_assert(strstr(account_table_line(&table, "ann"), "read /photos/"));
     account_table_free(&table);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_edit_of_a_separate_file_must_not_add_a_misleading_line,
-                                  a_limited_root_key_causes_a_warning,
-                                  a_guessed_root_mark_does_not_undo_later_limits, NULL};
-    Suite *suite = suite_create("common_account_slips");
-    suite_case(suite, "account_slips", tests);
-    return suite_run(suite);
+    return run_tests();
 }

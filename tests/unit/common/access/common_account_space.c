@@ -46,7 +46,7 @@ static void reset(void)
 
 #define DAYS_AFTER_EXPIRY(days) (EXPIRY_MS + (days)*DAY_MS)
 
-START_TEST(only_old_service_accounts_leave_a_crowded_table)
+TEST(only_old_service_accounts_leave_a_crowded_table)
 {
     enum { CROWDED = 10, SPACIOUS = 1000 }; /* Size limits in bytes. */
     static const struct {
@@ -83,9 +83,8 @@ START_TEST(only_old_service_accounts_leave_a_crowded_table)
         reset();
     }
 }
-END_TEST
 
-START_TEST(no_old_file_brings_back_a_dropped_service_account)
+TEST(no_old_file_brings_back_a_dropped_service_account)
 {
     static const struct {
         const char *name;
@@ -117,7 +116,6 @@ START_TEST(no_old_file_brings_back_a_dropped_service_account)
         reset();
     }
 }
-END_TEST
 
 /* Adds and removes 100 access keys in one commit. The numbers in their names have three digits. */
 static void add_and_remove_100_access_keys(unsigned batch)
@@ -134,7 +132,7 @@ static void add_and_remove_100_access_keys(unsigned batch)
 }
 
 /* The test adds and removes 6,000 access keys, but a table remembers only 2,000 removals. */
-START_TEST(removals_do_not_make_the_table_grow_without_limit)
+TEST(removals_do_not_make_the_table_grow_without_limit)
 {
     enum { BATCHES = 60 };
     account_table_set(&table, "admin", ADMIN);
@@ -152,11 +150,10 @@ START_TEST(removals_do_not_make_the_table_grow_without_limit)
     ck_assert_uint_eq(account_space_percent(&table, limit), 0);
     reset();
 }
-END_TEST
 
 /* The demand is the space that the accounts would take if all were enabled, and each secret key had
  * at least 40 characters. A change that does not raise the demand may exceed the size limit. */
-START_TEST(no_revocation_raises_the_demand)
+TEST(no_revocation_raises_the_demand)
 {
     static const struct {
         const char *name, *before, *after;
@@ -181,15 +178,8 @@ START_TEST(no_revocation_raises_the_demand)
         reset();
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_old_service_accounts_leave_a_crowded_table,
-                                  no_old_file_brings_back_a_dropped_service_account,
-                                  removals_do_not_make_the_table_grow_without_limit,
-                                  no_revocation_raises_the_demand, NULL};
-    Suite *suite = suite_create("common_account_space");
-    suite_case(suite, "account_space", tests);
-    return suite_run(suite);
+    return run_tests();
 }

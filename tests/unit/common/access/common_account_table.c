@@ -73,7 +73,7 @@ static void teardown(void)
 }
 
 /* Each step builds on the history that the earlier steps have left. */
-START_TEST(mirrors_change_only_what_they_have_seen)
+TEST(mirrors_change_only_what_they_have_seen)
 {
     /* The account "admin" of the first mirror also gets the permission to manage access keys. */
     merge_mirror("admin 1 ADMIN\nb 2 read\nc 3 read\n", NO_REVISION);
@@ -101,10 +101,9 @@ START_TEST(mirrors_change_only_what_they_have_seen)
     merge_mirror("b 2 read\n", table.revision);
     ck_assert_str_eq(stored_accounts(), "b 2 read\n");
 }
-END_TEST
 
 /* The table starts empty, as after the loss of the index. */
-START_TEST(the_newest_mirror_replaces_lost_accounts)
+TEST(the_newest_mirror_replaces_lost_accounts)
 {
     enum { OLDEST_REVISION = 100, MIDDLE_REVISION = 200, NEWEST_REVISION = 300 };
     merge_mirror("a 1 read\ngone 2 read\n", MIDDLE_REVISION);
@@ -115,9 +114,8 @@ START_TEST(the_newest_mirror_replaces_lost_accounts)
     merge_mirror("older 4 read\n", OLDEST_REVISION);
     ck_assert_str_eq(stored_accounts(), "a 1 read\nb 3 read\n");
 }
-END_TEST
 
-START_TEST(an_imported_file_undoes_only_its_own_changes)
+TEST(an_imported_file_undoes_only_its_own_changes)
 {
     merge_mirror("admin 0 admin\n", NO_REVISION);
     import_file("a 1 read\nb 2 read\n");
@@ -136,11 +134,10 @@ START_TEST(an_imported_file_undoes_only_its_own_changes)
     import_file("a 1 read\nb 2 read\n");
     ck_assert_str_eq(stored_accounts(), "a 1 read\nc 3 read\n");
 }
-END_TEST
 
 #define ROOT_LINE "root 1 admin " ACCOUNT_ROOT_MARK "\n"
 
-START_TEST(an_imported_file_removes_the_root_key_only_if_it_had_it)
+TEST(an_imported_file_removes_the_root_key_only_if_it_had_it)
 {
     merge_mirror(ROOT_LINE, NO_REVISION);
 
@@ -151,9 +148,8 @@ START_TEST(an_imported_file_removes_the_root_key_only_if_it_had_it)
     import_file("a 2 read\n");
     ck_assert_str_eq(stored_accounts(), "a 2 read\n");
 }
-END_TEST
 
-START_TEST(an_imported_file_keeps_a_root_key_that_was_an_ordinary_access_key)
+TEST(an_imported_file_keeps_a_root_key_that_was_an_ordinary_access_key)
 {
     merge_mirror("root 0 admin\n", NO_REVISION);
     merge_mirror(ROOT_LINE, table.revision);
@@ -162,9 +158,8 @@ START_TEST(an_imported_file_keeps_a_root_key_that_was_an_ordinary_access_key)
 
     ck_assert_str_eq(stored_accounts(), ROOT_LINE "a 2 read\n");
 }
-END_TEST
 
-START_TEST(an_old_mirror_cannot_revive_an_account_whose_removal_is_forgotten)
+TEST(an_old_mirror_cannot_revive_an_account_whose_removal_is_forgotten)
 {
     enum { REMOVALS = 1500, REMOVALS_PER_COMMIT = 100 };
     merge_mirror("a 1 read\n", NO_REVISION);
@@ -189,11 +184,10 @@ START_TEST(an_old_mirror_cannot_revive_an_account_whose_removal_is_forgotten)
 
     ck_assert_str_eq(stored_accounts(), "a 1 read\n");
 }
-END_TEST
 
 /* After the permissions, "keys" is a prefix. As a permission, it is stored as "admin #+keys". The
  * mark "#+keys" is dropped from an account that is no admin. */
-START_TEST(lines_are_normalized)
+TEST(lines_are_normalized)
 {
     merge(SOURCE_SEPARATE,
           "a 1 Read, expires=2030-01-31 keys # old prefix\n"
@@ -205,29 +199,16 @@ START_TEST(lines_are_normalized)
                                         "b 2 admin #+keys # boss\n"
                                         "c 3 read\n");
 }
-END_TEST
 
 /* This line must keep the bytes that earlier releases have stored. */
-START_TEST(a_comment_after_the_keys_mark_is_stored_unchanged)
+TEST(a_comment_after_the_keys_mark_is_stored_unchanged)
 {
     merge(SOURCE_SEPARATE, "a 1 admin #+keys for Bill\n", NO_REVISION);
 
     ck_assert_str_eq(stored_accounts(), "a 1 admin #+keys for Bill\n");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {mirrors_change_only_what_they_have_seen,
-                                  the_newest_mirror_replaces_lost_accounts,
-                                  an_imported_file_undoes_only_its_own_changes,
-                                  an_imported_file_removes_the_root_key_only_if_it_had_it,
-                                  an_imported_file_keeps_a_root_key_that_was_an_ordinary_access_key,
-                                  an_old_mirror_cannot_revive_an_account_whose_removal_is_forgotten,
-                                  lines_are_normalized,
-                                  a_comment_after_the_keys_mark_is_stored_unchanged,
-                                  NULL};
-    Suite *suite = suite_create("common_account_table");
-    tcase_add_checked_fixture(suite_case(suite, "account_table", tests), NULL, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(NULL, teardown);
 }

@@ -10,7 +10,7 @@
 #include "common/http/http_head.h"
 #include "tests/unit/rows.h"
 
-START_TEST(the_claimed_access_key_is_read_and_concealed)
+TEST(the_claimed_access_key_is_read_and_concealed)
 {
     static const struct {
         const char *name, *query, *authorization, *claimed, *concealed;
@@ -49,12 +49,8 @@ START_TEST(the_claimed_access_key_is_read_and_concealed)
         ck_row(strcmp(access_key, row->concealed) == 0);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_claimed_access_key_is_read_and_concealed, NULL};
-    Suite *suite = suite_create("common_claimed_access_key");
-    suite_case(suite, "claim", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -1,4 +1,4 @@
-/* Random edits of a credentials file give the same bytes as encoding the expected lines. */
+/* Random edits of a credentials file in any encoding give the expected lines in UTF-8. */
 #include <iconv.h>
 #include <stdlib.h>
 
@@ -44,7 +44,7 @@ static void encode_line(struct buf *out, const char *encoding, const char *line,
     encode(out, encoding, ending);
 }
 
-START_TEST(an_edit_of_one_line_keeps_the_bytes_of_the_other_lines)
+TEST(an_edit_of_one_line_keeps_the_other_lines)
 {
     enum { APPEND = 0 }; /* Lines count from 1, and this number appends a line. */
 
@@ -60,20 +60,18 @@ START_TEST(an_edit_of_one_line_keeps_the_bytes_of_the_other_lines)
         SCOPED_BUF before = BUF_INIT;
         SCOPED_BUF expected = BUF_INIT;
         bool has_byte_order_mark = random_below(2);
-        if (has_byte_order_mark) {
+        if (has_byte_order_mark)
             encode(&before, encoding, "\ufeff");
-            encode(&expected, encoding, "\ufeff");
-        }
         for (unsigned number = 1; number <= line_count; number++) {
             const char *old_line = RANDOM_ELEMENT(samples);
             encode_line(&before, encoding, old_line, ending);
             if (number != edited_number)
-                encode_line(&expected, encoding, old_line, ending);
+                encode_line(&expected, "UTF-8", old_line, ending);
             else if (!removes_line)
-                encode_line(&expected, encoding, new_line, ending);
+                encode_line(&expected, "UTF-8", new_line, ending);
         }
         if (edited_number == APPEND)
-            encode_line(&expected, encoding, new_line, ending);
+            encode_line(&expected, "UTF-8", new_line, ending);
 
         SCOPED_BUF edited = BUF_INIT;
         ck_assert(credentials_edit_line(&edited, &before, edited_number, new_line));
@@ -82,7 +80,6 @@ START_TEST(an_edit_of_one_line_keeps_the_bytes_of_the_other_lines)
         ck_assert_mem_eq(buf_text(&edited), buf_text(&expected), edited.len);
     }
 }
-END_TEST
 
 /* Appends "LINE-NUMBER PERMISSIONS PREFIXES[COMMENT]" for one account. */
 static void describe(void *out, const struct account_line *line)
@@ -94,7 +91,7 @@ static void describe(void *out, const struct account_line *line)
 }
 
 /* The word "download" is a permission only after a comma. Otherwise it is the prefix /download. */
-START_TEST(download_is_a_prefix_after_the_permissions)
+TEST(download_is_a_prefix_after_the_permissions)
 {
     struct buf content = BUF_INIT;
     struct buf out = BUF_INIT;
@@ -104,13 +101,8 @@ START_TEST(download_is_a_prefix_after_the_permissions)
     buf_free(&content);
     buf_free(&out);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_edit_of_one_line_keeps_the_bytes_of_the_other_lines,
-                                  download_is_a_prefix_after_the_permissions, NULL};
-    Suite *suite = suite_create("common_credentials_edit");
-    suite_case(suite, "credentials_edit", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -40,7 +40,7 @@ static enum status submit_with(const char *conditions, const char *field, const 
     return submit(policy.data, field, value, EXPIRES_MS - 1);
 }
 
-START_TEST(a_policy_must_be_well_formed_and_unexpired)
+TEST(a_policy_must_be_well_formed_and_unexpired)
 {
     static const struct {
         const char *name, *policy;
@@ -68,9 +68,8 @@ START_TEST(a_policy_must_be_well_formed_and_unexpired)
         ck_assert_msg(status == row->status, "%s: %s", row->name, verdict.why);
     }
 }
-END_TEST
 
-START_TEST(a_form_must_meet_every_condition)
+TEST(a_form_must_meet_every_condition)
 {
     static const struct {
         const char *name, *conditions, *field, *value;
@@ -117,9 +116,8 @@ START_TEST(a_form_must_meet_every_condition)
         ck_assert_msg(status == row->status, "%s: %s", row->name, verdict.why);
     }
 }
-END_TEST
 
-START_TEST(the_size_limits_satisfy_all_ranges)
+TEST(the_size_limits_satisfy_all_ranges)
 {
     static const struct {
         const char *name, *conditions;
@@ -142,14 +140,8 @@ START_TEST(the_size_limits_satisfy_all_ranges)
         ck_row(verdict.max_size == row->max);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_policy_must_be_well_formed_and_unexpired,
-                                  a_form_must_meet_every_condition,
-                                  the_size_limits_satisfy_all_ranges, NULL};
-    Suite *suite = suite_create("common_post_policy");
-    suite_case(suite, "post_policy", tests);
-    return suite_run(suite);
+    return run_tests();
 }

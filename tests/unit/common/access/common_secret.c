@@ -28,7 +28,7 @@ FAKE(uint64_t, loop_wall_ms, void)
     return (uint64_t)(1800000000 + elapsed_s) * 1000;
 }
 
-START_TEST(a_signature_is_for_one_request_and_15_minutes)
+TEST(a_signature_is_for_one_request_and_15_minutes)
 {
     static const struct {
         const char *name, *from, *to, *cause;
@@ -70,7 +70,6 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
         ck_row(secret_has_signed(&head) == should_be_accepted);
     }
 }
-END_TEST
 
 /* Adds a ticket to `target`, as a server does when it redirects a GET to the same path and query.
  * If `holder` is not NULL, the ticket is issued for that access key. */
@@ -84,7 +83,7 @@ static void redirect(struct buf *target, enum ticket_for server, const char *hol
     replace(target, "http://h", "");
 }
 
-START_TEST(a_ticket_is_for_one_request_and_15_minutes)
+TEST(a_ticket_is_for_one_request_and_15_minutes)
 {
     static const struct {
         const char *name, *method, *from, *to, *cause;
@@ -119,9 +118,8 @@ START_TEST(a_ticket_is_for_one_request_and_15_minutes)
         assert_cause(row->name, secret_refusal(head, row->server), row->cause);
     }
 }
-END_TEST
 
-START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
+TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
 {
     static const struct {
         const char *name, *target, *holder;
@@ -158,9 +156,8 @@ START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
         ck_assert(!secret_ticket_holder(head, holder, sizeof holder));
     }
 }
-END_TEST
 
-START_TEST(a_ticket_from_the_future_extends_nothing)
+TEST(a_ticket_from_the_future_extends_nothing)
 {
     SCOPED_BUF target = BUF_INIT;
     use_secret(CLUSTER_SECRET);
@@ -168,11 +165,10 @@ START_TEST(a_ticket_from_the_future_extends_nothing)
     redirect(&target, TICKET_FOR_MASTER, NULL);
     ck_assert_ptr_nonnull(strstr(target.data, "/path?larder-ticket=1800000900."));
 }
-END_TEST
 
 /* A server can name a browser's address in a header, with a proof. Unlike a signature, that proof
  * authorizes nothing. `proven` is NULL if the proof is refused. */
-START_TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
+TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
 {
     static const struct {
         const char *name, *from, *to, *target, *proven;
@@ -199,9 +195,8 @@ START_TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
         ck_assert(!secret_has_signed(head));
     }
 }
-END_TEST
 
-START_TEST(without_a_secret_no_signature_is_valid)
+TEST(without_a_secret_no_signature_is_valid)
 {
     /* The proof was made with a key of zeros. */
     const struct http_head *head = head_of(
@@ -211,9 +206,8 @@ START_TEST(without_a_secret_no_signature_is_valid)
 
     ck_assert(!secret_has_signed(head));
 }
-END_TEST
 
-START_TEST(a_short_secret_is_refused_and_derives_no_keys)
+TEST(a_short_secret_is_refused_and_derives_no_keys)
 {
     /* White space does not count, so this secret has only 15 characters. */
     char why[SECRET_WHY];
@@ -225,11 +219,44 @@ START_TEST(a_short_secret_is_refused_and_derives_no_keys)
     ck_assert(!secret_derive("a", key));
     ck_assert(!secret_derive_previous("a", key));
 }
-END_TEST
+
+#define BYTES(text) text, sizeof(text) - 1
+#define REPLACEMENT "\xef\xbf\xbd" /* U+FFFD */
+
+/* The key is the hash of this text, so every release must derive the same text. A random binary
+ * secret may begin like UTF-16, and then often has unpaired surrogates. */
+TEST(a_secret_that_begins_like_utf16_keeps_its_key)
+{
+    static const struct {
+        const char *name, *file;
+        size_t len;
+        const char *hashed;
+    } rows[] = {
+        {"little-endian, with a mark", BYTES("\xff\xfex\0 \0\xe9\0\r\0\n\0"), "x\xc3\xa9"},
+        {"big-endian, without a mark", BYTES("\0x\x20\xac"), "x\xe2\x82\xac"},
+        {"a pair of surrogates", BYTES("\0x\xd8\x3d\xdd\x11"), "x\xf0\x9f\x94\x91"},
+        {"a low surrogate alone", BYTES("\0x\xdc\0\0y"), "x" REPLACEMENT "y"},
+        {"a high surrogate alone", BYTES("\0x\xd8\0\0y"), "x" REPLACEMENT "y"},
+        {"a high surrogate before a pair", BYTES("\0x\xd8\0\xd8\x3d\xdd\x11"),
+         "x" REPLACEMENT "\xf0\x9f\x94\x91"},
+        {"a low surrogate at the end", BYTES("\0x\xdc\0"), "x" REPLACEMENT},
+        {"a high surrogate at the end", BYTES("\0x\xd8\0"), "x"},
+        {"half a code unit at the end", BYTES("\0xy"), "x"},
+        {"code points that are no characters", BYTES("\0x\xff\xfe\xff\xff"),
+         "x\xef\xbf\xbe\xef\xbf\xbf"},
+    };
+    FOR_EACH (row, rows) {
+        SCOPED_BUF file = BUF_INIT, hashed = BUF_INIT;
+        buf_add(&file, row->file, row->len);
+
+        ck_row(secret_normalize(&hashed, &file));
+        ck_row(strcmp(buf_text(&hashed), row->hashed) == 0);
+    }
+}
 
 /* The text is encrypted with CLUSTER_SECRET for the purpose "request". Each row says what differs
  * when it is decrypted. */
-START_TEST(only_the_same_secret_and_purpose_decrypt)
+TEST(only_the_same_secret_and_purpose_decrypt)
 {
     static const struct {
         const char *name, *secret, *previous, *purpose;
@@ -276,20 +303,8 @@ START_TEST(only_the_same_secret_and_purpose_decrypt)
         assert_text(row->name, buf_text(&text), result == DECRYPT_FAILED ? "" : "text");
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_signature_is_for_one_request_and_15_minutes,
-                                  a_ticket_is_for_one_request_and_15_minutes,
-                                  a_second_redirect_keeps_the_expiry_and_the_holder,
-                                  a_ticket_from_the_future_extends_nothing,
-                                  a_browsers_address_is_proven_for_one_request_and_15_minutes,
-                                  without_a_secret_no_signature_is_valid,
-                                  a_short_secret_is_refused_and_derives_no_keys,
-                                  only_the_same_secret_and_purpose_decrypt,
-                                  NULL};
-    Suite *suite = suite_create("common_secret");
-    suite_case(suite, "secret", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -75,7 +75,7 @@ static struct account *open_token(const char *access_key, const char *content)
 
 /* Each row differs from the valid token "1 9 ann\n" with ACCESS_KEY. Opening a token does not check
  * whether it has expired. */
-START_TEST(malformed_tokens_are_refused)
+TEST(malformed_tokens_are_refused)
 {
     static const struct {
         const char *name, *access_key, *content;
@@ -99,18 +99,16 @@ START_TEST(malformed_tokens_are_refused)
     FOR_EACH (row, rows)
         ck_assert_msg(!open_token(row->access_key, row->content), "%s", row->name);
 }
-END_TEST
 
 /* The masters of different releases must derive the same secret key. */
-START_TEST(the_secret_key_covers_the_parent_the_access_key_and_the_token)
+TEST(the_secret_key_covers_the_parent_the_access_key_and_the_token)
 {
     struct account *session = open_token(ACCESS_KEY, "1 1800000900 ann\n");
     ck_assert_str_eq(account_secret(session), "a5cc2f480239d668264632c9462e09f917edfad2");
     account_release(session);
 }
-END_TEST
 
-START_TEST(a_session_keeps_the_prefixes_of_its_parent_and_its_policy_restricts_it)
+TEST(a_session_keeps_the_prefixes_of_its_parent_and_its_policy_restricts_it)
 {
     struct account *session = open_token(ACCESS_KEY, "1 9 ann\n{}");
 
@@ -119,9 +117,8 @@ START_TEST(a_session_keeps_the_prefixes_of_its_parent_and_its_policy_restricts_i
     ck_assert(account_is_restricted(session));
     account_release(session);
 }
-END_TEST
 
-START_TEST(even_a_session_of_root_can_only_read_and_write)
+TEST(even_a_session_of_root_can_only_read_and_write)
 {
     struct account *session = open_token(ACCESS_KEY, "1 9 root\n");
 
@@ -129,7 +126,6 @@ START_TEST(even_a_session_of_root_can_only_read_and_write)
     ck_assert_uint_eq(account_permissions(session), RIGHT_READ | RIGHT_WRITE);
     account_release(session);
 }
-END_TEST
 
 static struct session_key issue_to_ann(void)
 {
@@ -189,7 +185,7 @@ static bool is_accepted_now(const struct session_key *key)
 /* Each row issues a session to ann or to `identity`, replaces the accounts if it has `accounts`,
  * and sends a request `after_s` seconds later. With `is_permanent`, it signs with the parent's own
  * access key. */
-START_TEST(a_session_ends_with_its_expiry_or_its_parent)
+TEST(a_session_ends_with_its_expiry_or_its_parent)
 {
     static const struct {
         const char *name, *identity, *accounts, *incomplete;
@@ -248,10 +244,9 @@ START_TEST(a_session_ends_with_its_expiry_or_its_parent)
         buf_free(&key.token);
     }
 }
-END_TEST
 
 /* Each row replaces `usual_options` or the cluster secret, and says which sessions stay valid. */
-START_TEST(changed_options_end_sessions)
+TEST(changed_options_end_sessions)
 {
     static const struct {
         const char *name;
@@ -294,10 +289,9 @@ START_TEST(changed_options_end_sessions)
     buf_free(&person.token);
     buf_free(&admin.token);
 }
-END_TEST
 
 /* `grants` lists the policies that the identity gets, or is NULL if the identity is refused. */
-START_TEST(an_identity_gets_what_the_options_grant_now)
+TEST(an_identity_gets_what_the_options_grant_now)
 {
     static const struct {
         const char *name, *description, *grants, *incomplete;
@@ -328,7 +322,6 @@ START_TEST(an_identity_gets_what_the_options_grant_now)
         account_release(identity);
     }
 }
-END_TEST
 
 /* Opens a web identity whose subject is this digit after 254 zeros. */
 static struct account *open_long_subject(int last_digit)
@@ -338,7 +331,7 @@ static struct account *open_long_subject(int last_digit)
     return web_session_open(credentials, description.data);
 }
 
-START_TEST(long_subjects_that_differ_only_at_the_end_get_different_names)
+TEST(long_subjects_that_differ_only_at_the_end_get_different_names)
 {
     struct account *first = open_long_subject(0);
     struct account *second = open_long_subject(1);
@@ -347,10 +340,9 @@ START_TEST(long_subjects_that_differ_only_at_the_end_get_different_names)
     account_release(first);
     account_release(second);
 }
-END_TEST
 
 /* Each row opens a token while the accounts are `before`, and then replaces them with `after`. */
-START_TEST(a_request_in_progress_notices_a_revocation)
+TEST(a_request_in_progress_notices_a_revocation)
 {
 #define CHILD "app secret download #+iam parent=ann\n"
 #define USER(document)                                                                             \
@@ -395,22 +387,8 @@ START_TEST(a_request_in_progress_notices_a_revocation)
         account_release(session);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        malformed_tokens_are_refused,
-        the_secret_key_covers_the_parent_the_access_key_and_the_token,
-        a_session_keeps_the_prefixes_of_its_parent_and_its_policy_restricts_it,
-        even_a_session_of_root_can_only_read_and_write,
-        a_session_ends_with_its_expiry_or_its_parent,
-        changed_options_end_sessions,
-        an_identity_gets_what_the_options_grant_now,
-        long_subjects_that_differ_only_at_the_end_get_different_names,
-        a_request_in_progress_notices_a_revocation,
-        NULL};
-    Suite *suite = suite_create("common_session");
-    tcase_add_checked_fixture(suite_case(suite, "session", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -7,7 +7,7 @@
 
 #include "tests/unit/suite.h"
 
-START_TEST(empty_buffer_is_an_empty_text)
+TEST(empty_buffer_is_an_empty_text)
 {
     struct buf b = BUF_INIT;
     ck_assert(buf_ok(&b));
@@ -16,9 +16,8 @@ START_TEST(empty_buffer_is_an_empty_text)
     buf_free(&b);
     buf_free(&b); /* Freeing it twice is harmless. */
 }
-END_TEST
 
-START_TEST(additions_follow_each_other)
+TEST(additions_follow_each_other)
 {
     struct buf b = BUF_INIT;
     buf_adds(&b, "one");
@@ -30,9 +29,8 @@ START_TEST(additions_follow_each_other)
     ck_assert_uint_eq(b.len, strlen("one two 3!"));
     buf_free(&b);
 }
-END_TEST
 
-START_TEST(any_byte_is_kept_and_a_nul_follows)
+TEST(any_byte_is_kept_and_a_nul_follows)
 {
     struct buf b = BUF_INIT;
     for (int i = 0; i < 256; i++)
@@ -43,9 +41,8 @@ START_TEST(any_byte_is_kept_and_a_nul_follows)
     ck_assert_int_eq(b.data[256], 0);
     buf_free(&b);
 }
-END_TEST
 
-START_TEST(grows_to_megabytes)
+TEST(grows_to_megabytes)
 {
     struct buf b = BUF_INIT;
     for (int i = 0; i < 300000; i++)
@@ -55,9 +52,8 @@ START_TEST(grows_to_megabytes)
     ck_assert_int_eq(memcmp(b.data + (size_t)8 * 299999, "0299999,", 9), 0);
     buf_free(&b);
 }
-END_TEST
 
-START_TEST(one_long_format_fits)
+TEST(one_long_format_fits)
 {
     char *text = malloc(100001);
     ck_assert_ptr_nonnull(text);
@@ -71,9 +67,8 @@ START_TEST(one_long_format_fits)
     buf_free(&b);
     free(text);
 }
-END_TEST
 
-START_TEST(truncate_shortens_only)
+TEST(truncate_shortens_only)
 {
     struct buf b = BUF_INIT;
     buf_truncate(&b, 0); /* This buffer has no memory yet. */
@@ -86,9 +81,8 @@ START_TEST(truncate_shortens_only)
     ck_assert_str_eq(buf_text(&b), "abX");
     buf_free(&b);
 }
-END_TEST
 
-START_TEST(clear_keeps_the_memory)
+TEST(clear_keeps_the_memory)
 {
     struct buf b = BUF_INIT;
     buf_adds(&b, "something");
@@ -99,11 +93,10 @@ START_TEST(clear_keeps_the_memory)
     ck_assert_uint_eq(b.cap, cap);
     buf_free(&b);
 }
-END_TEST
 
 /* An addition that exceeds any memory fails. The buffer remembers that, and ignores later
  * additions. */
-START_TEST(failure_is_remembered)
+TEST(failure_is_remembered)
 {
     struct buf b = BUF_INIT;
     buf_adds(&b, "kept");
@@ -115,9 +108,8 @@ START_TEST(failure_is_remembered)
     ck_assert_str_eq(buf_text(&b), "kept");
     buf_free(&b);
 }
-END_TEST
 
-START_TEST(clear_forgets_the_failure)
+TEST(clear_forgets_the_failure)
 {
     struct buf b = BUF_INIT;
     volatile size_t far_too_much = SIZE_MAX - 2;
@@ -129,21 +121,8 @@ START_TEST(clear_forgets_the_failure)
     ck_assert_str_eq(buf_text(&b), "again");
     buf_free(&b);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {empty_buffer_is_an_empty_text,
-                                  additions_follow_each_other,
-                                  any_byte_is_kept_and_a_nul_follows,
-                                  grows_to_megabytes,
-                                  one_long_format_fits,
-                                  truncate_shortens_only,
-                                  clear_keeps_the_memory,
-                                  failure_is_remembered,
-                                  clear_forgets_the_failure,
-                                  NULL};
-    Suite *suite = suite_create("buf");
-    suite_case(suite, "buf", tests);
-    return suite_run(suite);
+    return run_tests();
 }

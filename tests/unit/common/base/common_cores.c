@@ -3,7 +3,7 @@
 #include "tests/unit/rows.h"
 
 /* There is one loop per core, but at most one per 64 file descriptors, and at most 64 in all. */
-START_TEST(loops_fit_the_cores_and_descriptors)
+TEST(loops_fit_the_cores_and_descriptors)
 {
     static const struct {
         const char *name;
@@ -21,12 +21,8 @@ START_TEST(loops_fit_the_cores_and_descriptors)
     FOR_EACH (row, rows)
         ck_row(cores_loops_for(row->cores, row->descriptors) == row->loops);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {loops_fit_the_cores_and_descriptors, NULL};
-    Suite *suite = suite_create("common_cores");
-    suite_case(suite, "cores", tests);
-    return suite_run(suite);
+    return run_tests();
 }

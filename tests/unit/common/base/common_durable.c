@@ -39,7 +39,7 @@ static void check_file(const char *name, const char *expected)
     buf_free(&out);
 }
 
-START_TEST(files_are_replaced_whole)
+TEST(files_are_replaced_whole)
 {
     ck_assert_int_eq(durable_write(dir_fd, "id", "first and long", 14), ST_OK);
     check_file("id", "first and long");
@@ -48,11 +48,10 @@ START_TEST(files_are_replaced_whole)
     ck_assert_int_eq(durable_write(dir_fd, "id", "", 0), ST_OK);
     check_file("id", "");
 }
-END_TEST
 
 /* The file is replaced and not changed in place, so a reader that has it open still sees the old
  * content. */
-START_TEST(old_file_is_not_touched)
+TEST(old_file_is_not_touched)
 {
     ck_assert_int_eq(durable_write(dir_fd, "f", "old", 3), ST_OK);
     int fd = openat(dir_fd, "f", O_RDONLY | O_CLOEXEC);
@@ -62,9 +61,8 @@ START_TEST(old_file_is_not_touched)
     ck_assert_str_eq(text, "old");
     close(fd);
 }
-END_TEST
 
-START_TEST(nothing_is_left_beside_it)
+TEST(nothing_is_left_beside_it)
 {
     ck_assert_int_eq(durable_write(dir_fd, "f", "1", 1), ST_OK);
     ck_assert_int_eq(durable_write(dir_fd, "f", "2", 1), ST_OK);
@@ -72,10 +70,9 @@ START_TEST(nothing_is_left_beside_it)
     ck_assert_int_eq(rmdir(dir), 0); /* The directory is empty. */
     ck_assert_int_eq(mkdir(dir, 0700), 0);
 }
-END_TEST
 
 /* The temporary file's name is four bytes longer, and no name may exceed 255 bytes. */
-START_TEST(names_have_a_largest_length)
+TEST(names_have_a_largest_length)
 {
     char name[256];
     memset(name, 'n', sizeof name);
@@ -86,9 +83,8 @@ START_TEST(names_have_a_largest_length)
     ck_assert_int_eq(durable_write(dir_fd, name, "x", 1), ST_OK);
     check_file(name, "x");
 }
-END_TEST
 
-START_TEST(leftovers_of_a_crash_do_not_hinder)
+TEST(leftovers_of_a_crash_do_not_hinder)
 {
     int fd = openat(dir_fd, "f.new", O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     ck_assert_int_ge(fd, 0);
@@ -97,9 +93,8 @@ START_TEST(leftovers_of_a_crash_do_not_hinder)
     ck_assert_int_eq(durable_write(dir_fd, "f", "whole", 5), ST_OK);
     check_file("f", "whole");
 }
-END_TEST
 
-START_TEST(missing_files_are_not_found)
+TEST(missing_files_are_not_found)
 {
     struct buf out = BUF_INIT;
     ck_assert_int_eq(durable_read(dir_fd, "absent", &out), ST_NOT_FOUND);
@@ -107,9 +102,8 @@ START_TEST(missing_files_are_not_found)
     ck_assert_int_eq(durable_write(-1, "f", "1", 1), ST_IO);
     buf_free(&out);
 }
-END_TEST
 
-START_TEST(files_have_a_largest_size)
+TEST(files_have_a_largest_size)
 {
     const size_t len = (size_t)1 << 20;
     char *text = calloc(1, len + 1);
@@ -128,9 +122,8 @@ START_TEST(files_have_a_largest_size)
     buf_free(&out);
     free(text);
 }
-END_TEST
 
-START_TEST(directories_may_be_there)
+TEST(directories_may_be_there)
 {
     ck_assert_int_eq(durable_mkdir(dir_fd, "d"), ST_OK);
     ck_assert_int_eq(durable_mkdir(dir_fd, "d"), ST_OK);
@@ -141,7 +134,6 @@ START_TEST(directories_may_be_there)
     ck_assert_int_ne(durable_mkdir(dir_fd, "f"), ST_OK);
     ck_assert_int_ne(durable_mkdir(dir_fd, "no/such"), ST_OK);
 }
-END_TEST
 
 /* Returns the result of an attempt to take the lock from another process. */
 static enum status lock_elsewhere(void)
@@ -160,7 +152,7 @@ static enum status lock_elsewhere(void)
     return (enum status)WEXITSTATUS(state);
 }
 
-START_TEST(one_process_has_the_lock)
+TEST(one_process_has_the_lock)
 {
     enum status st = ST_INTERNAL;
     int fd = durable_lock(dir_fd, "lock", &st);
@@ -170,10 +162,9 @@ START_TEST(one_process_has_the_lock)
     close(fd);
     ck_assert_int_eq(lock_elsewhere(), ST_OK);
 }
-END_TEST
 
 /* A process releases its lock when it ends, however it ends. */
-START_TEST(lock_ends_with_its_process)
+TEST(lock_ends_with_its_process)
 {
     int ready[2];
     ck_assert_int_eq(pipe(ready), 0);
@@ -205,18 +196,16 @@ START_TEST(lock_ends_with_its_process)
     close(ready[0]);
     close(ready[1]);
 }
-END_TEST
 
-START_TEST(lock_needs_its_directory)
+TEST(lock_needs_its_directory)
 {
     enum status st = ST_OK;
     ck_assert_int_eq(durable_lock(dir_fd, "no/such", &st), -1);
     ck_assert_int_ne(st, ST_OK);
     ck_assert_int_ne(st, ST_LOCKED);
 }
-END_TEST
 
-START_TEST(identities_differ)
+TEST(identities_differ)
 {
     char one[IDENTITY_SIZE + 1];
     char two[IDENTITY_SIZE + 1];
@@ -226,24 +215,8 @@ START_TEST(identities_differ)
     ck_assert_uint_eq(strspn(one, "0123456789abcdef"), IDENTITY_SIZE);
     ck_assert_str_ne(one, two);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {files_are_replaced_whole,
-                                  old_file_is_not_touched,
-                                  nothing_is_left_beside_it,
-                                  names_have_a_largest_length,
-                                  leftovers_of_a_crash_do_not_hinder,
-                                  missing_files_are_not_found,
-                                  files_have_a_largest_size,
-                                  directories_may_be_there,
-                                  one_process_has_the_lock,
-                                  lock_ends_with_its_process,
-                                  lock_needs_its_directory,
-                                  identities_differ,
-                                  NULL};
-    Suite *suite = suite_create("durable");
-    tcase_add_checked_fixture(suite_case(suite, "durable", tests), make_dir, remove_dir);
-    return suite_run(suite);
+    return run_tests_with_fixture(make_dir, remove_dir);
 }

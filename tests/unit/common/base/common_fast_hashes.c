@@ -49,7 +49,7 @@ static bool is_tried(size_t offset, size_t len)
     return len <= SHORT_MAX || len == BLOCK || len / ALIGNMENTS % ALIGNMENTS == offset;
 }
 
-START_TEST(crcs_equal_their_definition)
+LOOP_TEST(crcs_equal_their_definition, ROW_COUNT(crcs))
 {
     const struct crc *kind = &crcs[_i];
     ck_assert_uint_eq(kind->update(0, "123456789", 9), kind->of_digits);
@@ -65,7 +65,6 @@ START_TEST(crcs_equal_their_definition)
         }
     }
 }
-END_TEST
 
 static void check_hash(size_t offset, size_t len, uint64_t seed)
 {
@@ -77,7 +76,7 @@ static void check_hash(size_t offset, size_t len, uint64_t seed)
 
 static const uint64_t seeds[] = {0, 0xfedcba9876543210};
 
-START_TEST(block_hashes_equal_the_librarys)
+LOOP_TEST(block_hashes_equal_the_librarys, ROW_COUNT(seeds))
 {
     uint64_t seed = seeds[_i];
     for (size_t offset = 0; offset < ALIGNMENTS; offset++)
@@ -85,14 +84,13 @@ START_TEST(block_hashes_equal_the_librarys)
             if (is_tried(offset, len))
                 check_hash(offset, len, seed);
 }
-END_TEST
 
 enum { FULL_BLOCKS_LEN = BLOCKS * BLOCK };
 /* The last block is either complete, or one byte short. */
 static const size_t object_lengths[] = {FULL_BLOCKS_LEN, FULL_BLOCKS_LEN - 1};
 
 /* A digest is the hash of the hashes of all blocks. */
-START_TEST(a_digest_does_not_depend_on_the_pieces)
+LOOP_TEST(a_digest_does_not_depend_on_the_pieces, ROW_COUNT(object_lengths))
 {
     static const size_t piece_sizes[] = {7,         BLOCK / 2,     BLOCK - 1,   BLOCK,
                                          BLOCK + 1, 2 * BLOCK + 9, sizeof bytes};
@@ -116,19 +114,10 @@ START_TEST(a_digest_does_not_depend_on_the_pieces)
         ck_assert_str_eq(found, expected);
     }
 }
-END_TEST
 
 int main(void)
 {
     for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (unsigned char)XXH64(&i, sizeof i, 0);
-
-    const TTest *const none[] = {NULL};
-    Suite *suite = suite_create("common_fast_hashes");
-    TCase *tests = suite_case(suite, "fast_hashes", none);
-    tcase_add_loop_test(tests, crcs_equal_their_definition, 0, ROW_COUNT(crcs));
-    tcase_add_loop_test(tests, block_hashes_equal_the_librarys, 0, ROW_COUNT(seeds));
-    tcase_add_loop_test(tests, a_digest_does_not_depend_on_the_pieces, 0,
-                        ROW_COUNT(object_lengths));
-    return suite_run(suite);
+    return run_tests();
 }

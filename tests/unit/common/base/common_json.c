@@ -15,16 +15,15 @@ static void check_string(const char *bytes, size_t len, const char *expected)
     buf_free(&out);
 }
 
-START_TEST(what_a_terminal_obeys_is_escaped)
+TEST(what_a_terminal_obeys_is_escaped)
 {
     static const char text[] = "\x7f\xc2\x9b\xe2\x80\xae\xe2\x80\xac£€";
     SCOPED_BUF out = BUF_INIT;
     json_add_string(&out, text, sizeof text - 1);
     ck_assert_str_eq(out.data, "\"\\u007f\\u009b\\u202e\\u202c£€\"");
 }
-END_TEST
 
-START_TEST(strings_are_quoted)
+TEST(strings_are_quoted)
 {
     check_string("", 0, "\"\"");
     check_string("/plain", 6, "\"/plain\"");
@@ -32,9 +31,8 @@ START_TEST(strings_are_quoted)
     check_string("caf\xc3\xa9 \xe2\x82\xac \xf0\x9f\x98\x80", 14,
                  "\"caf\xc3\xa9 \xe2\x82\xac \xf0\x9f\x98\x80\"");
 }
-END_TEST
 
-START_TEST(control_characters_are_escaped)
+TEST(control_characters_are_escaped)
 {
     char c;
     for (c = 1; c < 0x20; c++) {
@@ -45,9 +43,8 @@ START_TEST(control_characters_are_escaped)
         buf_free(&out);
     }
 }
-END_TEST
 
-START_TEST(bytes_that_are_no_utf8_survive)
+TEST(bytes_that_are_no_utf8_survive)
 {
     check_string("\xff", 1, "\"\\udcff\"");
     check_string("a\x80z", 3, "\"a\\udc80z\"");
@@ -58,10 +55,9 @@ START_TEST(bytes_that_are_no_utf8_survive)
     check_string("\xe0\x80\xaf", 3, "\"\\udce0\\udc80\\udcaf\"");
     check_string("\xf4\x90\x80\x80", 4, "\"\\udcf4\\udc90\\udc80\\udc80\"");
 }
-END_TEST
 
 /* Any UTF-8 string can be written and read back. names_need_not_be_utf8 covers other bytes. */
-START_TEST(what_is_written_can_be_read)
+TEST(what_is_written_can_be_read)
 {
     struct buf out = BUF_INIT;
     buf_adds(&out, "[");
@@ -82,10 +78,9 @@ START_TEST(what_is_written_can_be_read)
     json_free(json);
     buf_free(&out);
 }
-END_TEST
 
 /* A name that is not UTF-8 does not make a listing invalid. */
-START_TEST(names_need_not_be_utf8)
+TEST(names_need_not_be_utf8)
 {
     static const char *const names[][2] = {
         {"\"a\\udcffz\"", "a?z"},   {"\"a\xffz\"", "a?z"},        {"\"\\\\udcff\"", "\\udcff"},
@@ -108,12 +103,11 @@ START_TEST(names_need_not_be_utf8)
     ck_assert_ptr_null(json_parse_names("", 0, NULL));
     ck_assert_str_ne(error, "");
 }
-END_TEST
 
 static const char sample[] = "{\"name\": \"sv00\", \"free\": 5000000000000, \"up\": true, "
                              "\"list\": [1, \"two\", null], \"none\": null}";
 
-START_TEST(members_and_items)
+TEST(members_and_items)
 {
     struct json *json = json_parse(sample, strlen(sample), NULL);
     ck_assert_ptr_nonnull(json);
@@ -126,9 +120,8 @@ START_TEST(members_and_items)
     ck_assert_str_eq(json_text(json_item(list, 1)), "two");
     json_free(json);
 }
-END_TEST
 
-START_TEST(other_types_say_nothing)
+TEST(other_types_say_nothing)
 {
     struct json *json = json_parse(sample, strlen(sample), NULL);
     ck_assert_ptr_nonnull(json);
@@ -151,7 +144,6 @@ START_TEST(other_types_say_nothing)
     json_free(json);
     json_free(NULL);
 }
-END_TEST
 
 static void count_member(void *arg, const char *name, const struct json *value)
 {
@@ -159,7 +151,7 @@ static void count_member(void *arg, const char *name, const struct json *value)
     *(size_t *)arg += strlen(name);
 }
 
-START_TEST(each_member_is_visited)
+TEST(each_member_is_visited)
 {
     struct json *json = json_parse(sample, strlen(sample), NULL);
     size_t letters = 0;
@@ -171,9 +163,8 @@ START_TEST(each_member_is_visited)
     ck_assert_uint_eq(letters, 0);
     json_free(json);
 }
-END_TEST
 
-START_TEST(what_is_no_json_is_refused)
+TEST(what_is_no_json_is_refused)
 {
     static const char *const bad[] = {"",        "{",   "[1,]",     "{\"a\":1,}",        "{a:1}",
                                       "[1] x",   "'a'", "[\"\n\"]", "{\"a\":1,\"a\":2}", "[01]",
@@ -190,31 +181,15 @@ START_TEST(what_is_no_json_is_refused)
     ck_assert_ptr_nonnull(json);
     json_free(json);
 }
-END_TEST
 
-START_TEST(deep_nesting_does_no_harm)
+TEST(deep_nesting_does_no_harm)
 {
     char text[200000];
     memset(text, '[', sizeof text);
     ck_assert_ptr_null(json_parse(text, sizeof text, NULL));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_a_terminal_obeys_is_escaped,
-                                  strings_are_quoted,
-                                  control_characters_are_escaped,
-                                  bytes_that_are_no_utf8_survive,
-                                  what_is_written_can_be_read,
-                                  names_need_not_be_utf8,
-                                  members_and_items,
-                                  other_types_say_nothing,
-                                  each_member_is_visited,
-                                  what_is_no_json_is_refused,
-                                  deep_nesting_does_no_harm,
-                                  NULL};
-    Suite *suite = suite_create("json");
-    suite_case(suite, "json", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -45,7 +45,7 @@ static size_t lines(const char *from)
     return n;
 }
 
-START_TEST(line_has_time_level_component_and_values)
+TEST(line_has_time_level_component_and_values)
 {
     capture();
     log_event(LOG_WARN, "put", "request=%s bytes=%d", "r1", 42);
@@ -61,9 +61,8 @@ START_TEST(line_has_time_level_component_and_values)
     ck_assert_str_eq(line + at, "request=r1 bytes=42\n");
     ck_assert_ptr_nonnull(strchr(date, 'T'));
 }
-END_TEST
 
-START_TEST(lower_levels_are_dropped)
+TEST(lower_levels_are_dropped)
 {
     capture();
     log_event(LOG_DEBUG, "x", "a=1"); /* The default level is info. */
@@ -82,9 +81,8 @@ START_TEST(lower_levels_are_dropped)
     ck_assert_ptr_nonnull(strstr(all, "e=5"));
     ck_assert_uint_eq(lines(all), 3);
 }
-END_TEST
 
-START_TEST(control_characters_cannot_make_a_line)
+TEST(control_characters_cannot_make_a_line)
 {
     capture();
     log_event(LOG_INFO, "x", "name=%s", "a\nb\rc\x1b[31md\x7f\te");
@@ -94,9 +92,8 @@ START_TEST(control_characters_cannot_make_a_line)
         ck_assert((unsigned char)*c >= 0x20 && *c != 0x7f);
     ck_assert_ptr_nonnull(strstr(line, "name=a"));
 }
-END_TEST
 
-START_TEST(errno_is_kept)
+TEST(errno_is_kept)
 {
     capture();
     errno = EXDEV;
@@ -105,9 +102,8 @@ START_TEST(errno_is_kept)
     (void)release();
     ck_assert_int_eq(after, EXDEV);
 }
-END_TEST
 
-START_TEST(long_values_stay_one_line)
+TEST(long_values_stay_one_line)
 {
     char *value = malloc(200001);
     ck_assert_ptr_nonnull(value);
@@ -124,7 +120,6 @@ START_TEST(long_values_stay_one_line)
     ck_assert_ptr_nonnull(strstr(all, "next=1\n"));
     free(value);
 }
-END_TEST
 
 enum { THREADS = 4, EVENTS = 500 };
 
@@ -135,7 +130,7 @@ static void *write_lines(void *arg)
     return NULL;
 }
 
-START_TEST(threads_do_not_mix_their_lines)
+TEST(threads_do_not_mix_their_lines)
 {
     pthread_t threads[THREADS];
     int names[THREADS];
@@ -155,11 +150,10 @@ START_TEST(threads_do_not_mix_their_lines)
         whole++;
     ck_assert_uint_eq(whole, (size_t)THREADS * EVENTS);
 }
-END_TEST
 
 /* Every line that was logged before a crash is written, even if the log's thread has only just
  * started. */
-START_TEST(crash_shows_the_last_lines)
+TEST(crash_shows_the_last_lines)
 {
     capture();
 
@@ -180,19 +174,8 @@ START_TEST(crash_shows_the_last_lines)
     ck_assert_uint_eq(lines(all), 300);
     ck_assert_ptr_nonnull(strstr(all, "number=299\n"));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {line_has_time_level_component_and_values,
-                                  lower_levels_are_dropped,
-                                  control_characters_cannot_make_a_line,
-                                  errno_is_kept,
-                                  long_values_stay_one_line,
-                                  threads_do_not_mix_their_lines,
-                                  crash_shows_the_last_lines,
-                                  NULL};
-    Suite *suite = suite_create("log");
-    suite_case(suite, "log", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -57,7 +57,7 @@ static void run_to_stop(void)
     loop_timer_free(dog);
 }
 
-START_TEST(messages_come_in_order)
+TEST(messages_come_in_order)
 {
     struct loop_message a = {.fn = note_message, .arg = "a "};
     struct loop_message b = {.fn = note_message, .arg = "b "};
@@ -69,9 +69,8 @@ START_TEST(messages_come_in_order)
     run_to_stop();
     ck_assert_str_eq(trace, "a b stop");
 }
-END_TEST
 
-START_TEST(messages_before_the_stop_are_delivered)
+TEST(messages_before_the_stop_are_delivered)
 {
     struct loop_message a = {.fn = note_message, .arg = "a"};
     loop_post(loop, &a);
@@ -79,9 +78,8 @@ START_TEST(messages_before_the_stop_are_delivered)
     run_to_stop();
     ck_assert_str_eq(trace, "a");
 }
-END_TEST
 
-START_TEST(freeing_delivers_what_is_left)
+TEST(freeing_delivers_what_is_left)
 {
     struct loop *other = loop_new();
     struct loop_message a = {.fn = note_message, .arg = "a"};
@@ -90,7 +88,6 @@ START_TEST(freeing_delivers_what_is_left)
     ck_assert_str_eq(trace, "a");
     loop_free(NULL);
 }
-END_TEST
 
 /* A message may free its own memory, and post others. */
 struct chain {
@@ -116,7 +113,7 @@ static void chain_step(void *arg)
     loop_post(loop, &next->message);
 }
 
-START_TEST(messages_may_free_themselves_and_post_others)
+TEST(messages_may_free_themselves_and_post_others)
 {
     struct chain *first = calloc(1, sizeof *first);
     ck_assert_ptr_nonnull(first);
@@ -127,7 +124,6 @@ START_TEST(messages_may_free_themselves_and_post_others)
     run_to_stop();
     ck_assert_str_eq(trace, "xxxxxxxxxx");
 }
-END_TEST
 
 enum { THREADS = 4, EACH = 5000, ALL = THREADS * EACH };
 
@@ -165,7 +161,7 @@ static void *post_many(void *arg)
     return NULL;
 }
 
-START_TEST(threads_post_at_the_same_time)
+TEST(threads_post_at_the_same_time)
 {
     pthread_t threads[THREADS];
     int names[THREADS];
@@ -178,7 +174,6 @@ START_TEST(threads_post_at_the_same_time)
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
     ck_assert_int_eq(total, ALL);
 }
-END_TEST
 
 static void note_timer(void *arg)
 {
@@ -200,7 +195,7 @@ static void set_timers(void *arg)
     loop_timer_set(timers[2], 0);
 }
 
-START_TEST(timers_fire_in_order)
+TEST(timers_fire_in_order)
 {
     struct loop_timer *late = loop_timer_new(loop, stop_timer, NULL);
     struct loop_timer *early = loop_timer_new(loop, note_timer, "early ");
@@ -219,9 +214,8 @@ START_TEST(timers_fire_in_order)
     loop_timer_free(now);
     loop_timer_free(NULL);
 }
-END_TEST
 
-START_TEST(timers_can_be_moved_and_cleared)
+TEST(timers_can_be_moved_and_cleared)
 {
     struct loop_timer *stop = loop_timer_new(loop, stop_timer, NULL);
     struct loop_timer *moved = loop_timer_new(loop, note_timer, "moved ");
@@ -243,7 +237,6 @@ START_TEST(timers_can_be_moved_and_cleared)
     loop_timer_free(moved);
     loop_timer_free(cleared);
 }
-END_TEST
 
 static int repeats;
 static struct loop_timer *repeating;
@@ -256,7 +249,7 @@ static void repeat_timer(void *arg UNUSED)
         loop_timer_set(repeating, 1);
 }
 
-START_TEST(timers_fire_once_until_set_again)
+TEST(timers_fire_once_until_set_again)
 {
     repeating = loop_timer_new(loop, repeat_timer, NULL);
     loop_timer_set(repeating, 1);
@@ -264,7 +257,6 @@ START_TEST(timers_fire_once_until_set_again)
     ck_assert_int_eq(repeats, 3);
     loop_timer_free(repeating);
 }
-END_TEST
 
 static int pipe_ends[2];
 
@@ -310,7 +302,7 @@ static void again(void *arg)
 
 /* The callbacks run once each, in the order in which they were scheduled. A callback that another
  * schedules runs in the next iteration, which needs no event to begin. */
-START_TEST(what_is_for_later_comes_at_the_end_of_a_turn)
+TEST(what_is_for_later_comes_at_the_end_of_a_turn)
 {
     struct loop_message first = {.fn = note_message, .arg = "message "};
     rounds = 3;
@@ -324,7 +316,6 @@ START_TEST(what_is_for_later_comes_at_the_end_of_a_turn)
     run_to_stop();
     ck_assert_str_eq(trace, "message a b c b b ");
 }
-END_TEST
 
 static void clear_others(void *arg)
 {
@@ -334,7 +325,7 @@ static void clear_others(void *arg)
     loop_stop(loop);
 }
 
-START_TEST(what_is_for_later_can_be_cleared)
+TEST(what_is_for_later_can_be_cleared)
 {
     later[0] = (struct loop_later){.fn = clear_others, .arg = "a "};
     later[1] = (struct loop_later){.fn = note_later, .arg = "b "};
@@ -353,9 +344,8 @@ START_TEST(what_is_for_later_can_be_cleared)
     run_to_stop();
     ck_assert_str_eq(trace, "a c ");
 }
-END_TEST
 
-START_TEST(descriptors_are_watched)
+TEST(descriptors_are_watched)
 {
     ck_assert_int_eq(pipe(pipe_ends), 0);
     struct loop_watch *in = loop_watch_new(loop, pipe_ends[0], true, false, pipe_ready, NULL);
@@ -372,17 +362,15 @@ START_TEST(descriptors_are_watched)
     close(pipe_ends[0]);
     close(pipe_ends[1]);
 }
-END_TEST
 
-START_TEST(clocks_go_forward)
+TEST(clocks_go_forward)
 {
     uint64_t before = loop_now_ms();
     ck_assert_uint_ge(loop_now_ms(), before);
     ck_assert_uint_gt(loop_wall_ms(), 1700000000000); /* after November 2023 */
 }
-END_TEST
 
-START_TEST(few_descriptors_do_not_end_the_process)
+TEST(few_descriptors_do_not_end_the_process)
 {
     struct rlimit was;
     struct loop *another = NULL;
@@ -395,7 +383,6 @@ START_TEST(few_descriptors_do_not_end_the_process)
     ck_assert_ptr_nonnull(another);
     loop_free(another);
 }
-END_TEST
 
 static char delivered[8];
 
@@ -404,7 +391,7 @@ static void note_letter(void *letter)
     delivered[strlen(delivered)] = *(const char *)letter;
 }
 
-START_TEST(a_group_keeps_the_order_for_each_loop)
+TEST(a_group_keeps_the_order_for_each_loop)
 {
     static char letters[] = "aXbcY";
     struct loop *loops[] = {loop_new(), loop_new()};
@@ -424,26 +411,8 @@ START_TEST(a_group_keeps_the_order_for_each_loop)
     loop_free(loops[1]);
     ck_assert_str_eq(delivered, "abcXY");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_group_keeps_the_order_for_each_loop,
-                                  messages_come_in_order,
-                                  messages_before_the_stop_are_delivered,
-                                  freeing_delivers_what_is_left,
-                                  messages_may_free_themselves_and_post_others,
-                                  threads_post_at_the_same_time,
-                                  timers_fire_in_order,
-                                  timers_can_be_moved_and_cleared,
-                                  timers_fire_once_until_set_again,
-                                  what_is_for_later_comes_at_the_end_of_a_turn,
-                                  what_is_for_later_can_be_cleared,
-                                  descriptors_are_watched,
-                                  clocks_go_forward,
-                                  few_descriptors_do_not_end_the_process,
-                                  NULL};
-    Suite *suite = suite_create("loop");
-    tcase_add_checked_fixture(suite_case(suite, "loop", tests), start, end);
-    return suite_run(suite);
+    return run_tests_with_fixture(start, end);
 }

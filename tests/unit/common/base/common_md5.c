@@ -34,7 +34,7 @@ static void check_digest(const unsigned char digest[MD5_SIZE], const char *expec
     ck_assert_str_eq(hex, expected);
 }
 
-START_TEST(vectors_in_one_go)
+TEST(vectors_in_one_go)
 {
     unsigned char digest[MD5_SIZE];
     for (size_t i = 0; i < VECTORS; i++) {
@@ -43,9 +43,8 @@ START_TEST(vectors_in_one_go)
         check_digest(digest, vectors[i].hex);
     }
 }
-END_TEST
 
-START_TEST(vectors_cut_at_every_place)
+TEST(vectors_cut_at_every_place)
 {
     unsigned char digest[MD5_SIZE];
     for (size_t i = 0; i < VECTORS; i++) {
@@ -66,9 +65,8 @@ START_TEST(vectors_cut_at_every_place)
         }
     }
 }
-END_TEST
 
-START_TEST(million_bytes)
+TEST(million_bytes)
 {
     struct md5 *md5 = md5_new();
     ck_assert_ptr_nonnull(md5);
@@ -81,9 +79,8 @@ START_TEST(million_bytes)
     md5_free(md5);
     check_digest(digest, "7707d6ae4e027c70eea2a935c2296f21");
 }
-END_TEST
 
-START_TEST(running_digests_do_not_disturb_each_other)
+TEST(running_digests_do_not_disturb_each_other)
 {
     struct md5 *one = md5_new();
     struct md5 *two = md5_new();
@@ -105,9 +102,8 @@ START_TEST(running_digests_do_not_disturb_each_other)
     md5_free(one);
     md5_free(two);
 }
-END_TEST
 
-START_TEST(parses_hex_and_base64)
+TEST(parses_hex_and_base64)
 {
     char hex[MD5_HEX + 1];
     ck_assert_int_eq(md5_parse("900150983cd24fb0d6963f7d28e17f72", hex), 0);
@@ -119,9 +115,8 @@ START_TEST(parses_hex_and_base64)
     ck_assert_int_eq(md5_parse("1B2M2Y8AsgTpgAmY7PhCfg==", hex), 0);
     ck_assert_str_eq(hex, "d41d8cd98f00b204e9800998ecf8427e");
 }
-END_TEST
 
-START_TEST(refuses_what_is_no_digest)
+TEST(refuses_what_is_no_digest)
 {
     static const char *const bad[] = {
         "",
@@ -142,7 +137,6 @@ START_TEST(refuses_what_is_no_digest)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(md5_parse(bad[i], hex) == -1, "accepted '%s'", bad[i]);
 }
-END_TEST
 
 /* --- Threads and failures --- */
 
@@ -191,14 +185,13 @@ static void hash_in_threads(void)
     }
 }
 
-START_TEST(threads_free_their_contexts)
+TEST(threads_free_their_contexts)
 {
     hash_in_threads(); /* The first use allocates what the process keeps. */
     long before = live_allocations;
     hash_in_threads();
     ck_assert_int_eq(live_allocations, before);
 }
-END_TEST
 
 static enum status hash_abc_incrementally(unsigned char digest[MD5_SIZE])
 {
@@ -212,7 +205,7 @@ static enum status hash_abc_incrementally(unsigned char digest[MD5_SIZE])
 }
 
 /* OpenSSL gets one more allocation in each round, until the digest succeeds. */
-START_TEST(reports_failures_and_recovers)
+TEST(reports_failures_and_recovers)
 {
     unsigned char digest[MD5_SIZE];
     hash_in_threads(); /* This loads the algorithm but gives this thread no context. */
@@ -234,22 +227,10 @@ START_TEST(reports_failures_and_recovers)
         check_digest(digest, "900150983cd24fb0d6963f7d28e17f72");
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {vectors_in_one_go,
-                                  vectors_cut_at_every_place,
-                                  million_bytes,
-                                  running_digests_do_not_disturb_each_other,
-                                  parses_hex_and_base64,
-                                  refuses_what_is_no_digest,
-                                  threads_free_their_contexts,
-                                  reports_failures_and_recovers,
-                                  NULL};
     if (!CRYPTO_set_mem_functions(test_malloc, test_realloc, test_free))
         return EXIT_FAILURE;
-    Suite *suite = suite_create("md5");
-    (void)suite_case(suite, "md5", tests);
-    return suite_run(suite);
+    return run_tests();
 }

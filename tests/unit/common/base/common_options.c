@@ -102,7 +102,7 @@ static enum options_result parse(const char *line)
     return options_parse(&program, argc, argv, &rest);
 }
 
-START_TEST(nothing_keeps_the_defaults)
+TEST(nothing_keeps_the_defaults)
 {
     ck_assert_int_eq(parse(""), OPTIONS_OK);
     ck_assert_uint_eq(port, 3000);
@@ -112,9 +112,8 @@ START_TEST(nothing_keeps_the_defaults)
     ck_assert_ptr_null(dir);
     ck_assert_int_eq(rest, 1);
 }
-END_TEST
 
-START_TEST(one_dash_two_dashes_and_letters)
+TEST(one_dash_two_dashes_and_letters)
 {
     static const char *const lines[] = {"--port 3001 --dir /x", "-port 3001 -dir /x",
                                         "-p 3001 -d /x", "--port=3001 --dir=/x",
@@ -126,9 +125,8 @@ START_TEST(one_dash_two_dashes_and_letters)
         ck_assert_str_eq(dir, "/x");
     }
 }
-END_TEST
 
-START_TEST(a_stray_v_is_no_success)
+TEST(a_stray_v_is_no_success)
 {
     struct option_program plain = {.name = "larder-test", .options = specs, .count = 1};
     char *argv[] = {"larder-test", "-v", "file", NULL};
@@ -138,9 +136,8 @@ START_TEST(a_stray_v_is_no_success)
     plain.name = "larder verify";
     ck_assert_int_eq(options_parse(&plain, 2, argv, &rest), OPTIONS_BAD);
 }
-END_TEST
 
-START_TEST(lists_are_split_and_added)
+TEST(lists_are_split_and_added)
 {
     ck_assert_int_eq(parse("-v a:1,b:2 --volumes c:3 -volumes=d:4"), OPTIONS_OK);
     ck_assert_uint_eq(volumes.count, 4);
@@ -149,9 +146,8 @@ START_TEST(lists_are_split_and_added)
     ck_assert_str_eq(volumes.items[2], "c:3");
     ck_assert_str_eq(volumes.items[3], "d:4");
 }
-END_TEST
 
-START_TEST(flags)
+TEST(flags)
 {
     ck_assert_int_eq(parse("--protect --no-md5sum"), OPTIONS_OK);
     ck_assert(protect);
@@ -161,7 +157,6 @@ START_TEST(flags)
     ck_assert(md5sum);
     ck_assert_int_eq(parse("-protect=perhaps"), OPTIONS_BAD);
 }
-END_TEST
 
 static bool config(const char *text)
 {
@@ -177,7 +172,7 @@ static bool set(const char *name, const char *value)
     return config(text);
 }
 
-START_TEST(durations)
+TEST(durations)
 {
     static const struct {
         const char *text;
@@ -216,9 +211,8 @@ START_TEST(durations)
                       "'%s' said: %s", bad[i].text, printed());
     }
 }
-END_TEST
 
-START_TEST(sizes)
+TEST(sizes)
 {
     static const struct {
         const char *text;
@@ -239,9 +233,8 @@ START_TEST(sizes)
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
         ck_assert_msg(!set("max-value", bad[i]), "accepted '%s'", bad[i]);
 }
-END_TEST
 
-START_TEST(choices)
+TEST(choices)
 {
     ck_assert_int_eq(parse("--sync=none"), OPTIONS_OK);
     ck_assert_uint_eq(sync_mode, 1);
@@ -250,9 +243,8 @@ START_TEST(choices)
     ck_assert_int_eq(parse("--sync some"), OPTIONS_BAD);
     ck_assert_int_eq(parse("--sync full|none"), OPTIONS_BAD);
 }
-END_TEST
 
-START_TEST(wrong_ones_are_named)
+TEST(wrong_ones_are_named)
 {
     static const struct {
         const char *line;
@@ -274,9 +266,8 @@ START_TEST(wrong_ones_are_named)
         ck_assert_ptr_nonnull(strstr(printed(), "larder-test"));
     }
 }
-END_TEST
 
-START_TEST(other_arguments_stay)
+TEST(other_arguments_stay)
 {
     char *argv[] = {"larder-test", "one", "--port", "5", "two", "--", "--three", NULL};
     ck_assert_int_eq(options_parse(&program, 7, argv, &rest), OPTIONS_OK);
@@ -286,9 +277,8 @@ START_TEST(other_arguments_stay)
     ck_assert_str_eq(argv[rest + 1], "two");
     ck_assert_str_eq(argv[rest + 2], "--three");
 }
-END_TEST
 
-START_TEST(help_and_version)
+TEST(help_and_version)
 {
     ck_assert_int_eq(parse("--help"), OPTIONS_EXIT);
     const char *text = printed();
@@ -301,9 +291,8 @@ START_TEST(help_and_version)
     ck_assert_int_eq(parse("-version"), OPTIONS_EXIT);
     ck_assert_ptr_nonnull(strstr(printed(), "larder-test "));
 }
-END_TEST
 
-START_TEST(config_file)
+TEST(config_file)
 {
     ck_assert(config("# a comment\n\n  port = 3005  \nvolumes=a:1, b:2\r\nvolumes = c:3\n"
                      "dir = /with space/x\nprotect = true\nno-md5sum\nsync=none\nmax-value = 1k"));
@@ -316,19 +305,17 @@ START_TEST(config_file)
     ck_assert_uint_eq(volumes.count, 3);
     ck_assert_str_eq(volumes.items[2], "c:3");
 }
-END_TEST
 
 /* "a:1, b:2": the space after a comma is not part of a volume's name. */
-START_TEST(config_lists_may_have_spaces)
+TEST(config_lists_may_have_spaces)
 {
     ck_assert(config("volumes = a:1, b:2"));
     ck_assert_uint_eq(volumes.count, 2);
     ck_assert_str_eq(volumes.items[1], "b:2");
 }
-END_TEST
 
 /* Config files are accepted in the forms that editors and people write. */
-START_TEST(config_files_of_all_kinds)
+TEST(config_files_of_all_kinds)
 {
     static const char *const lines[] = {
         "port = 3005\nsync = none\n",
@@ -364,11 +351,10 @@ START_TEST(config_files_of_all_kinds)
         ck_assert_uint_eq(port, 3005);
     }
 }
-END_TEST
 
 /* The text has U+1F600, half of a surrogate pair, and an accented "e". A directory that exists may
  * have any bytes in its name. */
-START_TEST(characters_beyond_ascii)
+TEST(characters_beyond_ascii)
 {
     static const char utf16[] = "\xff\xfe"
                                 "d\0i\0r\0=\0/\0\x3d\xd8\0\xde\x3d\xd8\xe9\0";
@@ -385,9 +371,8 @@ START_TEST(characters_beyond_ascii)
     ck_assert_int_eq(rmdir(path), 0);
     ck_assert(good);
 }
-END_TEST
 
-START_TEST(a_number_sign_may_be_part_of_a_directory)
+TEST(a_number_sign_may_be_part_of_a_directory)
 {
     char path[] = "/tmp/larder #1 XXXXXX";
 
@@ -415,9 +400,8 @@ START_TEST(a_number_sign_may_be_part_of_a_directory)
     ck_assert_str_eq(volumes.items[0], "a:1");
     ck_assert_str_eq(volumes.items[1], "b:2");
 }
-END_TEST
 
-START_TEST(config_errors_name_the_line)
+TEST(config_errors_name_the_line)
 {
     static const char *const bad[] = {
         "port = x",  "port",          "port =",           "nonsense = 1",
@@ -435,9 +419,8 @@ START_TEST(config_errors_name_the_line)
     /* A NUL is refused. */
     ck_assert(!options_config(&program, "port\0 = 1", 9, "test.conf"));
 }
-END_TEST
 
-START_TEST(a_line_without_its_equals_sign_is_not_quoted)
+TEST(a_line_without_its_equals_sign_is_not_quoted)
 {
     static const char *const bad[] = {"proxy http://me:hunter2=@host", "password hunter2",
                                       "me:hunter2=x@host", "proxy\thttp://host/?hunter2=1"};
@@ -447,9 +430,8 @@ START_TEST(a_line_without_its_equals_sign_is_not_quoted)
         ck_assert_msg(!strstr(printed(), "hunter2"), "%s", printed());
     }
 }
-END_TEST
 
-START_TEST(a_comment_may_follow_a_flag)
+TEST(a_comment_may_follow_a_flag)
 {
     ck_assert_msg(config("protect # on"), "%s", printed());
     ck_assert(protect);
@@ -457,9 +439,8 @@ START_TEST(a_comment_may_follow_a_flag)
     ck_assert(!protect);
     ck_assert(!config("port # = 1"));
 }
-END_TEST
 
-START_TEST(command_line_wins)
+LOOP_TEST(command_line_wins, 2)
 {
     char path[] = "/tmp/larder-options.XXXXXX";
     int fd = mkstemp(path);
@@ -480,9 +461,8 @@ START_TEST(command_line_wins)
     ck_assert_uint_eq(volumes.count, _i == 0 ? 1 : 2);
     ck_assert_str_eq(volumes.items[0], _i == 0 ? "c:3" : "a:1");
 }
-END_TEST
 
-START_TEST(only_a_percentage_may_have_its_sign)
+TEST(only_a_percentage_may_have_its_sign)
 {
     const struct option_spec share = {
         .name = "share", .kind = OPTION_UNSIGNED, .target = &port, .argument = "PERCENT"};
@@ -493,9 +473,8 @@ START_TEST(only_a_percentage_may_have_its_sign)
     ck_assert_int_ne(options_parse(&sharing, 3, bad, &rest), OPTIONS_OK);
     ck_assert_int_ne(parse("--port 20%"), OPTIONS_OK);
 }
-END_TEST
 
-START_TEST(only_the_kind_decides_whether_a_value_is_split)
+TEST(only_the_kind_decides_whether_a_value_is_split)
 {
     struct option_list split = {0}, verbatim = {0};
     const struct option_spec lists[] = {
@@ -509,35 +488,8 @@ START_TEST(only_the_kind_decides_whether_a_value_is_split)
     ck_assert_str_eq(verbatim.items[0], "a, b");
     options_free(&both);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {nothing_keeps_the_defaults,
-                                  one_dash_two_dashes_and_letters,
-                                  lists_are_split_and_added,
-                                  flags,
-                                  durations,
-                                  sizes,
-                                  choices,
-                                  wrong_ones_are_named,
-                                  other_arguments_stay,
-                                  help_and_version,
-                                  config_file,
-                                  config_lists_may_have_spaces,
-                                  config_files_of_all_kinds,
-                                  characters_beyond_ascii,
-                                  a_number_sign_may_be_part_of_a_directory,
-                                  config_errors_name_the_line,
-                                  NULL};
-    Suite *suite = suite_create("options");
-    TCase *tcase = suite_case(suite, "options", tests);
-    tcase_add_checked_fixture(tcase, start, end);
-    tcase_add_test(tcase, a_line_without_its_equals_sign_is_not_quoted);
-    tcase_add_test(tcase, only_a_percentage_may_have_its_sign);
-    tcase_add_test(tcase, a_stray_v_is_no_success);
-    tcase_add_test(tcase, a_comment_may_follow_a_flag);
-    tcase_add_test(tcase, only_the_kind_decides_whether_a_value_is_split);
-    tcase_add_loop_test(tcase, command_line_wins, 0, 2);
-    return suite_run(suite);
+    return run_tests_with_fixture(start, end);
 }

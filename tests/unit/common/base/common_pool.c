@@ -106,7 +106,7 @@ static struct counted *submit_all(struct pool *pool, int *left)
     return jobs;
 }
 
-START_TEST(every_job_runs_once_and_comes_back)
+TEST(every_job_runs_once_and_comes_back)
 {
     enum { JOBS = 2000 };
     struct pool *pool = pool_new(4, JOBS);
@@ -125,7 +125,6 @@ START_TEST(every_job_runs_once_and_comes_back)
     pool_free(pool);
     free(jobs);
 }
-END_TEST
 
 static void gate_done(void *arg)
 {
@@ -134,7 +133,7 @@ static void gate_done(void *arg)
         loop_stop(loop);
 }
 
-START_TEST(queue_has_a_bound)
+TEST(queue_has_a_bound)
 {
     struct pool *pool = pool_new(1, 2);
     int left = 4;
@@ -161,9 +160,8 @@ START_TEST(queue_has_a_bound)
     ck_assert_int_eq(at_gate, 4);
     pool_free(pool);
 }
-END_TEST
 
-START_TEST(threads_work_at_the_same_time)
+TEST(threads_work_at_the_same_time)
 {
     struct pool *pool = pool_new(3, 10);
     int left = 3;
@@ -181,7 +179,6 @@ START_TEST(threads_work_at_the_same_time)
     loop_run(loop);
     pool_free(pool);
 }
-END_TEST
 
 /* A job may be submitted again from its own `done` callback. */
 static int rounds;
@@ -201,7 +198,7 @@ static void round_done(void *arg UNUSED)
         ck_assert(pool_submit(round_pool, &round_job));
 }
 
-START_TEST(job_can_be_used_again)
+TEST(job_can_be_used_again)
 {
     round_pool = pool_new(2, 1);
     round_job = (struct pool_job){.run = round_run, .done = round_done, .loop = loop};
@@ -210,7 +207,6 @@ START_TEST(job_can_be_used_again)
     ck_assert_int_eq(rounds, 100);
     pool_free(round_pool);
 }
-END_TEST
 
 /* The pool never touches a job without `done` again once that job has begun to run. */
 struct unowned {
@@ -244,7 +240,7 @@ static void submit_itself(void *arg UNUSED)
         pool_continue(round_pool, &round_job);
 }
 
-START_TEST(jobs_without_an_end_are_over_at_once)
+TEST(jobs_without_an_end_are_over_at_once)
 {
     enum { JOBS = 200 };
     atomic_int left = JOBS + 1;
@@ -266,10 +262,9 @@ START_TEST(jobs_without_an_end_are_over_at_once)
     ck_assert_int_eq(rounds, 100);
     pool_free(pool);
 }
-END_TEST
 
 /* Freeing the pool waits for all its jobs, and their completions have been posted by then. */
-START_TEST(free_waits_for_all_jobs)
+TEST(free_waits_for_all_jobs)
 {
     enum { JOBS = 50 };
     struct pool *pool = pool_new(2, JOBS);
@@ -283,18 +278,8 @@ START_TEST(free_waits_for_all_jobs)
     free(jobs);
     pool_free(NULL);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {every_job_runs_once_and_comes_back,
-                                  queue_has_a_bound,
-                                  threads_work_at_the_same_time,
-                                  job_can_be_used_again,
-                                  jobs_without_an_end_are_over_at_once,
-                                  free_waits_for_all_jobs,
-                                  NULL};
-    Suite *suite = suite_create("pool");
-    tcase_add_checked_fixture(suite_case(suite, "pool", tests), start, end);
-    return suite_run(suite);
+    return run_tests_with_fixture(start, end);
 }

@@ -11,7 +11,7 @@ enum { DISK_BYTES = 1500000 };
 #define DAY_MS (24ULL * 60 * 60 * 1000)
 
 /* Durations are in milliseconds, sizes are in bytes, and a percentage refers to DISK_BYTES. */
-START_TEST(typed_text_gives_its_value)
+TEST(typed_text_gives_its_value)
 {
     static const struct {
         const char *typed;
@@ -45,9 +45,8 @@ START_TEST(typed_text_gives_its_value)
         ck_assert_uint_eq(quantity_space_of(value, DISK_BYTES), row->value);
     }
 }
-END_TEST
 
-START_TEST(a_refusal_names_its_cause)
+TEST(a_refusal_names_its_cause)
 {
     static const struct {
         const char *typed;
@@ -78,9 +77,8 @@ START_TEST(a_refusal_names_its_cause)
         ck_assert_msg(strstr(why, row->cause), "'%s': %s", row->typed, why);
     }
 }
-END_TEST
 
-START_TEST(a_printed_limit_can_be_typed)
+TEST(a_printed_limit_can_be_typed)
 {
     unsigned seed = 1;
     for (int round = 0; round < 1000; round++) {
@@ -97,13 +95,8 @@ START_TEST(a_printed_limit_can_be_typed)
         ck_assert_msg(2 * typed >= ms, "%llu ms became %s", ms, text);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {typed_text_gives_its_value, a_refusal_names_its_cause,
-                                  a_printed_limit_can_be_typed, NULL};
-    Suite *suite = suite_create("common_quantity");
-    suite_case(suite, "quantity", tests);
-    return suite_run(suite);
+    return run_tests();
 }

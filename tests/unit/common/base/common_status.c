@@ -12,14 +12,13 @@ static const enum status all[] = {
 #undef STATUS_NAME
 };
 
-START_TEST(ok_is_zero)
+TEST(ok_is_zero)
 {
     ck_assert_int_eq(ST_OK, 0);
     ck_assert_int_eq(status_http(ST_OK), 200);
 }
-END_TEST
 
-START_TEST(every_status_has_a_text_and_an_answer)
+TEST(every_status_has_a_text_and_an_answer)
 {
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         ck_assert_uint_gt(strlen(status_text(all[i])), 1);
@@ -28,9 +27,8 @@ START_TEST(every_status_has_a_text_and_an_answer)
         ck_assert_str_ne(status_reason(http), "Unknown");
     }
 }
-END_TEST
 
-START_TEST(client_api_statuses)
+TEST(client_api_statuses)
 {
     static const struct {
         enum status st;
@@ -43,18 +41,16 @@ START_TEST(client_api_statuses)
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         ck_assert_int_eq(status_http(rows[i].st), rows[i].http);
 }
-END_TEST
 
-START_TEST(unknown_values_are_answered_too)
+TEST(unknown_values_are_answered_too)
 {
     enum status none = (enum status)9999;
     ck_assert_ptr_nonnull(status_text(none));
     ck_assert_int_eq(status_http(none), 500);
     ck_assert_str_eq(status_reason(299), "Unknown");
 }
-END_TEST
 
-START_TEST(errno_becomes_a_status)
+TEST(errno_becomes_a_status)
 {
     ck_assert_int_eq(status_of_errno(ENOSPC), ST_NO_SPACE);
     ck_assert_int_eq(status_of_errno(EDQUOT), ST_NO_SPACE);
@@ -64,9 +60,8 @@ START_TEST(errno_becomes_a_status)
     ck_assert_int_eq(status_of_errno(EIO), ST_IO);
     ck_assert_int_eq(status_of_errno(EPERM), ST_IO);
 }
-END_TEST
 
-START_TEST(reasons_are_the_standard_ones)
+TEST(reasons_are_the_standard_ones)
 {
     ck_assert_str_eq(status_reason(200), "OK");
     ck_assert_str_eq(status_reason(201), "Created");
@@ -77,18 +72,8 @@ START_TEST(reasons_are_the_standard_ones)
     ck_assert_str_eq(status_reason(503), "Service Unavailable");
     ck_assert_str_eq(status_reason(507), "Insufficient Storage");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {ok_is_zero,
-                                  every_status_has_a_text_and_an_answer,
-                                  client_api_statuses,
-                                  unknown_values_are_answered_too,
-                                  errno_becomes_a_status,
-                                  reasons_are_the_standard_ones,
-                                  NULL};
-    Suite *suite = suite_create("status");
-    suite_case(suite, "status", tests);
-    return suite_run(suite);
+    return run_tests();
 }

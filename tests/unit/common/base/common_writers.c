@@ -14,7 +14,7 @@ static void assert_text_and_free(struct buf *out, const char *text)
     buf_free(out);
 }
 
-START_TEST(commas_separate_members_and_elements)
+TEST(commas_separate_members_and_elements)
 {
     struct buf out = BUF_INIT;
     json_begin(&out);
@@ -36,9 +36,8 @@ START_TEST(commas_separate_members_and_elements)
         &out, "{\"none\":[],\"some\":[18446744073709551615,-9223372036854775808,{},null],"
               "\"yes\":true,\"half\":0.50,\"endless\":null}");
 }
-END_TEST
 
-START_TEST(text_cannot_pass_for_structure)
+TEST(text_cannot_pass_for_structure)
 {
     struct buf out = BUF_INIT;
     json_begin(&out);
@@ -48,9 +47,8 @@ START_TEST(text_cannot_pass_for_structure)
     json_close_object(&out);
     assert_text_and_free(&out, "{\"a\\\"\":\"{\",\"b\":\"[\\u000a\",\"c\":[]}");
 }
-END_TEST
 
-START_TEST(a_comma_goes_before_a_line_break)
+TEST(a_comma_goes_before_a_line_break)
 {
     struct buf out = BUF_INIT;
     for (int document = 0; document < 2; document++) {
@@ -64,9 +62,8 @@ START_TEST(a_comma_goes_before_a_line_break)
     }
     assert_text_and_free(&out, "{\n\"a\":1,\n\"b\":-1}\n{\n\"a\":1,\n\"b\":-1}\n");
 }
-END_TEST
 
-START_TEST(parameters_are_separated_and_encoded)
+TEST(parameters_are_separated_and_encoded)
 {
     struct buf url = BUF_INIT;
     url_begin(&url, "host:1", "/admin/keys");
@@ -77,14 +74,8 @@ START_TEST(parameters_are_separated_and_encoded)
     assert_text_and_free(
         &url, "http://host:1/admin/keys?start=/a%20b%26c%3Dd%3F%2B&local&limit=7&end=%00");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {commas_separate_members_and_elements,
-                                  text_cannot_pass_for_structure, a_comma_goes_before_a_line_break,
-                                  parameters_are_separated_and_encoded, NULL};
-    Suite *suite = suite_create("common_writers");
-    suite_case(suite, "writers", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -123,7 +123,7 @@ static void find_blocks(const struct buf *stream, struct told *told)
 
 /* --- Tests --- */
 
-START_TEST(what_is_written_is_read)
+TEST(what_is_written_is_read)
 {
     struct buf stream = make_stream();
     struct buf first = BUF_INIT;
@@ -154,9 +154,8 @@ START_TEST(what_is_written_is_read)
     buf_free(&first);
     buf_free(&stream);
 }
-END_TEST
 
-START_TEST(an_empty_index_has_a_checkpoint)
+TEST(an_empty_index_has_a_checkpoint)
 {
     struct buf stream = BUF_INIT;
     struct checkpoint_position point;
@@ -165,9 +164,8 @@ START_TEST(an_empty_index_has_a_checkpoint)
     ck_assert(reads_whole(stream.data, stream.len));
     buf_free(&stream);
 }
-END_TEST
 
-START_TEST(half_a_stream_is_never_whole)
+TEST(half_a_stream_is_never_whole)
 {
     struct buf stream = make_stream();
     for (size_t len = 0; len < stream.len; len++)
@@ -177,9 +175,8 @@ START_TEST(half_a_stream_is_never_whole)
     ck_assert(!reads_whole(stream.data, stream.len)); /* Bytes follow the end. */
     buf_free(&stream);
 }
-END_TEST
 
-START_TEST(damage_at_any_byte_is_met)
+TEST(damage_at_any_byte_is_met)
 {
     static const unsigned char masks[] = {0x01, 0x80, 0xff};
     struct buf stream = make_stream();
@@ -192,10 +189,9 @@ START_TEST(damage_at_any_byte_is_met)
     ck_assert(reads_whole(stream.data, stream.len));
     buf_free(&stream);
 }
-END_TEST
 
 /* Each block is still valid on its own. */
-START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
+TEST(blocks_that_are_lost_doubled_or_moved_are_met)
 {
     struct buf stream = make_stream();
     struct told told = {0};
@@ -229,9 +225,8 @@ START_TEST(blocks_that_are_lost_doubled_or_moved_are_met)
     told_free(&told);
     buf_free(&stream);
 }
-END_TEST
 
-START_TEST(it_goes_on_behind_any_block)
+TEST(it_goes_on_behind_any_block)
 {
     struct buf stream = make_stream();
     struct told all = {0};
@@ -257,10 +252,9 @@ START_TEST(it_goes_on_behind_any_block)
     told_free(&all);
     buf_free(&stream);
 }
-END_TEST
 
 /* A writer that resumes from a position writes the same bytes as the first writer would have. */
-START_TEST(a_second_writer_continues_the_first)
+TEST(a_second_writer_continues_the_first)
 {
     struct buf stream = make_stream();
     struct told told = {0};
@@ -289,7 +283,6 @@ START_TEST(a_second_writer_continues_the_first)
     buf_free(&rest);
     buf_free(&stream);
 }
-END_TEST
 
 /* Returns whether a block with these keys and a valid chain is accepted, if it claims to have
  * `claimed` entries. */
@@ -309,7 +302,7 @@ static bool block_reads(const char *const *keys, size_t count, uint64_t claimed)
     return reads;
 }
 
-START_TEST(what_a_bad_writer_makes_is_refused)
+TEST(what_a_bad_writer_makes_is_refused)
 {
     static const char *const good[] = {"!msequence", "/a", "/ab", "/b"};
     static const char *const same[] = {"/a", "/a"};
@@ -322,9 +315,8 @@ START_TEST(what_a_bad_writer_makes_is_refused)
     ck_assert(!block_reads(none, 2, 2));
     ck_assert(!block_reads(good, 0, 0)); /* The block is empty. */
 }
-END_TEST
 
-START_TEST(what_is_none_is_refused_at_once)
+TEST(what_is_none_is_refused_at_once)
 {
     struct told told = {0};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
@@ -348,9 +340,8 @@ START_TEST(what_is_none_is_refused_at_once)
     checkpoint_reader_free(reader);
     told_free(&told);
 }
-END_TEST
 
-START_TEST(a_refusal_of_the_sink_ends_it)
+TEST(a_refusal_of_the_sink_ends_it)
 {
     struct buf stream = make_stream();
     struct told told = {.refusal = ST_NO_SPACE};
@@ -361,22 +352,8 @@ START_TEST(a_refusal_of_the_sink_ends_it)
     told_free(&told);
     buf_free(&stream);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_is_written_is_read,
-                                  an_empty_index_has_a_checkpoint,
-                                  half_a_stream_is_never_whole,
-                                  damage_at_any_byte_is_met,
-                                  blocks_that_are_lost_doubled_or_moved_are_met,
-                                  it_goes_on_behind_any_block,
-                                  a_second_writer_continues_the_first,
-                                  what_a_bad_writer_makes_is_refused,
-                                  what_is_none_is_refused_at_once,
-                                  a_refusal_of_the_sink_ends_it,
-                                  NULL};
-    Suite *suite = suite_create("checkpoint");
-    suite_case(suite, "checkpoint", tests);
-    return suite_run(suite);
+    return run_tests();
 }

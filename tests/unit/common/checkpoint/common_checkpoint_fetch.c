@@ -113,25 +113,23 @@ static enum status fetch_index(const char *other)
     return st;
 }
 
-START_TEST(it_is_fetched)
+TEST(it_is_fetched)
 {
     start_master(".", 0);
     ck_assert_int_eq(fetch_index(NULL), ST_OK);
     ck_assert_uint_eq(master.asked, 1);
     stop_master();
 }
-END_TEST
 
-START_TEST(breaks_are_gone_over)
+TEST(breaks_are_gone_over)
 {
     start_master("cccccccccc.", (size_t)3000);
     ck_assert_int_eq(fetch_index(NULL), ST_OK);
     ck_assert_uint_ge(master.resumed, 3);
     stop_master();
 }
-END_TEST
 
-START_TEST(what_is_gone_is_begun_anew)
+TEST(what_is_gone_is_begun_anew)
 {
     start_master("cg.", (size_t)7000);
     ck_assert_int_eq(fetch_index(NULL), ST_OK);
@@ -139,44 +137,39 @@ START_TEST(what_is_gone_is_begun_anew)
     ck_assert_uint_eq(master.asked, 3);
     stop_master();
 }
-END_TEST
 
-START_TEST(who_is_busy_is_asked_again)
+TEST(who_is_busy_is_asked_again)
 {
     start_master("bb.", 0);
     ck_assert_int_eq(fetch_index(NULL), ST_OK);
     ck_assert_uint_eq(master.asked, 3);
     stop_master();
 }
-END_TEST
 
-START_TEST(the_next_master_is_asked)
+TEST(the_next_master_is_asked)
 {
     start_master(".", 0);
     ck_assert_int_eq(fetch_index("http://127.0.0.1:1"), ST_OK);
     stop_master();
 }
-END_TEST
 
-START_TEST(nobody_answers)
+TEST(nobody_answers)
 {
     static const char *const masters[] = {"http://127.0.0.1:1", "http://127.0.0.1:2", NULL};
     struct checkpoint_header head;
     ck_assert_int_eq(checkpoint_load_fetch(masters, dir, NULL, NULL, &head, &why), ST_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "no master responds"));
 }
-END_TEST
 
-START_TEST(a_server_of_another_kind)
+TEST(a_server_of_another_kind)
 {
     start_master("n", 0);
     ck_assert_int_eq(fetch_index(NULL), ST_PEER);
     ck_assert_ptr_nonnull(strstr(buf_text(&why), "returned 404"));
     stop_master();
 }
-END_TEST
 
-START_TEST(damage_on_the_way_ends_it)
+TEST(damage_on_the_way_ends_it)
 {
     start_master("d", 0);
     ck_assert_int_eq(fetch_index(NULL), ST_CORRUPT);
@@ -184,7 +177,6 @@ START_TEST(damage_on_the_way_ends_it)
     ck_assert(!is_there(dir));
     stop_master();
 }
-END_TEST
 
 static atomic_uint stop_questions;
 
@@ -194,7 +186,7 @@ static bool stop_soon(void *arg)
     return ++stop_questions > 2;
 }
 
-START_TEST(it_can_be_stopped)
+LOOP_TEST(it_can_be_stopped, 2)
 {
     const char *const masters[] = {master.url, NULL};
     struct checkpoint_header head;
@@ -204,9 +196,8 @@ START_TEST(it_can_be_stopped)
     ck_assert(!is_there(beside(".checkpoint-new")));
     stop_master();
 }
-END_TEST
 
-START_TEST(patience_ends)
+LOOP_TEST(patience_ends, 3)
 {
     static const struct checkpoint_sink sink = {NULL, no_entry, NULL};
     const char *const masters[] = {master.url, NULL};
@@ -219,23 +210,8 @@ START_TEST(patience_ends)
     checkpoint_reader_free(fetch.reader);
     stop_master();
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {it_is_fetched,
-                                  breaks_are_gone_over,
-                                  what_is_gone_is_begun_anew,
-                                  who_is_busy_is_asked_again,
-                                  the_next_master_is_asked,
-                                  nobody_answers,
-                                  a_server_of_another_kind,
-                                  damage_on_the_way_ends_it,
-                                  NULL};
-    Suite *suite = suite_create("checkpoint_fetch");
-    TCase *tcase = suite_case(suite, "checkpoint_fetch", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, it_can_be_stopped, 0, 2);
-    tcase_add_loop_test(tcase, patience_ends, 0, 3);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

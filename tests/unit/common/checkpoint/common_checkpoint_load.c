@@ -5,7 +5,7 @@
 
 #include "tests/unit/common/checkpoint/checkpoint_fixture.h"
 
-START_TEST(a_copy_is_a_copy)
+TEST(a_copy_is_a_copy)
 {
     load_and_swap(CHECKPOINT_LOAD_COPY);
     ck_assert_str_eq(value_in(dir, "/key/a/0/000"), "host:1,host:2");
@@ -14,9 +14,8 @@ START_TEST(a_copy_is_a_copy)
     ck_assert_str_eq(value_in(dir, "!mborn"), "1000");
     ck_assert_str_eq(value_in(dir, "!vhost:1"), "{}");
 }
-END_TEST
 
-START_TEST(a_restored_index_is_another)
+TEST(a_restored_index_is_another)
 {
     uint64_t now_us = loop_wall_ms() * 1000;
     load_and_swap(CHECKPOINT_LOAD_RESTORE);
@@ -27,9 +26,8 @@ START_TEST(a_restored_index_is_another)
     ck_assert_uint_ge(strtoull(value_in(dir, "!msequence"), NULL, 10), now_us);
     ck_assert_str_eq(value_in(dir, "!vhost:1"), "{}");
 }
-END_TEST
 
-START_TEST(it_replaces_what_is_there)
+LOOP_TEST(it_replaces_what_is_there, 2)
 {
     if (_i)
         ck_assert_int_eq(mkdir(dir, 0755), 0); /* The directory is empty. */
@@ -39,9 +37,8 @@ START_TEST(it_replaces_what_is_there)
     ck_assert_str_eq(value_in(dir, "/before"), "");
     ck_assert_str_eq(value_in(dir, "/key/a/0/000"), "host:1,host:2");
 }
-END_TEST
 
-START_TEST(a_slash_at_the_end_does_not_matter)
+TEST(a_slash_at_the_end_does_not_matter)
 {
     (void)snprintf(dir, sizeof dir, "%s/index/", base);
     struct checkpoint_load *load = load_all(CHECKPOINT_LOAD_COPY);
@@ -51,9 +48,8 @@ START_TEST(a_slash_at_the_end_does_not_matter)
     dir[strlen(dir) - 1] = 0;
     ck_assert_str_eq(value_in(dir, "/key/a/0/000"), "host:1,host:2");
 }
-END_TEST
 
-START_TEST(what_is_begun_anew_forgets_the_first)
+TEST(what_is_begun_anew_forgets_the_first)
 {
     struct checkpoint_load *load = load_all(CHECKPOINT_LOAD_COPY);
     ck_assert_int_eq(checkpoint_load_restart(load), ST_OK);
@@ -67,18 +63,16 @@ START_TEST(what_is_begun_anew_forgets_the_first)
     ck_assert_str_eq(value_in(dir, "/key/a/0/000"), "");
     ck_assert_str_eq(value_in(dir, "/key/b/0/000"), "host:1,host:2");
 }
-END_TEST
 
-START_TEST(what_is_not_finished_is_removed)
+TEST(what_is_not_finished_is_removed)
 {
     make_index(dir, "/before");
     checkpoint_load_free(load_all(CHECKPOINT_LOAD_COPY));
     ck_assert(!is_there(beside(".checkpoint-new")));
     ck_assert_str_eq(value_in(dir, "/before"), "v");
 }
-END_TEST
 
-START_TEST(two_do_not_write_one)
+TEST(two_do_not_write_one)
 {
     struct checkpoint_load *second;
     struct checkpoint_load *first = load_all(CHECKPOINT_LOAD_COPY);
@@ -88,9 +82,8 @@ START_TEST(two_do_not_write_one)
     ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_LOCKED); /* A master cannot start now. */
     checkpoint_load_free(first);
 }
-END_TEST
 
-START_TEST(a_disk_that_takes_no_more)
+TEST(a_disk_that_takes_no_more)
 {
     struct rlimit limit;
     struct checkpoint_load *load;
@@ -118,9 +111,8 @@ START_TEST(a_disk_that_takes_no_more)
     /* The previous index is intact. */
     ck_assert_str_eq(value_in(dir, "/before"), "v");
 }
-END_TEST
 
-START_TEST(a_place_that_cannot_be_made)
+TEST(a_place_that_cannot_be_made)
 {
     struct checkpoint_load *load;
     (void)snprintf(dir, sizeof dir, "%s/no/such", base);
@@ -129,21 +121,19 @@ START_TEST(a_place_that_cannot_be_made)
     ck_assert_int_ne(checkpoint_load_swap(dir, &why), ST_OK);
     ck_assert_int_eq(checkpoint_load_clean(dir, NULL), ST_OK); /* There is nothing to clean. */
 }
-END_TEST
 
 /* --- Crashes --- */
 
-START_TEST(nothing_to_clean)
+TEST(nothing_to_clean)
 {
     ck_assert_int_eq(checkpoint_load_clean(dir, &why), ST_OK);
     make_index(dir, "/before");
     ck_assert_int_eq(checkpoint_load_clean(dir, &why), ST_OK);
     ck_assert_str_eq(value_in(dir, "/before"), "v");
 }
-END_TEST
 
 /* The crash came during the load, or after the exchange but before the old index was removed. */
-START_TEST(a_leftover_beside_a_whole_index)
+LOOP_TEST(a_leftover_beside_a_whole_index, 2)
 {
     make_index(dir, "/mine");
     make_index(beside(_i ? ".checkpoint-old" : ".checkpoint-new"), "/leftover");
@@ -151,10 +141,9 @@ START_TEST(a_leftover_beside_a_whole_index)
     ck_assert(!is_there(beside(".checkpoint-new")) && !is_there(beside(".checkpoint-old")));
     ck_assert_str_eq(value_in(dir, "/mine"), "v");
 }
-END_TEST
 
 /* The crash came between the two renames on a file system that cannot exchange names. */
-START_TEST(a_crash_between_two_renames)
+TEST(a_crash_between_two_renames)
 {
     make_index(beside(".checkpoint-old"), "/mine");
     make_index(beside(".checkpoint-new"), "/new");
@@ -162,15 +151,13 @@ START_TEST(a_crash_between_two_renames)
     ck_assert(!is_there(beside(".checkpoint-new")) && !is_there(beside(".checkpoint-old")));
     ck_assert_str_eq(value_in(dir, "/mine"), "v");
 }
-END_TEST
 
-START_TEST(a_crash_of_the_first_load)
+TEST(a_crash_of_the_first_load)
 {
     make_index(beside(".checkpoint-new"), "/half");
     ck_assert_int_eq(checkpoint_load_clean(dir, &why), ST_OK);
     ck_assert(!is_there(dir) && !is_there(beside(".checkpoint-new")));
 }
-END_TEST
 
 /* Starts a process that holds DIR's lock as LevelDB does, until its pipe is closed. */
 static pid_t hold_dir(int *until)
@@ -199,7 +186,7 @@ static pid_t hold_dir(int *until)
 
 /* A restore closes the new index before it moves it into place. A master that starts just then must
  * not take it for a leftover, but must remove it if the restore was killed. */
-START_TEST(what_a_restore_has_finished_is_no_leftover)
+TEST(what_a_restore_has_finished_is_no_leftover)
 {
     int until;
     struct checkpoint_load *load = load_all(CHECKPOINT_LOAD_RESTORE);
@@ -220,27 +207,8 @@ START_TEST(what_a_restore_has_finished_is_no_leftover)
     ck_assert_int_eq(checkpoint_load_clean(dir, &why), ST_OK);
     ck_assert(!is_there(beside(".checkpoint-new")));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_copy_is_a_copy,
-                                  a_restored_index_is_another,
-                                  a_slash_at_the_end_does_not_matter,
-                                  what_is_begun_anew_forgets_the_first,
-                                  what_is_not_finished_is_removed,
-                                  two_do_not_write_one,
-                                  a_disk_that_takes_no_more,
-                                  a_place_that_cannot_be_made,
-                                  nothing_to_clean,
-                                  a_crash_between_two_renames,
-                                  a_crash_of_the_first_load,
-                                  what_a_restore_has_finished_is_no_leftover,
-                                  NULL};
-    Suite *suite = suite_create("checkpoint_load");
-    TCase *tcase = suite_case(suite, "checkpoint_load", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, it_replaces_what_is_there, 0, 2);
-    tcase_add_loop_test(tcase, a_leftover_beside_a_whole_index, 0, 2);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

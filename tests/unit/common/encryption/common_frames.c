@@ -68,7 +68,7 @@ static bool open_at(struct frames *frames, const struct buf *stored, uint64_t *o
     return ok;
 }
 
-START_TEST(a_layout_must_be_well_formed_and_match_the_stored_size)
+TEST(a_layout_must_be_well_formed_and_match_the_stored_size)
 {
     static const struct {
         const char *name, *layout;
@@ -96,7 +96,6 @@ START_TEST(a_layout_must_be_well_formed_and_match_the_stored_size)
     FOR_EACH (row, rows)
         ck_row(segments_read_layout(&cursor, row->layout, row->stored) == row->is_valid);
 }
-END_TEST
 
 /* Opens full frames of `stored` in this order until one fails. The letter 'a' is the first frame.
  * Returns the letters of those that opened, and a dot if the object may end there. The reader knows
@@ -122,7 +121,7 @@ static struct buf open_in_order(const struct buf *stored, const char *order,
     return opened;
 }
 
-START_TEST(frames_open_only_in_their_original_order)
+TEST(frames_open_only_in_their_original_order)
 {
     static const struct {
         const char *name, *order, *with_layout, *without_layout;
@@ -160,9 +159,8 @@ START_TEST(frames_open_only_in_their_original_order)
         ck_row(strcmp(buf_text(&without_layout), row->without_layout) == 0);
     }
 }
-END_TEST
 
-START_TEST(a_frame_is_bound_to_its_object)
+TEST(a_frame_is_bound_to_its_object)
 {
     static const unsigned char other_id[OBJECT_ID_SIZE];
     static const struct {
@@ -192,9 +190,8 @@ START_TEST(a_frame_is_bound_to_its_object)
         frames_free(frames);
     }
 }
-END_TEST
 
-START_TEST(no_changed_label_is_valid)
+TEST(no_changed_label_is_valid)
 {
     SCOPED_BUF lines = BUF_INIT;
     SCOPED_BUF unused = BUF_INIT;
@@ -220,7 +217,6 @@ START_TEST(no_changed_label_is_valid)
         *at ^= 1;
     }
 }
-END_TEST
 
 /* Reads random ranges of the object whose stored headers are `lines`. If the layout has sizes, a
  * read may decrypt less than two frames' worth of text beyond its range. */
@@ -266,7 +262,7 @@ static size_t random_part_size(void)
     return FRAME_TEXT * full_frames - 1 + random_below(3);
 }
 
-START_TEST(random_ranges_decrypt_to_their_text)
+TEST(random_ranges_decrypt_to_their_text)
 {
     static const size_t part_counts[] = {MANY_PARTS, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
     FOR_EACH (count, part_counts) {
@@ -299,7 +295,6 @@ START_TEST(random_ranges_decrypt_to_their_text)
         check_ranges(&lines, &stored, &plain, has_sizes);
     }
 }
-END_TEST
 
 /* An object whose layout has no sizes. */
 struct unsized {
@@ -358,7 +353,7 @@ static struct frame_span read_cached(const struct unsized *object, struct layout
 
 /* Without sizes, a frame can be found only by reading from the object's start. The layout cache
  * remembers the frames up to `reached`, so no later read decrypts them only to skip them. */
-START_TEST(no_frame_is_skipped_twice)
+TEST(no_frame_is_skipped_twice)
 {
     struct unsized object = random_unsized();
     for (unsigned char round = 0; round < 8; round++) {
@@ -382,10 +377,9 @@ START_TEST(no_frame_is_skipped_twice)
     }
     free_unsized(&object);
 }
-END_TEST
 
 /* A read of the last byte begins after offset 0 only if the cache knows the object. */
-START_TEST(the_cache_keeps_objects_apart)
+TEST(the_cache_keeps_objects_apart)
 {
     struct unsized object = random_unsized();
     const size_t stored = object.stored.len;
@@ -407,9 +401,8 @@ START_TEST(the_cache_keeps_objects_apart)
     }
     free_unsized(&object);
 }
-END_TEST
 
-START_TEST(a_read_of_an_evicted_object_does_not_teach_the_next_object_in_its_slot)
+TEST(a_read_of_an_evicted_object_does_not_teach_the_next_object_in_its_slot)
 {
     struct unsized object = random_unsized();
     const size_t last = object.plain.len - 1;
@@ -430,21 +423,8 @@ START_TEST(a_read_of_an_evicted_object_does_not_teach_the_next_object_in_its_slo
     ck_assert_uint_eq(read_cached(&object, other.id, last, 1).offset, 0);
     free_unsized(&object);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_layout_must_be_well_formed_and_match_the_stored_size,
-        frames_open_only_in_their_original_order,
-        a_frame_is_bound_to_its_object,
-        no_changed_label_is_valid,
-        random_ranges_decrypt_to_their_text,
-        no_frame_is_skipped_twice,
-        the_cache_keeps_objects_apart,
-        a_read_of_an_evicted_object_does_not_teach_the_next_object_in_its_slot,
-        NULL};
-    Suite *suite = suite_create("common_frames");
-    suite_case(suite, "frames", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -29,7 +29,7 @@ static void assert_cause(const char *text, const char *why, const char *expected
 }
 
 /* Existing stores may have these names. libcurl would change or refuse most of them. */
-START_TEST(volume_names_keep_their_spelling)
+TEST(volume_names_keep_their_spelling)
 {
     static const char *const names[] = {
         "Store1.Example:3001",
@@ -59,9 +59,8 @@ START_TEST(volume_names_keep_their_spelling)
     FOR_EACH (name, names)
         assert_volume_name(*name, *name);
 }
-END_TEST
 
-START_TEST(ordinary_variations_give_the_same_name)
+TEST(ordinary_variations_give_the_same_name)
 {
     assert_volume_name("HTTP://Host:1", "Host:1");
     assert_volume_name(" \tHttp://Host:1/a// ", "Host:1/a");
@@ -69,9 +68,8 @@ START_TEST(ordinary_variations_give_the_same_name)
     assert_volume_name("http://newvolume.server", "newvolume.server:80");
     assert_volume_name("http://[::1]/a:1/", "[::1]:80/a:1");
 }
-END_TEST
 
-START_TEST(a_refused_volume_name_has_a_message_that_names_the_cause)
+TEST(a_refused_volume_name_has_a_message_that_names_the_cause)
 {
     static const struct {
         const char *text, *cause;
@@ -110,16 +108,14 @@ START_TEST(a_refused_volume_name_has_a_message_that_names_the_cause)
         assert_cause(row->text, why, row->cause);
     }
 }
-END_TEST
 
-START_TEST(a_plain_address_needs_valid_ipv6_in_brackets_and_has_no_path)
+TEST(a_plain_address_needs_valid_ipv6_in_brackets_and_has_no_path)
 {
     assert_cause("path", parse("h:1/a", NO_FLAGS), "path");
     assert_cause("IPv6", parse("[fe80:1]:1", NO_FLAGS), "IPv6");
 }
-END_TEST
 
-START_TEST(the_scheme_must_match_tls)
+TEST(the_scheme_must_match_tls)
 {
     url_scheme_set(true); /* This turns TLS on. */
 
@@ -133,9 +129,8 @@ START_TEST(the_scheme_must_match_tls)
     ck_assert_ptr_null(parse("http://h", ADDRESS_ANY_SCHEME));
     url_scheme_set(false);
 }
-END_TEST
 
-START_TEST(an_address_is_split_into_parts)
+TEST(an_address_is_split_into_parts)
 {
     const char *text = "SOCKS5H://u:p%40@[fe80::1%eth0]:1080/a/";
     ck_assert_ptr_null(parse(text, ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS));
@@ -146,18 +141,16 @@ START_TEST(an_address_is_split_into_parts)
     ck_assert_str_eq(address.text + address.authority_len, "/a/");
     ck_assert_str_eq(address.text + address.len, "/");
 }
-END_TEST
 
-START_TEST(the_scheme_and_the_port_are_optional)
+TEST(the_scheme_and_the_port_are_optional)
 {
     ck_assert_ptr_null(parse("Host", NO_FLAGS));
     ck_assert_str_eq(address.scheme, "");
     ck_assert_str_eq(address.host, "Host");
     ck_assert_uint_eq(address.port, 0);
 }
-END_TEST
 
-START_TEST(a_host_must_fit_its_buffer)
+TEST(a_host_must_fit_its_buffer)
 {
     static char text[ADDRESS_URL_SIZE];
 
@@ -167,9 +160,8 @@ START_TEST(a_host_must_fit_its_buffer)
     memset(text, 'a', ADDRESS_HOST_SIZE);
     assert_cause("host", parse(text, NO_FLAGS), "too long");
 }
-END_TEST
 
-START_TEST(an_overlong_path_is_refused)
+TEST(an_overlong_path_is_refused)
 {
     static char text[ADDRESS_URL_SIZE]; /* This becomes "a/aaa...". */
     memset(text, 'a', sizeof text - 1);
@@ -177,9 +169,8 @@ START_TEST(an_overlong_path_is_refused)
 
     assert_cause("path", parse(text, ADDRESS_PATH), "too long");
 }
-END_TEST
 
-START_TEST(a_listener_needs_no_host)
+TEST(a_listener_needs_no_host)
 {
     static const struct {
         const char *text, *host;
@@ -194,15 +185,13 @@ START_TEST(a_listener_needs_no_host)
         ck_assert_uint_eq(address.port, 9000);
     }
 }
-END_TEST
 
-START_TEST(a_listener_may_have_port_0)
+TEST(a_listener_may_have_port_0)
 {
     ck_assert_ptr_null(address_parse_listener(&address, "0"));
 }
-END_TEST
 
-START_TEST(a_listener_without_a_valid_port_or_with_a_scheme_is_refused)
+TEST(a_listener_without_a_valid_port_or_with_a_scheme_is_refused)
 {
     static const char *const texts[] = {"", "host", "host:", "65536", "[::1]", "http://host:1"};
 
@@ -211,9 +200,8 @@ START_TEST(a_listener_without_a_valid_port_or_with_a_scheme_is_refused)
         ck_assert_msg(why != NULL, "accepted '%s'", *text);
     }
 }
-END_TEST
 
-START_TEST(only_exact_loopback_hosts_are_recognized)
+TEST(only_exact_loopback_hosts_are_recognized)
 {
     static const char *const loopbacks[] = {"127.0.0.1", "127.255.0.9", "::1", "localhost",
                                             "LocalHost"};
@@ -227,9 +215,8 @@ START_TEST(only_exact_loopback_hosts_are_recognized)
     FOR_EACH (host, others)
         ck_assert_msg(!address_is_loopback(*host), "accepted '%s'", *host);
 }
-END_TEST
 
-START_TEST(only_the_unspecified_addresses_are_wildcards)
+TEST(only_the_unspecified_addresses_are_wildcards)
 {
     ck_assert(address_is_wildcard("0.0.0.0"));
     ck_assert(address_is_wildcard("::"));
@@ -239,9 +226,8 @@ START_TEST(only_the_unspecified_addresses_are_wildcards)
     FOR_EACH (host, others)
         ck_assert_msg(!address_is_wildcard(*host), "accepted '%s'", *host);
 }
-END_TEST
 
-START_TEST(hosts_match_in_any_letter_case)
+TEST(hosts_match_in_any_letter_case)
 {
     static const struct {
         const char *name, *one, *other;
@@ -262,54 +248,28 @@ START_TEST(hosts_match_in_any_letter_case)
         ck_row(address_same_host(row->other, row->one) == row->is_same);
     }
 }
-END_TEST
 
-START_TEST(bare_ipv6_hosts_are_equal_in_any_letter_case)
+TEST(bare_ipv6_hosts_are_equal_in_any_letter_case)
 {
     ck_assert(address_hosts_equal("fe80::a", "FE80::A"));
     ck_assert(!address_hosts_equal("::1", "::2"));
 }
-END_TEST
 
-START_TEST(a_host_is_found_in_an_address_with_or_without_brackets)
+TEST(a_host_is_found_in_an_address_with_or_without_brackets)
 {
     ck_assert(address_has_host("Store1:1/a", "store1"));
     ck_assert(address_has_host("[fe80::a]:1", "FE80::A"));
     ck_assert(address_has_host("[fe80::a]:1", "[FE80::A]"));
     ck_assert(!address_has_host("store10:1", "store1"));
 }
-END_TEST
 
-START_TEST(the_case_and_final_dot_of_a_host_do_not_count_but_the_case_of_a_path_does)
+TEST(the_case_and_final_dot_of_a_host_do_not_count_but_the_case_of_a_path_does)
 {
     ck_assert(address_same("Store1.:1/a", "store1:1/a"));
     ck_assert(!address_same("store1:1/A", "store1:1/a"));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        volume_names_keep_their_spelling,
-        ordinary_variations_give_the_same_name,
-        a_refused_volume_name_has_a_message_that_names_the_cause,
-        a_plain_address_needs_valid_ipv6_in_brackets_and_has_no_path,
-        the_scheme_must_match_tls,
-        an_address_is_split_into_parts,
-        the_scheme_and_the_port_are_optional,
-        a_host_must_fit_its_buffer,
-        an_overlong_path_is_refused,
-        a_listener_needs_no_host,
-        a_listener_may_have_port_0,
-        a_listener_without_a_valid_port_or_with_a_scheme_is_refused,
-        only_exact_loopback_hosts_are_recognized,
-        only_the_unspecified_addresses_are_wildcards,
-        hosts_match_in_any_letter_case,
-        bare_ipv6_hosts_are_equal_in_any_letter_case,
-        a_host_is_found_in_an_address_with_or_without_brackets,
-        the_case_and_final_dot_of_a_host_do_not_count_but_the_case_of_a_path_does,
-        NULL};
-    Suite *suite = suite_create("common_address");
-    (void)suite_case(suite, "address", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -5,7 +5,7 @@
 #include "common/format/erasure/code_option.h"
 #include "tests/unit/rows.h"
 
-START_TEST(spaces_and_letter_case_do_not_matter)
+TEST(spaces_and_letter_case_do_not_matter)
 {
     static const struct {
         const char *typed, *expected;
@@ -22,9 +22,8 @@ START_TEST(spaces_and_letter_case_do_not_matter)
         ck_assert_str_eq(code_text(code, text), row->expected);
     }
 }
-END_TEST
 
-START_TEST(a_refusal_names_its_cause)
+TEST(a_refusal_names_its_cause)
 {
     static const struct {
         const char *typed, *cause;
@@ -37,9 +36,8 @@ START_TEST(a_refusal_names_its_cause)
         ck_assert_msg(why && strstr(why, row->cause), "'%s'", row->typed);
     }
 }
-END_TEST
 
-START_TEST(without_spaces_it_agrees_with_the_stored_format)
+TEST(without_spaces_it_agrees_with_the_stored_format)
 {
     static const char alphabet[] = "1234589+++:-";
     unsigned seed = 1, accepted = 0;
@@ -64,13 +62,8 @@ START_TEST(without_spaces_it_agrees_with_the_stored_format)
 
     ck_assert_uint_gt(accepted, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {spaces_and_letter_case_do_not_matter, a_refusal_names_its_cause,
-                                  without_spaces_it_agrees_with_the_stored_format, NULL};
-    Suite *suite = suite_create("common_code_option");
-    (void)suite_case(suite, "code_option", tests);
-    return suite_run(suite);
+    return run_tests();
 }

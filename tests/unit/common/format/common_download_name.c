@@ -13,7 +13,7 @@
 #include "common/format/objects/name.h"
 #include "tests/unit/rows.h"
 
-START_TEST(a_download_is_named_after_the_key_in_the_replicas_path)
+TEST(a_download_is_named_after_the_key_in_the_replicas_path)
 {
     static const struct {
         const char *name, *path;
@@ -42,9 +42,8 @@ START_TEST(a_download_is_named_after_the_key_in_the_replicas_path)
             ck_row(strcmp(value + strlen(DOWNLOAD_NAME_PREFIX), row->encoded) == 0);
     }
 }
-END_TEST
 
-START_TEST(every_naming_gives_the_end_of_the_key)
+TEST(every_naming_gives_the_end_of_the_key)
 {
     unsigned seed = 1;
     for (int round = 0; round < 1000; round++) {
@@ -70,13 +69,8 @@ START_TEST(every_naming_gives_the_end_of_the_key)
         ck_assert_str_eq(value + strlen(DOWNLOAD_NAME_PREFIX), expected);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_download_is_named_after_the_key_in_the_replicas_path,
-                                  every_naming_gives_the_end_of_the_key, NULL};
-    Suite *suite = suite_create("common_download_name");
-    (void)suite_case(suite, "download_name", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -20,7 +20,7 @@ static void encode(struct buf *out, struct buf *ops)
     ck_assert_int_eq(entry_encode(out, &entry), ST_OK);
 }
 
-START_TEST(an_entry_comes_back)
+TEST(an_entry_comes_back)
 {
     struct buf out = BUF_INIT;
     struct buf ops = BUF_INIT;
@@ -49,9 +49,8 @@ START_TEST(an_entry_comes_back)
     buf_free(&out);
     buf_free(&ops);
 }
-END_TEST
 
-START_TEST(every_flipped_bit_is_noticed)
+TEST(every_flipped_bit_is_noticed)
 {
     struct buf out = BUF_INIT;
     struct buf ops = BUF_INIT;
@@ -72,10 +71,9 @@ START_TEST(every_flipped_bit_is_noticed)
     buf_free(&out);
     buf_free(&ops);
 }
-END_TEST
 
 /* A truncated operation is refused even if the entry's digest is right. */
-START_TEST(operations_must_be_whole)
+TEST(operations_must_be_whole)
 {
     struct buf ops = BUF_INIT;
     entry_add_op(&ops, "", "/key", 4, "value", 5);
@@ -89,9 +87,8 @@ START_TEST(operations_must_be_whole)
     }
     buf_free(&ops);
 }
-END_TEST
 
-START_TEST(numbers_that_make_no_sense)
+TEST(numbers_that_make_no_sense)
 {
     static const struct {
         uint64_t first;
@@ -105,9 +102,8 @@ START_TEST(numbers_that_make_no_sense)
         buf_free(&out);
     }
 }
-END_TEST
 
-START_TEST(an_entry_has_a_limit)
+TEST(an_entry_has_a_limit)
 {
     struct buf out = BUF_INIT;
     char *ops = calloc(1, ENTRY_OPS_MAX + 1);
@@ -117,9 +113,8 @@ START_TEST(an_entry_has_a_limit)
     buf_free(&out);
     free(ops);
 }
-END_TEST
 
-START_TEST(base64_is_strict)
+TEST(base64_is_strict)
 {
     static const char *const bad[] = {
         "", "A", "AA", "AAA", "AB==", "A===", "AA=A", "A\nAA", "AAB=", "AAAA=", "AA*A"};
@@ -146,7 +141,6 @@ START_TEST(base64_is_strict)
     }
     buf_free(&text);
 }
-END_TEST
 
 /* --- etcd --- */
 
@@ -155,7 +149,7 @@ static enum status parse(struct etcd_response *answer, const char *text)
     return etcd_response_parse(answer, text, strlen(text));
 }
 
-START_TEST(answers_of_etcd)
+TEST(answers_of_etcd)
 {
     struct etcd_response answer;
     ck_assert_int_eq(
@@ -194,9 +188,8 @@ START_TEST(answers_of_etcd)
     ck_assert_int_eq(answer.ttl, 0);
     etcd_response_free(&answer);
 }
-END_TEST
 
-START_TEST(refusals_of_etcd)
+TEST(refusals_of_etcd)
 {
     struct etcd_response answer;
     ck_assert_int_eq(parse(&answer, "{\"error\":\"etcdserver: mvcc: database space exceeded\","
@@ -215,9 +208,8 @@ START_TEST(refusals_of_etcd)
     ck_assert_int_eq(parse(&answer, "{\"error\":1,\"code\":0}"), ST_OK);
     ck_assert_int_ne(answer.code, 0);
 }
-END_TEST
 
-START_TEST(what_etcd_never_answers)
+TEST(what_etcd_never_answers)
 {
     static const char *const bad[] = {
         "",
@@ -238,21 +230,8 @@ START_TEST(what_etcd_never_answers)
         etcd_response_free(&answer);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const entries[] = {an_entry_comes_back,
-                                    every_flipped_bit_is_noticed,
-                                    operations_must_be_whole,
-                                    numbers_that_make_no_sense,
-                                    an_entry_has_a_limit,
-                                    base64_is_strict,
-                                    NULL};
-    const TTest *const answers[] = {answers_of_etcd, refusals_of_etcd, what_etcd_never_answers,
-                                    NULL};
-    Suite *suite = suite_create("common_entry");
-    suite_case(suite, "entries", entries);
-    suite_case(suite, "answers", answers);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -7,7 +7,7 @@
 
 #define NO_SPACE "etcdserver: mvcc: database space exceeded"
 
-START_TEST(the_errors_of_every_release_series_are_read)
+TEST(the_errors_of_every_release_series_are_read)
 {
     static const struct {
         const char *name, *text;
@@ -39,9 +39,8 @@ START_TEST(the_errors_of_every_release_series_are_read)
         etcd_response_free(&response);
     }
 }
-END_TEST
 
-START_TEST(other_text_is_no_response_from_etcd)
+TEST(other_text_is_no_response_from_etcd)
 {
     static const char *const texts[] = {"", "[]", "{}", "404 page not found",
                                         "{\"message\":\"x\"}"};
@@ -51,13 +50,8 @@ START_TEST(other_text_is_no_response_from_etcd)
         etcd_response_free(&response);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_errors_of_every_release_series_are_read,
-                                  other_text_is_no_response_from_etcd, NULL};
-    Suite *suite = suite_create("common_etcd_answer");
-    (void)suite_case(suite, "etcd_answer", tests);
-    return suite_run(suite);
+    return run_tests();
 }

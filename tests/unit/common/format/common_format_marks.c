@@ -11,7 +11,7 @@
 #include "common/format/index_keys.h"
 #include "tests/unit/rows.h"
 
-START_TEST(only_known_marks_in_their_order_are_read)
+TEST(only_known_marks_in_their_order_are_read)
 {
     static const struct {
         const char *name, *text;
@@ -41,11 +41,10 @@ START_TEST(only_known_marks_in_their_order_are_read)
             ck_row(strcmp(format_marks_text(marks, ' ', written), row->text) == 0);
     }
 }
-END_TEST
 
 /* The label is the header Larder-Encrypted in an object's metadata. It says that the object is
  * encrypted with a client's key. */
-START_TEST(only_a_label_marks_the_index)
+TEST(only_a_label_marks_the_index)
 {
     static const struct {
         const char *name, *key, *value;
@@ -64,13 +63,8 @@ START_TEST(only_a_label_marks_the_index)
         ck_row(entry_op_marks(&op) == row->marks);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_known_marks_in_their_order_are_read,
-                                  only_a_label_marks_the_index, NULL};
-    Suite *suite = suite_create("common_format_marks");
-    (void)suite_case(suite, "format_marks", tests);
-    return suite_run(suite);
+    return run_tests();
 }

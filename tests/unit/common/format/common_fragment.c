@@ -38,7 +38,7 @@ static struct label random_label(void)
     return (struct label){.code = {(uint8_t)data, (uint8_t)parity}, .number = (uint8_t)number};
 }
 
-START_TEST(malformed_labels_are_refused)
+TEST(malformed_labels_are_refused)
 {
     static const char *const texts[] = {"",       "of4+2",  "0of4+2",   "7of4+2",  "01of4+2",
                                         "1of1+1", "1of9+1", "1of4+0",   "1of8+5",  "1of2+3",
@@ -47,9 +47,8 @@ START_TEST(malformed_labels_are_refused)
     FOR_EACH (text, texts)
         ck_assert_msg(!label_parse(*text, strlen(*text), &label), "%s", *text);
 }
-END_TEST
 
-START_TEST(data_fragments_add_up_to_the_object)
+TEST(data_fragments_add_up_to_the_object)
 {
     for (int round = 0; round < 5000; round++) {
         struct label label = random_label();
@@ -66,9 +65,8 @@ START_TEST(data_fragments_add_up_to_the_object)
         ck_assert_uint_lt(padding, label.code.data);
     }
 }
-END_TEST
 
-START_TEST(a_manifest_is_read_back_only_if_complete)
+TEST(a_manifest_is_read_back_only_if_complete)
 {
     for (int round = 0; round < 2000; round++) {
         struct manifest manifest = {.code = random_label().code,
@@ -91,7 +89,6 @@ START_TEST(a_manifest_is_read_back_only_if_complete)
         buf_free(&text);
     }
 }
-END_TEST
 
 /* Checks that the path of a random fragment is a valid file name, and can be parsed again. */
 static void check_name(const struct key *key, uint64_t generation, enum naming naming)
@@ -117,7 +114,7 @@ static void check_name(const struct key *key, uint64_t generation, enum naming n
     ck_assert(record_names_file(&record, key, parsed_generation, parsed_naming, label));
 }
 
-START_TEST(keys_of_every_length_have_names)
+TEST(keys_of_every_length_have_names)
 {
     char bytes[KEY_MAX] = "/";
     struct key key;
@@ -129,7 +126,6 @@ START_TEST(keys_of_every_length_have_names)
         check_name(&key, UINT64_MAX, NAMING_VERSION);
     }
 }
-END_TEST
 
 static struct key key_a(void)
 {
@@ -147,7 +143,7 @@ static struct record sample_record(void)
     return record;
 }
 
-START_TEST(a_fragments_path_has_a_fixed_form)
+TEST(a_fragments_path_has_a_fixed_form)
 {
     const struct key key = key_a();
     const uint64_t generation = 17;
@@ -159,9 +155,8 @@ START_TEST(a_fragments_path_has_a_fixed_form)
     /* The path has two bytes of the key's MD5, the key in base64, the version and the label. */
     ck_assert_str_eq(path.data, "/06/39/L2E=.17v.2of4+2");
 }
-END_TEST
 
-START_TEST(a_record_with_fragments_is_decoded)
+TEST(a_record_with_fragments_is_decoded)
 {
     const struct key key = key_a();
 
@@ -173,9 +168,8 @@ START_TEST(a_record_with_fragments_is_decoded)
     ck_assert_str_eq(record_file_md5(&record, third_fragment), MD5_B);
     record_free(&record);
 }
-END_TEST
 
-START_TEST(a_record_has_the_form_for_fragments_only_while_it_has_fragments)
+TEST(a_record_has_the_form_for_fragments_only_while_it_has_fragments)
 {
     const struct key key = key_a();
     struct record record = sample_record();
@@ -197,9 +191,8 @@ START_TEST(a_record_has_the_form_for_fragments_only_while_it_has_fragments)
     record_free(&record);
     record_free(&copy);
 }
-END_TEST
 
-START_TEST(pending_work_on_fragments_has_a_fixed_form)
+TEST(pending_work_on_fragments_has_a_fixed_form)
 {
     struct record record = sample_record();
 
@@ -211,9 +204,8 @@ START_TEST(pending_work_on_fragments_has_a_fixed_form)
     ck_assert(entry_op_uses_fragments(&put));
     record_free(&record);
 }
-END_TEST
 
-START_TEST(a_current_file_as_garbage_and_a_manifest_with_another_md5_are_violations)
+TEST(a_current_file_as_garbage_and_a_manifest_with_another_md5_are_violations)
 {
     /* These are the bits of the invariants 3 and 5 of record.h. */
     enum { CURRENT_FILE_IS_GARBAGE = 1 << 3, MANIFEST_HAS_ANOTHER_MD5 = 1 << 5 };
@@ -229,9 +221,8 @@ START_TEST(a_current_file_as_garbage_and_a_manifest_with_another_md5_are_violati
                       CURRENT_FILE_IS_GARBAGE | MANIFEST_HAS_ANOTHER_MD5);
     record_free(&record);
 }
-END_TEST
 
-START_TEST(malformed_records_are_corrupt)
+TEST(malformed_records_are_corrupt)
 {
     static const char *const texts[] = {
         FILES ",c:1",                                   /* a file without a label */
@@ -247,9 +238,8 @@ START_TEST(malformed_records_are_corrupt)
         ck_assert_msg(status == ST_CORRUPT, "%s", *text);
     }
 }
-END_TEST
 
-START_TEST(a_record_accepts_no_more_files_than_it_can_store)
+TEST(a_record_accepts_no_more_files_than_it_can_store)
 {
     struct record record = {0};
     for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)
@@ -258,11 +248,10 @@ START_TEST(a_record_accepts_no_more_files_than_it_can_store)
     ck_assert_uint_eq(record.location_count, RECORD_REPLICAS_MAX);
     record_free(&record);
 }
-END_TEST
 
 /* The strength of a set of files is how many of them must be lost to make the object unreadable.
  * Only the strongest form counts, which is the replicas or the fragments of one code. */
-START_TEST(only_different_fragments_of_one_code_add_up)
+TEST(only_different_fragments_of_one_code_add_up)
 {
     /* Each row adds one file to those of the rows above it. A label is {{K, M}, NUMBER}. */
     const struct {
@@ -294,25 +283,8 @@ START_TEST(only_different_fragments_of_one_code_add_up)
         ck_row(form_strength(labels, ROW_COUNT(rows), mask) == row->strength);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        malformed_labels_are_refused,
-        data_fragments_add_up_to_the_object,
-        a_manifest_is_read_back_only_if_complete,
-        keys_of_every_length_have_names,
-        a_fragments_path_has_a_fixed_form,
-        a_record_with_fragments_is_decoded,
-        a_record_has_the_form_for_fragments_only_while_it_has_fragments,
-        pending_work_on_fragments_has_a_fixed_form,
-        a_current_file_as_garbage_and_a_manifest_with_another_md5_are_violations,
-        malformed_records_are_corrupt,
-        a_record_accepts_no_more_files_than_it_can_store,
-        only_different_fragments_of_one_code_add_up,
-        NULL};
-    Suite *suite = suite_create("common_fragment");
-    (void)suite_case(suite, "fragment", tests);
-    return suite_run(suite);
+    return run_tests();
 }

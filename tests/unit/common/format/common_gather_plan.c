@@ -21,7 +21,7 @@
 /* This asks for fragment 2. Fragment 3 is at [::1]:1/sv00, and fragment 1 is at a-b:1. */
 #define PLAN OBJECT "&from=3-" MD5_B "-%5B%3A%3A1%5D%3A1/sv00&from=1-" MD5_A "-a-b%3A1&fragment=2"
 
-START_TEST(a_plan_is_written_as_it_was_read_without_other_parameters)
+TEST(a_plan_is_written_as_it_was_read_without_other_parameters)
 {
     struct gather_plan plan;
     struct buf url = BUF_INIT;
@@ -32,9 +32,8 @@ START_TEST(a_plan_is_written_as_it_was_read_without_other_parameters)
     ck_assert_str_eq(buf_text(&url), "?" PLAN);
     buf_free(&url);
 }
-END_TEST
 
-START_TEST(malformed_plans_are_refused)
+TEST(malformed_plans_are_refused)
 {
     static const char *const queries[] = {
         "gather",                                     /* no value */
@@ -58,9 +57,8 @@ START_TEST(malformed_plans_are_refused)
     FOR_EACH (query, queries)
         ck_assert_msg(!check_plan(*query, strlen(*query)), "%s", *query);
 }
-END_TEST
 
-START_TEST(a_mutated_plan_is_refused_or_within_its_limits)
+TEST(a_mutated_plan_is_refused_or_within_its_limits)
 {
     enum { ROUNDS = 10000 };
     static const char replacements[] = "0129af-&=%@? \n"; /* The final NUL is used too. */
@@ -86,9 +84,8 @@ START_TEST(a_mutated_plan_is_refused_or_within_its_limits)
     ck_assert_uint_gt(accepted, 500);
     ck_assert_uint_gt(refused, 500);
 }
-END_TEST
 
-START_TEST(the_largest_plan_has_every_fragment_and_fits_in_a_url)
+TEST(the_largest_plan_has_every_fragment_and_fits_in_a_url)
 {
     struct gather_plan plan = {
         .manifest = {.code = {.data = 8, .parity = 4}, .size = INT64_MAX, .md5 = MD5_A}};
@@ -109,9 +106,8 @@ START_TEST(the_largest_plan_has_every_fragment_and_fits_in_a_url)
     ck_assert_uint_lt(url.len, HTTP_URI_MAX - 2 * KEY_MAX);
     buf_free(&url);
 }
-END_TEST
 
-START_TEST(only_a_complete_last_line_is_a_proof)
+TEST(only_a_complete_last_line_is_a_proof)
 {
     static const char body[] = "\n\n" MD5_B "\nx";
     char md5[MD5_HEX + 1];
@@ -122,17 +118,8 @@ START_TEST(only_a_complete_last_line_is_a_proof)
         ck_assert(gather_proof_parse(body, len, md5) == (len == proof_len));
     ck_assert_str_eq(md5, MD5_B);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_plan_is_written_as_it_was_read_without_other_parameters,
-                                  malformed_plans_are_refused,
-                                  a_mutated_plan_is_refused_or_within_its_limits,
-                                  the_largest_plan_has_every_fragment_and_fits_in_a_url,
-                                  only_a_complete_last_line_is_a_proof,
-                                  NULL};
-    Suite *suite = suite_create("common_gather_plan");
-    (void)suite_case(suite, "gather_plan", tests);
-    return suite_run(suite);
+    return run_tests();
 }

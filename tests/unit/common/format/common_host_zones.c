@@ -79,7 +79,7 @@ static const struct row {
                  {.address = "b:1", .expected = "b"}}},
 };
 
-START_TEST(each_volume_gets_its_zone_and_keeps_its_weight)
+TEST(each_volume_gets_its_zone_and_keeps_its_weight)
 {
     FOR_EACH (row, rows) {
         struct zoning given[VOLUMES_MAX] = {0};
@@ -100,12 +100,8 @@ START_TEST(each_volume_gets_its_zone_and_keeps_its_weight)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_volume_gets_its_zone_and_keeps_its_weight, NULL};
-    Suite *suite = suite_create("common_host_zones");
-    suite_case(suite, "host_zones", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -17,7 +17,7 @@ static void check_path(const char *path, const char *bytes)
     ck_assert_int_eq(key.bytes[len], 0);
 }
 
-START_TEST(paths_are_decoded_once)
+TEST(paths_are_decoded_once)
 {
     check_path("/a", "/a");
     check_path("/a%20b", "/a b");
@@ -27,9 +27,8 @@ START_TEST(paths_are_decoded_once)
     check_path("/a+b", "/a+b");
     check_path("%2Fa", "/a");
 }
-END_TEST
 
-START_TEST(nothing_is_normalized)
+TEST(nothing_is_normalized)
 {
     check_path("//", "//");
     check_path("/a//b", "/a//b");
@@ -40,9 +39,8 @@ START_TEST(nothing_is_normalized)
     check_path("/a/", "/a/");
     check_path("/\xff\xfe", "/\xff\xfe");
 }
-END_TEST
 
-START_TEST(broken_paths_are_refused)
+TEST(broken_paths_are_refused)
 {
     static const char *const bad[] = {"",     "/",    "a",    "ab",   "/%",   "/a%",
                                       "/a%2", "/%zz", "/%g0", "/%0g", "/%00", "/a%00b",
@@ -53,19 +51,17 @@ START_TEST(broken_paths_are_refused)
                       "accepted '%s'", bad[i]);
     ck_assert_int_eq(key_from_path(&key, "/a\0b", 4), ST_BAD_REQUEST);
 }
-END_TEST
 
 /* An escape that extends beyond the end of the path is invalid. */
-START_TEST(escapes_end_with_the_path)
+TEST(escapes_end_with_the_path)
 {
     struct key key;
     ck_assert_int_eq(key_from_path(&key, "/a%20", 4), ST_BAD_REQUEST);
     ck_assert_int_eq(key_from_path(&key, "/a%20", 3), ST_BAD_REQUEST);
     ck_assert_int_eq(key_from_path(&key, "/a%20", 2), ST_OK);
 }
-END_TEST
 
-START_TEST(lengths_have_limits)
+TEST(lengths_have_limits)
 {
     char path[3 * (KEY_MAX + 1)];
     struct key key;
@@ -85,9 +81,8 @@ START_TEST(lengths_have_limits)
     ck_assert_uint_eq(key.len, KEY_MAX);
     ck_assert_int_eq(key_from_path(&key, path, 1 + (size_t)3 * KEY_MAX), ST_URI_TOO_LONG);
 }
-END_TEST
 
-START_TEST(raw_bytes_have_the_same_limits)
+TEST(raw_bytes_have_the_same_limits)
 {
     char bytes[KEY_MAX + 1];
     struct key key;
@@ -108,9 +103,8 @@ START_TEST(raw_bytes_have_the_same_limits)
     ck_assert_int_eq(key_from_bytes(&key, "/%41", 4), ST_OK);
     ck_assert_str_eq(key.bytes, "/%41");
 }
-END_TEST
 
-START_TEST(encoding_leaves_only_unreserved_bytes)
+TEST(encoding_leaves_only_unreserved_bytes)
 {
     struct buf out = BUF_INIT;
     static const char bytes[] = "/aZ09-._~/ \"%?#+&\r\n\xc3\xa9";
@@ -118,9 +112,8 @@ START_TEST(encoding_leaves_only_unreserved_bytes)
     ck_assert_str_eq(buf_text(&out), "/aZ09-._~/%20%22%25%3F%23%2B%26%0D%0A%C3%A9");
     buf_free(&out);
 }
-END_TEST
 
-START_TEST(every_byte_survives_a_round_trip)
+TEST(every_byte_survives_a_round_trip)
 {
     char bytes[256] = "/";
     for (int i = 1; i < 256; i++)
@@ -134,9 +127,8 @@ START_TEST(every_byte_survives_a_round_trip)
     ck_assert_mem_eq(key.bytes, bytes, sizeof bytes);
     buf_free(&out);
 }
-END_TEST
 
-START_TEST(decoding_fits_or_fails)
+TEST(decoding_fits_or_fails)
 {
     char to[8];
     ck_assert_int_eq(key_decode(to, sizeof to, "a%00b", 5), 3);
@@ -149,14 +141,13 @@ START_TEST(decoding_fits_or_fails)
     ck_assert_int_eq(key_decode(to, sizeof to, "%6", 2), -1);
     ck_assert_int_eq(key_decode(to, sizeof to, "%6x", 3), -1);
 }
-END_TEST
 
 static long query(const char *text, const char *name, char *to, size_t max)
 {
     return key_query(text, strlen(text), name, to, max);
 }
 
-START_TEST(queries_give_their_parameters)
+TEST(queries_give_their_parameters)
 {
     char to[16];
     const char *text = "list&start=/a%20b+c&limit=10&empty=";
@@ -168,9 +159,8 @@ START_TEST(queries_give_their_parameters)
     ck_assert_str_eq(to, "10");
     ck_assert_int_eq(query(text, "empty", to, sizeof to), 0);
 }
-END_TEST
 
-START_TEST(queries_without_the_parameter)
+TEST(queries_without_the_parameter)
 {
     char to[16];
     ck_assert_int_eq(query("", "list", to, sizeof to), -1);
@@ -179,9 +169,8 @@ START_TEST(queries_without_the_parameter)
     ck_assert_int_eq(query("&&=&", "list", to, sizeof to), -1);
     ck_assert_int_eq(query("lis", "list", to, sizeof to), -1);
 }
-END_TEST
 
-START_TEST(queries_that_are_broken_or_too_long)
+TEST(queries_that_are_broken_or_too_long)
 {
     char to[4];
     ck_assert_int_eq(query("start=%zz", "start", to, sizeof to), -2);
@@ -193,9 +182,8 @@ START_TEST(queries_that_are_broken_or_too_long)
     /* A bad escape in an earlier parameter does not matter. */
     ck_assert_int_eq(query("x=%zz&start=a", "start", to, sizeof to), 1);
 }
-END_TEST
 
-START_TEST(a_parameter_is_there_whatever_its_value)
+TEST(a_parameter_is_there_whatever_its_value)
 {
     static const char *const with[] = {"list", "list=", "a&list=1&b", "list=%zz", "=&list"};
     static const char *const without[] = {"", "lists", "mylist", "a=list", "&&=&", "lis", "List"};
@@ -204,25 +192,8 @@ START_TEST(a_parameter_is_there_whatever_its_value)
     for (size_t i = 0; i < sizeof without / sizeof *without; i++)
         ck_assert_msg(!key_query_has(without[i], strlen(without[i]), "list"), "%s", without[i]);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {paths_are_decoded_once,
-                                  nothing_is_normalized,
-                                  broken_paths_are_refused,
-                                  escapes_end_with_the_path,
-                                  lengths_have_limits,
-                                  raw_bytes_have_the_same_limits,
-                                  encoding_leaves_only_unreserved_bytes,
-                                  every_byte_survives_a_round_trip,
-                                  decoding_fits_or_fails,
-                                  queries_give_their_parameters,
-                                  queries_without_the_parameter,
-                                  queries_that_are_broken_or_too_long,
-                                  a_parameter_is_there_whatever_its_value,
-                                  NULL};
-    Suite *suite = suite_create("key");
-    suite_case(suite, "key", tests);
-    return suite_run(suite);
+    return run_tests();
 }

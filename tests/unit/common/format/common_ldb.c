@@ -69,7 +69,7 @@ static void check_value(struct ldb *db, const char *key, const char *expected)
     buf_free(&value);
 }
 
-START_TEST(values_come_back)
+TEST(values_come_back)
 {
     struct ldb *db = open_db();
     put(db, "/a", "1");
@@ -82,9 +82,8 @@ START_TEST(values_come_back)
     check_value(db, "/a", "1");
     ldb_close(db);
 }
-END_TEST
 
-START_TEST(value_is_appended)
+TEST(value_is_appended)
 {
     struct ldb *db = open_db();
     put(db, "/a", "value");
@@ -95,9 +94,8 @@ START_TEST(value_is_appended)
     buf_free(&out);
     ldb_close(db);
 }
-END_TEST
 
-START_TEST(any_bytes_are_keys_and_values)
+TEST(any_bytes_are_keys_and_values)
 {
     struct ldb *db = open_db();
     char bytes[256];
@@ -117,9 +115,8 @@ START_TEST(any_bytes_are_keys_and_values)
     buf_free(&out);
     ldb_close(db);
 }
-END_TEST
 
-START_TEST(batches_are_applied_in_order)
+TEST(batches_are_applied_in_order)
 {
     struct ldb *db = open_db();
     struct ldb_batch *batch = ldb_batch_new();
@@ -141,9 +138,8 @@ START_TEST(batches_are_applied_in_order)
     check_value(db, "c", "3");
     ldb_close(db);
 }
-END_TEST
 
-START_TEST(iteration_is_in_bytewise_order)
+TEST(iteration_is_in_bytewise_order)
 {
     struct ldb *db = open_db();
     static const char *const keys[] = {"/b", "/a", "/\xff", "/B", "/a/1", "!w/a"};
@@ -171,9 +167,8 @@ START_TEST(iteration_is_in_bytewise_order)
     ldb_iter_free(iter);
     ldb_close(db);
 }
-END_TEST
 
-START_TEST(what_is_written_meanwhile_is_not_seen)
+TEST(what_is_written_meanwhile_is_not_seen)
 {
     struct ldb *db = open_db();
     put(db, "/a", "old");
@@ -195,7 +190,6 @@ START_TEST(what_is_written_meanwhile_is_not_seen)
     check_value(db, "/a", "new");
     ldb_close(db);
 }
-END_TEST
 
 static void check_cannot_open(struct ldb_options options, enum status expected)
 {
@@ -209,22 +203,20 @@ static void check_cannot_open(struct ldb_options options, enum status expected)
     ck_assert_int_eq(ldb_open(&db, path, &options, NULL), expected);
 }
 
-START_TEST(missing_is_not_made_unasked)
+TEST(missing_is_not_made_unasked)
 {
     check_cannot_open((struct ldb_options){.create = false}, ST_NOT_FOUND);
 }
-END_TEST
 
-START_TEST(second_opening_is_refused)
+TEST(second_opening_is_refused)
 {
     struct ldb *db = open_db();
     check_cannot_open((struct ldb_options){.create = true}, ST_LOCKED);
     ldb_close(db);
     ldb_close(open_db());
 }
-END_TEST
 
-START_TEST(exclusive_refuses_one_that_is_there)
+TEST(exclusive_refuses_one_that_is_there)
 {
     ldb_close(open_db());
     struct ldb_options options = {.create = true, .exclusive = true};
@@ -234,7 +226,6 @@ START_TEST(exclusive_refuses_one_that_is_there)
     ck_assert_int_eq(ldb_open(&db, path, &options, NULL), ST_OK);
     ldb_close(db);
 }
-END_TEST
 
 /* Applies `change` to each file of the database whose name has this ending. */
 static void damage(const char *ending, void (*change)(int fd, off_t size))
@@ -285,17 +276,16 @@ static void make_many_keys(void)
 }
 
 /* A flipped bit in the log must be an error. Otherwise, it would silently hide synced keys. */
-START_TEST(damaged_log_is_an_error)
+TEST(damaged_log_is_an_error)
 {
     make_many_keys();
     damage(".log", flip_a_byte);
     check_cannot_open((struct ldb_options){.create = true}, ST_CORRUPT);
 }
-END_TEST
 
 /* A table is truncated while it is open. If it were mapped, its filter would read as zeros and
  * silently hide keys, and a read past the last page would raise SIGBUS. */
-START_TEST(what_an_open_table_loses_is_an_error)
+TEST(what_an_open_table_loses_is_an_error)
 {
     make_many_keys();
     struct ldb *db = open_db(); /* This turns the log into a table. */
@@ -317,7 +307,6 @@ START_TEST(what_an_open_table_loses_is_an_error)
 
     ldb_close(db);
 }
-END_TEST
 
 /* Counts the tables among the files in a directory or, with `links`, among its links' targets. */
 static int count_tables(const char *folder, bool links)
@@ -337,7 +326,7 @@ static int count_tables(const char *folder, bool links)
 }
 
 /* If a table did not stay open, each read would have to open it and read its index. */
-START_TEST(all_tables_stay_open)
+TEST(all_tables_stay_open)
 {
     enum { TABLES = 40, DESCRIPTORS = 120 };
     struct rlimit files;
@@ -363,18 +352,16 @@ START_TEST(all_tables_stay_open)
     ck_assert_int_eq(open_ones, count_tables(path, false));
     ldb_close(db);
 }
-END_TEST
 
-START_TEST(free_of_null_is_safe)
+TEST(free_of_null_is_safe)
 {
     ldb_close(NULL);
     ldb_batch_free(NULL);
     ldb_iter_free(NULL);
 }
-END_TEST
 
 /* Each opening makes a table of the log, and the fourth table starts a compaction. */
-START_TEST(the_compaction_thread_takes_no_signal)
+TEST(the_compaction_thread_takes_no_signal)
 {
     for (int i = 0; i < 8; i++) {
         struct ldb *db = open_db();
@@ -387,26 +374,8 @@ START_TEST(the_compaction_thread_takes_no_signal)
     ck_assert_int_eq(kill(getpid(), SIGUSR1), 0);
     ck_assert_int_eq(sigwaitinfo(&signals, NULL), SIGUSR1);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {values_come_back,
-                                  value_is_appended,
-                                  any_bytes_are_keys_and_values,
-                                  batches_are_applied_in_order,
-                                  iteration_is_in_bytewise_order,
-                                  what_is_written_meanwhile_is_not_seen,
-                                  missing_is_not_made_unasked,
-                                  second_opening_is_refused,
-                                  exclusive_refuses_one_that_is_there,
-                                  damaged_log_is_an_error,
-                                  what_an_open_table_loses_is_an_error,
-                                  all_tables_stay_open,
-                                  free_of_null_is_safe,
-                                  the_compaction_thread_takes_no_signal,
-                                  NULL};
-    Suite *suite = suite_create("ldb");
-    tcase_add_checked_fixture(suite_case(suite, "ldb", tests), make_dir, remove_dir);
-    return suite_run(suite);
+    return run_tests_with_fixture(make_dir, remove_dir);
 }

@@ -31,7 +31,7 @@ static uint64_t bytes_in_tables(struct ldb *db)
     return ldb_size(db, "/", "0");
 }
 
-START_TEST(the_log_is_synced_if_the_next_cannot_be_created)
+TEST(the_log_is_synced_if_the_next_cannot_be_created)
 {
     char path[] = "/tmp/larder-flush.XXXXXX", next_log[64];
     struct ldb *db;
@@ -64,12 +64,8 @@ START_TEST(the_log_is_synced_if_the_next_cannot_be_created)
     ldb_close(db);
     ck_assert_int_eq(ldb_destroy(path), ST_OK);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {the_log_is_synced_if_the_next_cannot_be_created, NULL};
-    Suite *suite = suite_create("common_ldb_flush");
-    (void)suite_case(suite, "flush", all);
-    return suite_run(suite);
+    return run_tests();
 }

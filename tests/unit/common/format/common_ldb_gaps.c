@@ -152,7 +152,7 @@ static void step_reader(struct model *model, struct model_reader *reader)
     }
 }
 
-START_TEST(no_order_of_steps_hides_an_entry)
+TEST(no_order_of_steps_hides_an_entry)
 {
     struct model model = {0};
     for (unsigned round = 0; round < 1000; round++) {
@@ -176,7 +176,6 @@ START_TEST(no_order_of_steps_hides_an_entry)
     buf_free(&model.key);
     buf_free(&model.other);
 }
-END_TEST
 
 /* --- Limits --- */
 
@@ -211,7 +210,7 @@ static bool is_skipped(struct ldb_gaps *gaps, unsigned number)
     return skipped;
 }
 
-START_TEST(the_oldest_gaps_are_forgotten)
+TEST(the_oldest_gaps_are_forgotten)
 {
     struct ldb_gaps *gaps = ldb_gaps_new();
     const uint64_t weight = 1;
@@ -225,9 +224,8 @@ START_TEST(the_oldest_gaps_are_forgotten)
     ck_assert(is_skipped(gaps, 9998));
     ldb_gaps_free(gaps);
 }
-END_TEST
 
-START_TEST(a_gap_that_is_filled_again_leaves_few_pieces)
+TEST(a_gap_that_is_filled_again_leaves_few_pieces)
 {
     enum { GAP_END = 9000, FILLED_END = 2000, WEIGHT = 100 };
     struct ldb_gaps *gaps = ldb_gaps_new();
@@ -251,7 +249,6 @@ START_TEST(a_gap_that_is_filled_again_leaves_few_pieces)
     ck_assert(is_skipped(gaps, FILLED_END));
     ldb_gaps_free(gaps);
 }
-END_TEST
 
 /* --- A real database, with a concurrent writer --- */
 
@@ -278,7 +275,7 @@ static void *move_entry(void *arg UNUSED)
     return NULL;
 }
 
-START_TEST(an_iterator_sees_one_state)
+TEST(an_iterator_sees_one_state)
 {
     char path[] = "/tmp/larder-gaps.XXXXXX";
     pthread_t writer;
@@ -310,14 +307,8 @@ START_TEST(an_iterator_sees_one_state)
     ck_assert_int_eq(ldb_destroy(path), ST_OK);
     (void)rmdir(path);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {no_order_of_steps_hides_an_entry, the_oldest_gaps_are_forgotten,
-                                a_gap_that_is_filled_again_leaves_few_pieces,
-                                an_iterator_sees_one_state, NULL};
-    Suite *suite = suite_create("common_ldb_gaps");
-    (void)suite_case(suite, "gaps", all);
-    return suite_run(suite);
+    return run_tests();
 }

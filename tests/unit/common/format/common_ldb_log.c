@@ -78,68 +78,51 @@ static void check_sound(void)
     ck_assert_int_eq(ldb_log_check(dir, NULL), ST_OK);
 }
 
-START_TEST(whole_log_is_sound)
+TEST(whole_log_is_sound)
 {
     check_sound();
 }
-END_TEST
 
 /* If a header has become zeros, LevelDB silently skips the rest of the block. */
-START_TEST(zeros_before_records_are_damage)
+TEST(zeros_before_records_are_damage)
 {
     overwrite(0, 0, 512);
     check_damaged();
 }
-END_TEST
 
-START_TEST(zeros_in_the_last_block_before_records_are_damage)
+TEST(zeros_in_the_last_block_before_records_are_damage)
 {
     overwrite(log_size() / BLOCK * BLOCK, 0, 512);
     check_damaged();
 }
-END_TEST
 
 /* The length of the first record in the last block points beyond the end of the file. */
-START_TEST(length_beyond_the_end_before_records_is_damage)
+TEST(length_beyond_the_end_before_records_is_damage)
 {
     overwrite(log_size() / BLOCK * BLOCK + 5, 0x7f, 1);
     check_damaged();
 }
-END_TEST
 
-START_TEST(cut_off_record_is_what_a_crash_leaves)
+TEST(cut_off_record_is_what_a_crash_leaves)
 {
     for (int cut = 1; cut < 200; cut++) {
         ck_assert_int_eq(truncate(log_path, log_size() - 1), 0);
         check_sound();
     }
 }
-END_TEST
 
-START_TEST(zeros_at_the_end_are_what_a_crash_leaves)
+TEST(zeros_at_the_end_are_what_a_crash_leaves)
 {
     ck_assert_int_eq(truncate(log_path, log_size() + 300), 0);
     check_sound();
 }
-END_TEST
 
-START_TEST(missing_directory_is_not_its_business)
+TEST(missing_directory_is_not_its_business)
 {
     ck_assert_int_eq(ldb_log_check("/nonexistent/larder", NULL), ST_OK);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {whole_log_is_sound,
-                                  zeros_before_records_are_damage,
-                                  zeros_in_the_last_block_before_records_are_damage,
-                                  length_beyond_the_end_before_records_is_damage,
-                                  cut_off_record_is_what_a_crash_leaves,
-                                  zeros_at_the_end_are_what_a_crash_leaves,
-                                  missing_directory_is_not_its_business,
-                                  NULL};
-    Suite *suite = suite_create("ldb_log");
-    tcase_add_checked_fixture(suite_case(suite, "ldb_log", tests), make_db, remove_db);
-    return suite_run(suite);
+    return run_tests_with_fixture(make_db, remove_db);
 }

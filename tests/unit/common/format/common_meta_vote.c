@@ -115,7 +115,7 @@ static void check_order(const struct example *row, const size_t order[REPLICAS])
     meta_votes_free(&votes);
 }
 
-START_TEST(the_result_is_the_same_in_every_order)
+TEST(the_result_is_the_same_in_every_order)
 {
     static const size_t orders[][REPLICAS] = {{0, 1, 2}, {0, 2, 1}, {1, 0, 2},
                                               {1, 2, 0}, {2, 0, 1}, {2, 1, 0}};
@@ -123,9 +123,8 @@ START_TEST(the_result_is_the_same_in_every_order)
         FOR_EACH (order, orders)
             check_order(example, *order);
 }
-END_TEST
 
-START_TEST(a_hold_keeps_the_other_headers)
+TEST(a_hold_keeps_the_other_headers)
 {
     struct buf text = BUF_INIT;
     buf_adds(&text, "Larder-Legal-Hold: OFF\n" LOCK TYPE);
@@ -134,13 +133,8 @@ START_TEST(a_hold_keeps_the_other_headers)
     ck_assert_str_eq(meta.headers, TYPE LOCK "Larder-Legal-Hold: ON\n");
     buf_free(&text);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_result_is_the_same_in_every_order,
-                                  a_hold_keeps_the_other_headers, NULL};
-    Suite *suite = suite_create("common_meta_vote");
-    suite_case(suite, "meta_vote", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -40,16 +40,15 @@ static void check_path(struct key key, uint64_t generation, enum naming naming,
     buf_free(&out);
 }
 
-START_TEST(minikeyvalue_vectors)
+TEST(minikeyvalue_vectors)
 {
     check_path(text_key("hello"), 0, NAMING_MKV, "/5d/41/aGVsbG8=");
     check_path(text_key("helloworld"), 0, NAMING_MKV, "/fc/5e/aGVsbG93b3JsZA==");
     check_path(text_key("hello"), 0, NAMING_LARDER, "/5d/41/aGVsbG8=");
     check_path(text_key("helloworld"), 0, NAMING_LARDER, "/fc/5e/aGVsbG93b3JsZA==");
 }
-END_TEST
 
-START_TEST(the_two_namings)
+TEST(the_two_namings)
 {
     check_path(text_key("/hello"), 0, NAMING_LARDER, "/3e/d1/L2hlbGxv");
     check_path(text_key("/a"), 0, NAMING_MKV, "/06/39/L2E=");
@@ -59,18 +58,16 @@ START_TEST(the_two_namings)
     check_path(text_key("/\xff\xff\xff"), 0, NAMING_LARDER, "/85/8f/L____w==");
     check_path(text_key("/\xff\xff\xff"), 0, NAMING_MKV, "/85/8f/L////w==");
 }
-END_TEST
 
-START_TEST(generations_are_a_suffix)
+TEST(generations_are_a_suffix)
 {
     check_path(text_key("/hello"), 7, NAMING_LARDER, "/3e/d1/L2hlbGxv.7");
     check_path(text_key("/hello"), 1732197000123, NAMING_LARDER, "/3e/d1/L2hlbGxv.1732197000123");
     check_path(text_key("/hello"), UINT64_MAX, NAMING_LARDER,
                "/3e/d1/L2hlbGxv.18446744073709551615");
 }
-END_TEST
 
-START_TEST(path_is_appended)
+TEST(path_is_appended)
 {
     struct key key = text_key("/hello");
     struct buf out = BUF_INIT;
@@ -79,7 +76,6 @@ START_TEST(path_is_appended)
     ck_assert_str_eq(buf_text(&out), "http://host:1/sv00/3e/d1/L2hlbGxv");
     buf_free(&out);
 }
-END_TEST
 
 /* Returns the part of a path that follows "/aa/bb/". */
 static char *name_of(struct key key, uint64_t generation)
@@ -109,7 +105,7 @@ static size_t check_components(const char *name)
     return n;
 }
 
-START_TEST(long_names_are_cut)
+TEST(long_names_are_cut)
 {
     /* 189 bytes of key are 252 characters, 190 are 256. */
     static const struct {
@@ -125,9 +121,8 @@ START_TEST(long_names_are_cut)
         free(name);
     }
 }
-END_TEST
 
-START_TEST(namings_agree_for_most_keys)
+TEST(namings_agree_for_most_keys)
 {
     struct key same = text_key("/hello");
     struct key slash = text_key("/k?k?k?");
@@ -138,7 +133,6 @@ START_TEST(namings_agree_for_most_keys)
     ck_assert(name_is_same_in_both(&fits));
     ck_assert(!name_is_same_in_both(&cut));
 }
-END_TEST
 
 static void check_round_trip(struct key key, uint64_t generation, enum naming naming)
 {
@@ -159,16 +153,15 @@ static void check_round_trip(struct key key, uint64_t generation, enum naming na
     buf_free(&path);
 }
 
-START_TEST(every_length_comes_back)
+TEST(every_length_comes_back)
 {
     for (size_t len = KEY_MIN; len <= KEY_MAX; len++) {
         check_round_trip(long_key('x', len), 0, NAMING_LARDER);
         check_round_trip(long_key('?', len), 1732197000123 + len, NAMING_LARDER);
     }
 }
-END_TEST
 
-START_TEST(every_byte_comes_back)
+TEST(every_byte_comes_back)
 {
     for (int c = 1; c < 256; c++) {
         char bytes[5] = {'/', (char)c, 'b', (char)c, (char)c};
@@ -178,15 +171,13 @@ START_TEST(every_byte_comes_back)
         }
     }
 }
-END_TEST
 
-START_TEST(nested_names_come_back)
+TEST(nested_names_come_back)
 {
     check_round_trip(text_key("/k?k?k?"), 0, NAMING_MKV);
     check_round_trip(text_key("/?/?/?/?/?/?/a"), 0, NAMING_MKV);
     check_round_trip(text_key("/\xff\xff\xff\xff"), 0, NAMING_MKV);
 }
-END_TEST
 
 /* Web servers merge '//' into '/'. The path on the disk must still yield the key. */
 static void check_merged(struct key key)
@@ -210,15 +201,14 @@ static void check_merged(struct key key)
     buf_free(&path);
 }
 
-START_TEST(merged_slashes_are_found_again)
+TEST(merged_slashes_are_found_again)
 {
     check_merged(text_key("/\xff\xff\xff"));
     check_merged(text_key("/a\xff\xff\x0f"));
     check_merged(text_key("/photos/\xff\xf0-of-2024"));
 }
-END_TEST
 
-START_TEST(stray_files_are_no_names)
+TEST(stray_files_are_no_names)
 {
     static const char *const bad[] = {
         "",
@@ -260,11 +250,10 @@ START_TEST(stray_files_are_no_names)
                       "took '%s' for a name", bad[i]);
     }
 }
-END_TEST
 
 /* A random name causes no crash or delay. If it is accepted, it is the path of the resulting
  * key. */
-START_TEST(random_names_do_no_harm)
+TEST(random_names_do_no_harm)
 {
     static const char letters[] = "abcABC019+/=_-.%";
     unsigned seed = 1;
@@ -281,10 +270,9 @@ START_TEST(random_names_do_no_harm)
             ck_assert_int_eq(key.bytes[0], '/');
     }
 }
-END_TEST
 
 /* If both namings give the same name, the result is NAMING_LARDER. */
-START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
+TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
 {
     const struct {
         const char *key;
@@ -308,25 +296,8 @@ START_TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
     late.bytes[398] = '?';
     ck_assert_int_eq(name_choose_naming(&late, 0), NAMING_LARDER);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {minikeyvalue_vectors,
-                                  the_two_namings,
-                                  generations_are_a_suffix,
-                                  path_is_appended,
-                                  long_names_are_cut,
-                                  namings_agree_for_most_keys,
-                                  every_length_comes_back,
-                                  every_byte_comes_back,
-                                  nested_names_come_back,
-                                  merged_slashes_are_found_again,
-                                  stray_files_are_no_names,
-                                  random_names_do_no_harm,
-                                  new_files_have_minikeyvalues_name_where_it_is_safe,
-                                  NULL};
-    Suite *suite = suite_create("name");
-    suite_case(suite, "name", tests);
-    return suite_run(suite);
+    return run_tests();
 }

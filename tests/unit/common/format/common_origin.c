@@ -4,7 +4,7 @@
 
 /* A page is foreign unless it comes from the browser's own machine, or from the host in the Host
  * header. NULL stands for a missing header. */
-START_TEST(pages_of_other_hosts_are_foreign)
+TEST(pages_of_other_hosts_are_foreign)
 {
     static const struct {
         const char *name, *origin, *host;
@@ -35,11 +35,10 @@ START_TEST(pages_of_other_hosts_are_foreign)
     FOR_EACH (row, rows)
         ck_row(origin_is_foreign(row->origin, row->host) == row->is_foreign);
 }
-END_TEST
 
 /* DNS rebinding needs a name in the Host header that a stranger could own in the public DNS, and a
  * page that comes from that same name. */
-START_TEST(only_public_names_can_be_rebound)
+TEST(only_public_names_can_be_rebound)
 {
     static const struct {
         const char *name, *host, *origin;
@@ -67,9 +66,8 @@ START_TEST(only_public_names_can_be_rebound)
     FOR_EACH (row, rows)
         ck_row(origin_may_be_rebound(row->origin, row->host) == row->may_be_rebound);
 }
-END_TEST
 
-START_TEST(a_known_host_covers_its_subdomains)
+TEST(a_known_host_covers_its_subdomains)
 {
     static const struct {
         const char *name, *host, *known;
@@ -88,14 +86,8 @@ START_TEST(a_known_host_covers_its_subdomains)
     FOR_EACH (row, rows)
         ck_row(origin_is_within(row->host, row->known) == row->is_within);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {pages_of_other_hosts_are_foreign,
-                                  only_public_names_can_be_rebound,
-                                  a_known_host_covers_its_subdomains, NULL};
-    Suite *suite = suite_create("common_origin");
-    suite_case(suite, "origin", tests);
-    return suite_run(suite);
+    return run_tests();
 }

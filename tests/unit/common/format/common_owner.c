@@ -49,7 +49,7 @@ static void check_same(const struct owner *a, const struct owner *b)
     ck_assert_str_eq(a->master, b->master);
 }
 
-START_TEST(an_owner_line_is_read_as_it_was_written)
+TEST(an_owner_line_is_read_as_it_was_written)
 {
     struct buf text = BUF_INIT;
     struct owner parsed;
@@ -76,10 +76,9 @@ START_TEST(an_owner_line_is_read_as_it_was_written)
 
     buf_free(&text);
 }
-END_TEST
 
 /* A truncated or partly overwritten line is either refused, or means exactly what its text says. */
-START_TEST(a_corrupt_line_is_refused_or_well_formed)
+TEST(a_corrupt_line_is_refused_or_well_formed)
 {
     struct buf text = BUF_INIT;
     struct buf rewritten = BUF_INIT;
@@ -114,9 +113,8 @@ START_TEST(a_corrupt_line_is_refused_or_well_formed)
     buf_free(&text);
     buf_free(&rewritten);
 }
-END_TEST
 
-START_TEST(malformed_lines_are_refused)
+TEST(malformed_lines_are_refused)
 {
     static const char *const texts[] = {
         "",
@@ -142,16 +140,14 @@ START_TEST(malformed_lines_are_refused)
         ck_assert_str_eq(owner.epoch.id, "");
     }
 }
-END_TEST
 
-START_TEST(a_line_may_have_the_largest_number_and_a_dash_for_a_released_disk)
+TEST(a_line_may_have_the_largest_number_and_a_dash_for_a_released_disk)
 {
     struct owner owner;
     ck_assert(owner_parse(&owner, STORE " " EPOCH " 18446744073709551615 v1:1/sv00 -\n"));
     ck_assert_uint_eq(owner.epoch.number, UINT64_MAX);
     ck_assert(owner_has_released(&owner));
 }
-END_TEST
 
 enum { LAST_SHARD = 8 };
 
@@ -171,7 +167,7 @@ static void add_random_list(struct buf *text, bool is_listed[1 + LAST_SHARD])
     }
 }
 
-START_TEST(a_shard_list_is_read_as_it_was_written)
+TEST(a_shard_list_is_read_as_it_was_written)
 {
     seed = 3;
     for (int i = 0; i < 2000; i++) {
@@ -196,10 +192,9 @@ START_TEST(a_shard_list_is_read_as_it_was_written)
             ck_assert_uint_eq(list.count, 0);
     }
 }
-END_TEST
 
 /* Shard 1 has the owner file "owner", and shard N has "owner.N". Any other name gives 0. */
-START_TEST(a_shard_has_one_file)
+TEST(a_shard_has_one_file)
 {
     static const char *const others[] = {"id",      "owner.new",       "owner.2.new",
                                          "owner.1", "owner.02",        "owner.",
@@ -209,18 +204,8 @@ START_TEST(a_shard_has_one_file)
     FOR_EACH (name, others)
         ck_assert_uint_eq(owner_shard_of_file(*name), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_owner_line_is_read_as_it_was_written,
-                                  a_corrupt_line_is_refused_or_well_formed,
-                                  malformed_lines_are_refused,
-                                  a_line_may_have_the_largest_number_and_a_dash_for_a_released_disk,
-                                  a_shard_list_is_read_as_it_was_written,
-                                  a_shard_has_one_file,
-                                  NULL};
-    Suite *suite = suite_create("common_owner");
-    suite_case(suite, "owner", tests);
-    return suite_run(suite);
+    return run_tests();
 }

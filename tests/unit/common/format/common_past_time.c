@@ -26,7 +26,7 @@ static const char *parse_past_time(const char *text)
     return why ? why : iso_time_text(ms, iso);
 }
 
-START_TEST(past_times_are_read_in_many_forms)
+TEST(past_times_are_read_in_many_forms)
 {
     static const struct {
         const char *typed, *utc;
@@ -52,9 +52,8 @@ START_TEST(past_times_are_read_in_many_forms)
     FOR_EACH (row, rows)
         ck_assert_str_eq(parse_past_time(row->typed), row->utc);
 }
-END_TEST
 
-START_TEST(other_text_is_refused_as_no_time)
+TEST(other_text_is_refused_as_no_time)
 {
     static const char *const invalid[] = {
         "",         "ago",   "2030", "20300131", "2030-02-30", "01/02/2030", "2030-01-3114:30",
@@ -62,17 +61,15 @@ START_TEST(other_text_is_refused_as_no_time)
     FOR_EACH (text, invalid)
         ck_assert_msg(strstr(parse_past_time(*text), "is not a time"), "%s", *text);
 }
-END_TEST
 
-START_TEST(a_past_time_must_be_between_1970_and_now)
+TEST(a_past_time_must_be_between_1970_and_now)
 {
     /* A time without a date is on the current day, and it is only 00:30. */
     ck_assert_str_eq(parse_past_time("14:30"), "is in the future");
     ck_assert_str_eq(parse_past_time("99999d"), "is before 1970");
 }
-END_TEST
 
-START_TEST(future_times_are_read_or_refused)
+TEST(future_times_are_read_or_refused)
 {
     static const struct row {
         const char *typed;
@@ -107,14 +104,8 @@ START_TEST(future_times_are_read_or_refused)
         ck_assert_msg(strstr(result, row->result), "'%s' gives '%s'", row->typed, result);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        past_times_are_read_in_many_forms, other_text_is_refused_as_no_time,
-        a_past_time_must_be_between_1970_and_now, future_times_are_read_or_refused, NULL};
-    Suite *suite = suite_create("common_past_time");
-    suite_case(suite, "past_time", tests);
-    return suite_run(suite);
+    return run_tests();
 }

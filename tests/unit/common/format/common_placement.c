@@ -26,14 +26,13 @@ static void check_first(const char *text, const char *volume)
     ck_assert_int_eq(strncmp(locations[0].name + len, "/sv", 3), 0);
 }
 
-START_TEST(minikeyvalue_vectors)
+TEST(minikeyvalue_vectors)
 {
     check_first("hello", "larry");
     check_first("helloworld", "curly");
     check_first("world", "moe");
     check_first("blah", "curly");
 }
-END_TEST
 
 static void check_order(const char *text, unsigned subvolumes, const char *const *expected)
 {
@@ -45,23 +44,21 @@ static void check_order(const char *text, unsigned subvolumes, const char *const
 }
 
 /* These values were computed without larder, with Python's hashlib. */
-START_TEST(order_and_subvolumes)
+TEST(order_and_subvolumes)
 {
     check_order("hello", 3, (const char *const[]){"larry/sv00", "curly/sv01", "moe/sv02"});
     check_order("helloworld", 3, (const char *const[]){"curly/sv01", "larry/sv02", "moe/sv00"});
     check_order("/hello", 3, (const char *const[]){"moe/sv02", "larry/sv01", "curly/sv01"});
     check_order("/hello", 1, (const char *const[]){"moe", "larry", "curly"});
 }
-END_TEST
 
-START_TEST(more_than_256_subvolumes)
+TEST(more_than_256_subvolumes)
 {
     check_order("world", 300, (const char *const[]){"moe/svD4", "curly/sv114", "larry/svFE"});
     check_order("blah", 300, (const char *const[]){"curly/sv3A", "larry/svB4", "moe/sv113"});
 }
-END_TEST
 
-START_TEST(order_of_the_list_does_not_matter)
+TEST(order_of_the_list_does_not_matter)
 {
     static const char *const turned[] = {"curly", "larry", "moe"};
 
@@ -80,9 +77,8 @@ START_TEST(order_of_the_list_does_not_matter)
         }
     }
 }
-END_TEST
 
-START_TEST(every_volume_is_ranked_once)
+TEST(every_volume_is_ranked_once)
 {
     char names[100][16];
     const char *volumes[100];
@@ -104,18 +100,16 @@ START_TEST(every_volume_is_ranked_once)
     for (size_t i = 0; i < 100; i++)
         ck_assert_int_eq(seen[i], 1);
 }
-END_TEST
 
-START_TEST(no_volumes_are_no_error)
+TEST(no_volumes_are_no_error)
 {
     struct key key = make_key("/a");
     struct location locations[1] = {{.volume = 7}};
     ck_assert_int_eq(placement_rank(&key, stooges, 0, 1, locations), ST_OK);
     ck_assert_uint_eq(locations[0].volume, 7);
 }
-END_TEST
 
-START_TEST(longest_volume_name_fits)
+TEST(longest_volume_name_fits)
 {
     char volume[VOLUME_NAME_MAX + 1];
     memset(volume, 'v', sizeof volume - 1);
@@ -127,9 +121,8 @@ START_TEST(longest_volume_name_fits)
     ck_assert_int_eq(strncmp(location.name, volume, VOLUME_NAME_MAX), 0);
     ck_assert_int_eq(strncmp(location.name + VOLUME_NAME_MAX, "/sv", 3), 0);
 }
-END_TEST
 
-START_TEST(names_are_normalized)
+TEST(names_are_normalized)
 {
     static const struct {
         const char *text;
@@ -154,9 +147,8 @@ START_TEST(names_are_normalized)
     ck_assert_int_eq(placement_volume_name("host:30011", 9, name), ST_OK);
     ck_assert_str_eq(name, "host:3001");
 }
-END_TEST
 
-START_TEST(bad_names_are_refused)
+TEST(bad_names_are_refused)
 {
     static const char *const bad[] = {
         "",
@@ -199,9 +191,8 @@ START_TEST(bad_names_are_refused)
                       "accepted '%s'", bad[i]);
     ck_assert_int_eq(placement_volume_name("h\0st:80", 7, name), ST_BAD_REQUEST);
 }
-END_TEST
 
-START_TEST(names_have_a_longest_length)
+TEST(names_have_a_longest_length)
 {
     char text[VOLUME_NAME_MAX + 2];
     char name[VOLUME_NAME_MAX + 1];
@@ -212,10 +203,9 @@ START_TEST(names_have_a_longest_length)
     ck_assert_uint_eq(strlen(name), VOLUME_NAME_MAX);
     ck_assert_int_eq(placement_volume_name(text, VOLUME_NAME_MAX + 1, name), ST_BAD_REQUEST);
 }
-END_TEST
 
 /* The best few volumes are the first of the full ranking, in whatever order they are offered. */
-START_TEST(the_best_few_begin_the_order)
+TEST(the_best_few_begin_the_order)
 {
     enum { VOLUMES = 9 };
     static const char *const names[VOLUMES] = {"a:1", "b:1", "c:1", "d:1",  "e:1",
@@ -244,17 +234,8 @@ START_TEST(the_best_few_begin_the_order)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {minikeyvalue_vectors,         order_and_subvolumes,
-                                  more_than_256_subvolumes,     order_of_the_list_does_not_matter,
-                                  every_volume_is_ranked_once,  no_volumes_are_no_error,
-                                  longest_volume_name_fits,     names_are_normalized,
-                                  bad_names_are_refused,        names_have_a_longest_length,
-                                  the_best_few_begin_the_order, NULL};
-    Suite *suite = suite_create("placement");
-    suite_case(suite, "placement", tests);
-    return suite_run(suite);
+    return run_tests();
 }

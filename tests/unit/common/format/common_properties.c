@@ -17,7 +17,7 @@ static void random_text(struct buf *out, unsigned *seed, size_t characters)
 }
 
 /* tags_add() and tags_add_header() return the reason for a refusal, or NULL. */
-START_TEST(random_tags_are_found_and_sorted)
+TEST(random_tags_are_found_and_sorted)
 {
     unsigned seed = 25;
     struct buf key = BUF_INIT;
@@ -62,9 +62,8 @@ START_TEST(random_tags_are_found_and_sorted)
     buf_free(&tags);
     buf_free(&lines);
 }
-END_TEST
 
-START_TEST(a_tag_header_is_sorted_and_encoded_again)
+TEST(a_tag_header_is_sorted_and_encoded_again)
 {
     SCOPED_BUF tags = BUF_INIT;
 
@@ -72,9 +71,8 @@ START_TEST(a_tag_header_is_sorted_and_encoded_again)
 
     ck_assert_str_eq(tags.data, "a=&b=x%20y%2B&c=1%3D2");
 }
-END_TEST
 
-START_TEST(a_malformed_tag_header_is_refused)
+TEST(a_malformed_tag_header_is_refused)
 {
     static const char *const bad[] = {
         "=v",      /* an empty key */
@@ -91,10 +89,9 @@ START_TEST(a_malformed_tag_header_is_refused)
         ck_assert_msg(tags_add_header(&tags, *header) != NULL, "accepted %s", *header);
     }
 }
-END_TEST
 
 /* A retention is "MODE UNTIL", where UNTIL is a time in milliseconds. */
-START_TEST(a_malformed_lock_is_refused)
+TEST(a_malformed_lock_is_refused)
 {
     static const char *const bad[] = {
         PROPERTY_RETENTION ": COMPLIANCE\n", PROPERTY_RETENTION ": FOREVER 5\n",
@@ -105,7 +102,6 @@ START_TEST(a_malformed_lock_is_refused)
     FOR_EACH (header, bad)
         ck_assert_msg(!object_lock_read(&lock, *header), "accepted %s", *header);
 }
-END_TEST
 
 /* Whether a request asks to bypass governance. */
 static const bool with_bypass = true;
@@ -123,16 +119,15 @@ static bool is_locked_at(const struct object_lock *lock, uint64_t now_ms, bool b
     return object_lock_refusal(lock, now_ms, bypass);
 }
 
-START_TEST(a_compliance_retention_cannot_be_bypassed_but_expires)
+TEST(a_compliance_retention_cannot_be_bypassed_but_expires)
 {
     struct object_lock lock = lock_of(PROPERTY_RETENTION ": COMPLIANCE 100\n");
 
     ck_assert(is_locked_at(&lock, 99, with_bypass));
     ck_assert(!is_locked_at(&lock, 100, without_bypass));
 }
-END_TEST
 
-START_TEST(a_compliance_retention_cannot_be_shortened_or_weakened)
+TEST(a_compliance_retention_cannot_be_shortened_or_weakened)
 {
     struct object_lock lock = lock_of(PROPERTY_RETENTION ": COMPLIANCE 100\n");
     const struct retention same = {RETENTION_COMPLIANCE, .until_ms = 100};
@@ -144,26 +139,23 @@ START_TEST(a_compliance_retention_cannot_be_shortened_or_weakened)
     ck_assert(!retention_may_change(&lock.retention, &shorter, now_ms, with_bypass));
     ck_assert(!retention_may_change(&lock.retention, &weaker, now_ms, with_bypass));
 }
-END_TEST
 
-START_TEST(a_governance_retention_can_be_bypassed)
+TEST(a_governance_retention_can_be_bypassed)
 {
     struct object_lock lock = lock_of(PROPERTY_RETENTION ": GOVERNANCE 100\n");
 
     ck_assert(is_locked_at(&lock, 99, without_bypass));
     ck_assert(!is_locked_at(&lock, 99, with_bypass));
 }
-END_TEST
 
-START_TEST(a_legal_hold_never_expires_and_cannot_be_bypassed)
+TEST(a_legal_hold_never_expires_and_cannot_be_bypassed)
 {
     struct object_lock lock = lock_of(PROPERTY_LEGAL_HOLD ": ON\n");
 
     ck_assert(is_locked_at(&lock, UINT64_MAX, with_bypass));
 }
-END_TEST
 
-START_TEST(incomplete_and_impossible_iso_times_are_refused)
+TEST(incomplete_and_impossible_iso_times_are_refused)
 {
     static const char *const bad[] = {"",
                                       "2030-01-01",
@@ -178,7 +170,6 @@ START_TEST(incomplete_and_impossible_iso_times_are_refused)
     FOR_EACH (text, bad)
         ck_assert_msg(!iso_time_parse(*text, &ms), "accepted %s", *text);
 }
-END_TEST
 
 static uint64_t ms_of(const char *iso_time)
 {
@@ -187,16 +178,15 @@ static uint64_t ms_of(const char *iso_time)
     return ms;
 }
 
-START_TEST(an_iso_time_may_have_a_fraction_and_a_zone_and_is_otherwise_in_utc)
+TEST(an_iso_time_may_have_a_fraction_and_a_zone_and_is_otherwise_in_utc)
 {
     ck_assert_uint_eq(ms_of("1970-01-01T01:30:01.2345+01:30"), 1234);
     ck_assert_uint_eq(ms_of("1970-01-01T00:00:00.5-0130"), 90 * 60 * 1000 + 500);
     ck_assert_uint_eq(ms_of("9999-12-31T23:59:59.999Z"), 253402300799999);
     ck_assert_uint_eq(ms_of("1970-01-01T00:00:02"), 2000);
 }
-END_TEST
 
-START_TEST(a_printed_iso_time_is_read_back)
+TEST(a_printed_iso_time_is_read_back)
 {
     unsigned seed = 25;
     for (size_t round = 0; round < 1000; round++) {
@@ -206,24 +196,8 @@ START_TEST(a_printed_iso_time_is_read_back)
         ck_assert_uint_eq(ms_of(iso_time_text(ms, text)), ms);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        random_tags_are_found_and_sorted,
-        a_tag_header_is_sorted_and_encoded_again,
-        a_malformed_tag_header_is_refused,
-        a_malformed_lock_is_refused,
-        a_compliance_retention_cannot_be_bypassed_but_expires,
-        a_compliance_retention_cannot_be_shortened_or_weakened,
-        a_governance_retention_can_be_bypassed,
-        a_legal_hold_never_expires_and_cannot_be_bypassed,
-        incomplete_and_impossible_iso_times_are_refused,
-        an_iso_time_may_have_a_fraction_and_a_zone_and_is_otherwise_in_utc,
-        a_printed_iso_time_is_read_back,
-        NULL};
-    Suite *suite = suite_create("common_properties");
-    suite_case(suite, "properties", tests);
-    return suite_run(suite);
+    return run_tests();
 }

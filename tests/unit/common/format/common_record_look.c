@@ -30,7 +30,7 @@ static void check_look(const char *value)
     record_free(&rec);
 }
 
-START_TEST(a_look_sees_what_a_record_has)
+TEST(a_look_sees_what_a_record_has)
 {
     char many[8192] = "";
     static const char *const texts[] = {
@@ -65,12 +65,8 @@ START_TEST(a_look_sees_what_a_record_has)
     memcpy(many + (size_t)4 * RECORD_REPLICAS_MAX, ",h:1", 5);
     check_look(many + 1); /* This has one location too many. */
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_look_sees_what_a_record_has, NULL};
-    Suite *suite = suite_create("record look");
-    (void)suite_case(suite, "record look", tests);
-    return suite_run(suite);
+    return run_tests();
 }

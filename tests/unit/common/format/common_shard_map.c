@@ -56,7 +56,7 @@ static void set_position(char position[SHARD_POSITION], const char *to)
     (void)snprintf(position, SHARD_POSITION, "%s", to);
 }
 
-START_TEST(a_new_shard_takes_an_even_share_from_each)
+TEST(a_new_shard_takes_an_even_share_from_each)
 {
     enum { KEYS = 12000, OLD_SHARDS = 3 };
     struct shard_map *map = map_while_shard_4_joins(1);
@@ -88,7 +88,6 @@ START_TEST(a_new_shard_takes_an_even_share_from_each)
     }
     free(map);
 }
-END_TEST
 
 /* Returns the shard at which a request arrives after three redirects, or NO_SHARD. */
 static unsigned follow_redirects(struct shard_map *const *map_by_name, unsigned first,
@@ -100,7 +99,7 @@ static unsigned follow_redirects(struct shard_map *const *map_by_name, unsigned 
     return shard;
 }
 
-START_TEST(redirects_end_at_the_one_owner)
+TEST(redirects_end_at_the_one_owner)
 {
     /* Shard 4 has handed over its keys before "/3", and those from there to "/6" are in flight.
      * Only shard 1 has taken that batch. */
@@ -136,11 +135,10 @@ START_TEST(redirects_end_at_the_one_owner)
     for (unsigned name = 1; name <= SHARDS; name++)
         free(map_by_name[name]);
 }
-END_TEST
 
 /* The recovery returns RECOVERED, or the shard from which it needs a newer report. Each step builds
  * on the reports and positions of the earlier ones. */
-START_TEST(a_shard_that_lost_its_index_recovers_its_positions_from_the_others)
+TEST(a_shard_that_lost_its_index_recovers_its_positions_from_the_others)
 {
     enum { RECOVERED = 0 };
     struct peer_status reports[SHARDS] = {{.number = MAP_VERSION, .sent = "/a", .taken = "/6"},
@@ -181,7 +179,6 @@ START_TEST(a_shard_that_lost_its_index_recovers_its_positions_from_the_others)
     free(source);
     free(destination);
 }
-END_TEST
 
 static struct shard_map *read_text(const struct buf *text)
 {
@@ -191,7 +188,7 @@ static struct shard_map *read_text(const struct buf *text)
     return map;
 }
 
-START_TEST(a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard)
+TEST(a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard)
 {
     for (unsigned round = 0; round < 2000; round++) {
         unsigned self = 1 + random_below(SHARDS);
@@ -226,9 +223,8 @@ START_TEST(a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard)
         free(map);
     }
 }
-END_TEST
 
-START_TEST(a_cluster_keeps_its_seven_newest_masters_and_a_single_master_replaces_them)
+TEST(a_cluster_keeps_its_seven_newest_masters_and_a_single_master_replaces_them)
 {
     static const char *const addresses[] = {"a:1", "b:1", "c:1", "d:1", "e:1",
                                             "f:1", "g:1", "h:1", "i:1"};
@@ -244,7 +240,6 @@ START_TEST(a_cluster_keeps_its_seven_newest_masters_and_a_single_master_replaces
     shard_add_master(&shard, "e:1", is_cluster);
     ck_assert_str_eq(shard.masters, "e:1");
 }
-END_TEST
 
 static struct key key_that_moves_from_shard_4_to_1(const struct shard_map *map)
 {
@@ -259,7 +254,7 @@ static struct key key_that_moves_from_shard_4_to_1(const struct shard_map *map)
 
 /* Shard 4 leaves, and the batch that the destination has taken ends within a history. The history
  * is the keys of an object's versions, which move after the object, newest first. */
-START_TEST(a_history_follows_its_object)
+TEST(a_history_follows_its_object)
 {
     struct shard_map *map = map_while_shard_4_leaves(1);
     char *taken = shard_map_find(map, 4)->taken;
@@ -289,19 +284,8 @@ START_TEST(a_history_follows_its_object)
     ck_assert(!shard_map_awaits_history(map, &key));
     free(map);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_new_shard_takes_an_even_share_from_each,
-        redirects_end_at_the_one_owner,
-        a_shard_that_lost_its_index_recovers_its_positions_from_the_others,
-        a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard,
-        a_cluster_keeps_its_seven_newest_masters_and_a_single_master_replaces_them,
-        a_history_follows_its_object,
-        NULL};
-    Suite *suite = suite_create("common_shard_map");
-    suite_case(suite, "shard map", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -2,7 +2,7 @@
 #include "common/format/objects/size_tag.h"
 #include "tests/unit/suite.h"
 
-START_TEST(a_lost_etag_does_not_leave_only_the_size)
+TEST(a_lost_etag_does_not_leave_only_the_size)
 {
     struct buf match = BUF_INIT;
     /* The buffer is empty because the allocation for its ETag has failed. */
@@ -14,12 +14,8 @@ START_TEST(a_lost_etag_does_not_leave_only_the_size)
     ck_assert(!buf_ok(&match));
     buf_free(&match);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_lost_etag_does_not_leave_only_the_size, NULL};
-    Suite *suite = suite_create("common_size_tag");
-    (void)suite_case(suite, "size_tag", tests);
-    return suite_run(suite);
+    return run_tests();
 }

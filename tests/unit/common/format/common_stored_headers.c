@@ -12,7 +12,7 @@
 #include "common/format/objects/meta.h"
 #include "tests/unit/rows.h"
 
-START_TEST(added_lines_are_read_back_in_order_without_the_empty_headers)
+TEST(added_lines_are_read_back_in_order_without_the_empty_headers)
 {
     struct buf lines = BUF_INIT;
     const char *name, *value;
@@ -32,9 +32,8 @@ START_TEST(added_lines_are_read_back_in_order_without_the_empty_headers)
     ck_assert(!stored_headers_next(&at, &name, &value));
     buf_free(&lines);
 }
-END_TEST
 
-START_TEST(the_size_limit_applies_to_all_lines_together)
+TEST(the_size_limit_applies_to_all_lines_together)
 {
     struct buf lines = BUF_INIT;
     char value[STORED_HTTP_MAX];
@@ -49,9 +48,8 @@ START_TEST(the_size_limit_applies_to_all_lines_together)
     ck_assert_uint_eq(lines.len, STORED_HTTP_MAX);
     buf_free(&lines);
 }
-END_TEST
 
-START_TEST(an_unknown_header_is_ignored_but_empty_user_metadata_is_stored)
+TEST(an_unknown_header_is_ignored_but_empty_user_metadata_is_stored)
 {
     SCOPED_BUF lines = BUF_INIT;
 
@@ -60,9 +58,8 @@ START_TEST(an_unknown_header_is_ignored_but_empty_user_metadata_is_stored)
 
     ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
 }
-END_TEST
 
-START_TEST(the_number_of_lines_is_limited)
+TEST(the_number_of_lines_is_limited)
 {
     SCOPED_BUF lines = BUF_INIT;
     ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
@@ -71,7 +68,6 @@ START_TEST(the_number_of_lines_is_limited)
 
     ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_METADATA_TOO_LARGE);
 }
-END_TEST
 
 /* Checks metadata with these headers and random numbers, whose magnitudes depend on `shift`. */
 static void check_metadata(const char *headers, const char *md5, const char *other_md5,
@@ -102,7 +98,7 @@ static void check_metadata(const char *headers, const char *md5, const char *oth
     ck_assert(!meta_decode(&decoded, text.data, generation, md5));
 }
 
-START_TEST(metadata_applies_to_only_one_version)
+TEST(metadata_applies_to_only_one_version)
 {
     static const char *const header_sets[] = {"", "Expires: 0\n"};
     const char *unknown_md5 = "";
@@ -115,17 +111,8 @@ START_TEST(metadata_applies_to_only_one_version)
         }
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {added_lines_are_read_back_in_order_without_the_empty_headers,
-                                  the_size_limit_applies_to_all_lines_together,
-                                  an_unknown_header_is_ignored_but_empty_user_metadata_is_stored,
-                                  the_number_of_lines_is_limited,
-                                  metadata_applies_to_only_one_version,
-                                  NULL};
-    Suite *suite = suite_create("common_stored_headers");
-    suite_case(suite, "kept_fields", tests);
-    return suite_run(suite);
+    return run_tests();
 }

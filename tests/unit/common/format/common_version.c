@@ -83,7 +83,7 @@ static struct key history_key_of(const struct key *object, struct version_id id)
     return history_key;
 }
 
-START_TEST(the_history_key_of_the_null_version_ends_in_zeros)
+TEST(the_history_key_of_the_null_version_ends_in_zeros)
 {
     struct key object;
     ck_assert_int_eq(key_from_bytes(&object, "/b/k", strlen("/b/k")), ST_OK);
@@ -92,9 +92,8 @@ START_TEST(the_history_key_of_the_null_version_ends_in_zeros)
 
     ck_assert_str_eq(version.bytes, "/admin/s3/h/b/k\00100000000000000000");
 }
-END_TEST
 
-START_TEST(a_delete_marker_has_a_fixed_history_key_and_file_name)
+TEST(a_delete_marker_has_a_fixed_history_key_and_file_name)
 {
     const uint64_t generation = 17; /* Its inverse ends in "ee". */
     struct key object;
@@ -107,9 +106,8 @@ START_TEST(a_delete_marker_has_a_fixed_history_key_and_file_name)
     ck_assert_str_eq(path + strlen("/aa/bb/"), "L2Ivaw==.17d"); /* This is "/b/k" in base64. */
     free(path);
 }
-END_TEST
 
-START_TEST(malformed_ids_are_refused)
+TEST(malformed_ids_are_refused)
 {
     const char *const texts[] = {
         "",   "v",   "0v",  "01v", "1",   "10",   "1s",  "1n",
@@ -118,7 +116,6 @@ START_TEST(malformed_ids_are_refused)
     FOR_EACH (text, texts)
         ck_assert_msg(!version_id_parse(&id, *text), "accepted '%s'", *text);
 }
-END_TEST
 
 enum { ROUNDS = 2000 };
 
@@ -144,7 +141,7 @@ static struct sample random_version(void)
     return version;
 }
 
-START_TEST(a_version_id_is_read_back_from_its_text_and_from_its_history_key)
+TEST(a_version_id_is_read_back_from_its_text_and_from_its_history_key)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct sample version = random_version();
@@ -163,9 +160,8 @@ START_TEST(a_version_id_is_read_back_from_its_text_and_from_its_history_key)
         ck_assert_str_eq(key.bytes, version.object.bytes);
     }
 }
-END_TEST
 
-START_TEST(a_version_is_named_after_its_object_but_its_tombstone_and_sidecar_are_not)
+TEST(a_version_is_named_after_its_object_but_its_tombstone_and_sidecar_are_not)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct sample version = random_version();
@@ -182,7 +178,6 @@ START_TEST(a_version_is_named_after_its_object_but_its_tombstone_and_sidecar_are
         check_name(&sidecar, version.generation, NAMING_LARDER, &sidecar);
     }
 }
-END_TEST
 
 static struct location first_location_of(const struct key *key)
 {
@@ -193,7 +188,7 @@ static struct location first_location_of(const struct key *key)
     return ranking[0];
 }
 
-START_TEST(a_version_is_placed_like_its_object)
+TEST(a_version_is_placed_like_its_object)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct sample version = random_version();
@@ -204,9 +199,8 @@ START_TEST(a_version_is_placed_like_its_object)
         ck_assert_str_eq(of_version.name, of_object.name);
     }
 }
-END_TEST
 
-START_TEST(newer_versions_sort_first)
+TEST(newer_versions_sort_first)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct key object = random_key();
@@ -223,20 +217,8 @@ START_TEST(newer_versions_sort_first)
         ck_assert(version_sorts_first == (version_generation > marker_generation));
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        the_history_key_of_the_null_version_ends_in_zeros,
-        a_delete_marker_has_a_fixed_history_key_and_file_name,
-        malformed_ids_are_refused,
-        a_version_id_is_read_back_from_its_text_and_from_its_history_key,
-        a_version_is_named_after_its_object_but_its_tombstone_and_sidecar_are_not,
-        a_version_is_placed_like_its_object,
-        newer_versions_sort_first,
-        NULL};
-    Suite *suite = suite_create("common_version");
-    (void)suite_case(suite, "version", tests);
-    return suite_run(suite);
+    return run_tests();
 }

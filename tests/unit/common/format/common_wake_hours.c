@@ -9,7 +9,7 @@
 enum { HOUR = 60 }; /* The times in this file are in minutes. */
 
 /* The start counts from midnight. A length of 0 minutes means that the option is off. */
-START_TEST(ordinary_spellings_are_accepted)
+TEST(ordinary_spellings_are_accepted)
 {
     static const struct {
         const char *text;
@@ -48,9 +48,8 @@ START_TEST(ordinary_spellings_are_accepted)
         ck_assert_msg(hours.minutes == row->expected.minutes, "'%s': wrong length", label);
     }
 }
-END_TEST
 
-START_TEST(a_refusal_names_its_cause)
+TEST(a_refusal_names_its_cause)
 {
     static const struct {
         const char *text, *part_of_message;
@@ -83,7 +82,6 @@ START_TEST(a_refusal_names_its_cause)
         ck_assert_msg(strstr(why, row->part_of_message), "'%s': %s", row->text, why);
     }
 }
-END_TEST
 
 /* These are values of TZ. India is 5:30 ahead of UTC, and the Pacific zone is 8 hours behind it.
  * Central Europe is 1 hour ahead in winter, and 2 hours in summer. */
@@ -110,56 +108,41 @@ static bool may_wake(const char *zone, const char *text, uint64_t unix_ms)
     return wake_hours_allow(wake_hours_to_utc(local, unix_ms), unix_ms);
 }
 
-START_TEST(a_range_includes_its_start_but_not_its_end)
+TEST(a_range_includes_its_start_but_not_its_end)
 {
     ck_assert(!may_wake(UTC, "2-6", utc_time(JULY, 1, 59)));
     ck_assert(may_wake(UTC, "2-6", utc_time(JULY, 2, 0)));
     ck_assert(may_wake(UTC, "2-6", utc_time(JULY, 5, 59)));
     ck_assert(!may_wake(UTC, "2-6", utc_time(JULY, 6, 0)));
 }
-END_TEST
 
-START_TEST(a_range_may_continue_after_midnight)
+TEST(a_range_may_continue_after_midnight)
 {
     ck_assert(may_wake(UTC, "22-4", utc_time(JULY, 23, 0)));
     ck_assert(may_wake(UTC, "22-4", utc_time(JULY, 3, 59)));
     ck_assert(!may_wake(UTC, "22-4", utc_time(JULY, 12, 0)));
 }
-END_TEST
 
-START_TEST(a_full_day_and_off_restrict_nothing)
+TEST(a_full_day_and_off_restrict_nothing)
 {
     ck_assert(may_wake(UTC, "0-24", utc_time(JULY, 23, 59)));
     ck_assert(may_wake(UTC, "off", utc_time(JULY, 12, 0)));
 }
-END_TEST
 
-START_TEST(the_hours_are_in_local_time)
+TEST(the_hours_are_in_local_time)
 {
     ck_assert(may_wake(INDIA, "2-6", utc_time(JULY, 20, 30)));  /* 02:00 local time */
     ck_assert(!may_wake(INDIA, "2-6", utc_time(JULY, 0, 30)));  /* 06:00 local time */
     ck_assert(may_wake(PACIFIC, "22-4", utc_time(JULY, 6, 0))); /* 22:00 local time */
 }
-END_TEST
 
-START_TEST(the_hours_follow_daylight_saving_time)
+TEST(the_hours_follow_daylight_saving_time)
 {
     ck_assert(!may_wake(CENTRAL_EUROPE, "2-6", utc_time(JANUARY, 0, 30))); /* 01:30 local time */
     ck_assert(may_wake(CENTRAL_EUROPE, "2-6", utc_time(JULY, 0, 30)));     /* 02:30 local time */
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {ordinary_spellings_are_accepted,
-                                  a_refusal_names_its_cause,
-                                  a_range_includes_its_start_but_not_its_end,
-                                  a_range_may_continue_after_midnight,
-                                  a_full_day_and_off_restrict_nothing,
-                                  the_hours_are_in_local_time,
-                                  the_hours_follow_daylight_saving_time,
-                                  NULL};
-    Suite *suite = suite_create("common_wake_hours");
-    suite_case(suite, "wake_hours", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -43,7 +43,7 @@ static void assert_parses_as(const char *text, const struct watch_id *expected)
     }
 }
 
-START_TEST(valid_ids_are_read)
+TEST(valid_ids_are_read)
 {
     const struct watch_id two_shards = {
         .last = 3, .count = 2, .positions = {{.shard = 1, .seen = 120}, {.shard = 3, .seen = 55}}};
@@ -53,9 +53,8 @@ START_TEST(valid_ids_are_read)
         .last = 4, .count = 1, .positions = {{.shard = 1, .seen = 120}}};
     assert_parses_as("1.120-4.left", &last_has_left);
 }
-END_TEST
 
-START_TEST(a_random_id_survives_a_round_trip)
+TEST(a_random_id_survives_a_round_trip)
 {
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
@@ -66,9 +65,8 @@ START_TEST(a_random_id_survives_a_round_trip)
         assert_parses_as(text.data, &id);
     }
 }
-END_TEST
 
-START_TEST(the_text_fits_into_its_buffer)
+TEST(the_text_fits_into_its_buffer)
 {
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
@@ -79,9 +77,8 @@ START_TEST(the_text_fits_into_its_buffer)
         ck_assert_uint_lt(text.len, WATCH_ID_TEXT);
     }
 }
-END_TEST
 
-START_TEST(another_position_is_accepted_unless_the_id_is_full_or_ends_in_left)
+TEST(another_position_is_accepted_unless_the_id_is_full_or_ends_in_left)
 {
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
@@ -99,9 +96,8 @@ START_TEST(another_position_is_accepted_unless_the_id_is_full_or_ends_in_left)
             ck_assert(watch_id_parse(&parsed, text.data));
     }
 }
-END_TEST
 
-START_TEST(a_space_anywhere_is_refused)
+TEST(a_space_anywhere_is_refused)
 {
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
@@ -114,9 +110,8 @@ START_TEST(a_space_anywhere_is_refused)
         ck_assert(!watch_id_parse(&parsed, text.data));
     }
 }
-END_TEST
 
-START_TEST(malformed_ids_are_refused)
+TEST(malformed_ids_are_refused)
 {
     static const char *const texts[] = {
         "",
@@ -133,19 +128,8 @@ START_TEST(malformed_ids_are_refused)
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         ck_assert_msg(!watch_id_parse(&id, texts[i]), "%s", texts[i]);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        valid_ids_are_read,
-        a_random_id_survives_a_round_trip,
-        the_text_fits_into_its_buffer,
-        another_position_is_accepted_unless_the_id_is_full_or_ends_in_left,
-        a_space_anywhere_is_refused,
-        malformed_ids_are_refused,
-        NULL};
-    Suite *suite = suite_create("common_watch_id");
-    suite_case(suite, "watch_id", tests);
-    return suite_run(suite);
+    return run_tests();
 }

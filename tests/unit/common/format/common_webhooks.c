@@ -29,7 +29,7 @@ static void assert_means_the_same_as_plain_file(const char *text, size_t len)
     ck_assert_str_eq(targets.list[0].token, "s3#cr3t");
 }
 
-START_TEST(ordinary_spellings_give_the_same_target)
+TEST(ordinary_spellings_give_the_same_target)
 {
     static const char *const texts[] = {
         plain_file,
@@ -42,9 +42,8 @@ START_TEST(ordinary_spellings_give_the_same_target)
     FOR_EACH (text, texts)
         assert_means_the_same_as_plain_file(*text, strlen(*text));
 }
-END_TEST
 
-START_TEST(a_file_in_utf16_is_accepted)
+TEST(a_file_in_utf16_is_accepted)
 {
     SCOPED_BUF utf16 = BUF_INIT;
     buf_adds(&utf16, "\xff\xfe"); /* The byte order mark for little-endian. */
@@ -55,7 +54,6 @@ START_TEST(a_file_in_utf16_is_accepted)
 
     assert_means_the_same_as_plain_file(utf16.data, utf16.len);
 }
-END_TEST
 
 /* The tests write "hush" wherever a file may have a secret, so no message may quote that word. */
 static void assert_refused(const char *text, const char *part_of_message)
@@ -67,7 +65,7 @@ static void assert_refused(const char *text, const char *part_of_message)
     ck_assert_msg(!strstr(why.data, "hush"), "a secret is quoted: %s", why.data);
 }
 
-START_TEST(a_refusal_names_its_cause_and_quotes_no_secret)
+TEST(a_refusal_names_its_cause_and_quotes_no_secret)
 {
     assert_refused("\r\nhush", "line 2: the URL is missing");
     assert_refused("https://hush.example/ hush", "line 1: a name must have");
@@ -79,9 +77,8 @@ START_TEST(a_refusal_names_its_cause_and_quotes_no_secret)
     assert_refused("a http://h/ hush\xc3\xa9", "printable ASCII");
     assert_refused("a http://h/\nA http://hush/", "line 2: another target has the same name");
 }
-END_TEST
 
-START_TEST(one_target_too_many_is_refused)
+TEST(one_target_too_many_is_refused)
 {
     SCOPED_BUF file = BUF_INIT;
     for (int i = 0; i < WEBHOOK_TARGETS_MAX + 1; i++)
@@ -89,7 +86,6 @@ START_TEST(one_target_too_many_is_refused)
 
     assert_refused(file.data, "line 17: a store can have at most 16");
 }
-END_TEST
 
 /* Appends 1 to 8 pieces, most of which need escaping in a URL or in JSON. */
 static void add_random_text(struct buf *out, unsigned *seed)
@@ -100,7 +96,7 @@ static void add_random_text(struct buf *out, unsigned *seed)
         buf_adds(out, pieces[(size_t)rand_r(seed) % (sizeof pieces / sizeof *pieces)]);
 }
 
-START_TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
+TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
 {
     unsigned seed = 1;
     for (unsigned round = 0; round < 2000; round++) {
@@ -150,15 +146,8 @@ START_TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
         ck_assert_str_eq(decoded, key.data + strlen("/photos/"));
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        ordinary_spellings_give_the_same_target,           a_file_in_utf16_is_accepted,
-        a_refusal_names_its_cause_and_quotes_no_secret,    one_target_too_many_is_refused,
-        any_key_and_rule_name_reach_the_webhook_unchanged, NULL};
-    Suite *suite = suite_create("common_webhooks");
-    suite_case(suite, "formats", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -18,7 +18,7 @@ static struct xml *parse(const char *text)
 
 static const char document[] = "<s:A> <ID>x</ID> <R xsi:type='T'><B/></R> <R> </R> </s:A>";
 
-START_TEST(the_tree_has_the_names_texts_and_types_of_the_document)
+TEST(the_tree_has_the_names_texts_and_types_of_the_document)
 {
     struct xml *root = parse(document);
 
@@ -28,12 +28,11 @@ START_TEST(the_tree_has_the_names_texts_and_types_of_the_document)
     ck_assert_uint_eq(xml_count(root, "R"), 2);
     xml_free(root);
 }
-END_TEST
 
 /* A shape lists the allowed children. A name must occur once, unless it ends with '?', '*' or '+',
  * which work as in a regular expression. A '/' after the name means that the child has elements
  * instead of text. */
-START_TEST(children_are_matched_against_a_shape)
+TEST(children_are_matched_against_a_shape)
 {
     struct xml *root = parse(document);
 
@@ -49,28 +48,24 @@ START_TEST(children_are_matched_against_a_shape)
     ck_assert(!xml_has_shape(root, "I R/+"));     /* I does not match ID. */
     xml_free(root);
 }
-END_TEST
 
-START_TEST(a_malformed_document_is_refused)
+TEST(a_malformed_document_is_refused)
 {
     ck_assert_ptr_null(parse(""));
     ck_assert_ptr_null(parse("<a><b></a>"));
 }
-END_TEST
 
-START_TEST(a_document_that_declares_an_entity_is_refused)
+TEST(a_document_that_declares_an_entity_is_refused)
 {
     ck_assert_ptr_null(parse("<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>"));
 }
-END_TEST
 
-START_TEST(a_document_with_nine_levels_is_refused)
+TEST(a_document_with_nine_levels_is_refused)
 {
     ck_assert_ptr_null(parse("<a><a><a><a><a><a><a><a><a/></a></a></a></a></a></a></a></a>"));
 }
-END_TEST
 
-START_TEST(a_document_with_one_element_too_many_is_refused)
+TEST(a_document_with_one_element_too_many_is_refused)
 {
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, "<a>"); /* The root counts too. */
@@ -80,7 +75,6 @@ START_TEST(a_document_with_one_element_too_many_is_refused)
 
     ck_assert_ptr_null(parse(text.data));
 }
-END_TEST
 
 /* Appends nested <n> elements with 1 to 9 leaves, whose texts are awkward to write as XML. */
 static void add_random_tree(struct buf *out, unsigned *seed)
@@ -110,7 +104,7 @@ static void add_random_tree(struct buf *out, unsigned *seed)
         buf_adds(out, "</n>");
 }
 
-START_TEST(random_trees_survive_a_round_trip)
+TEST(random_trees_survive_a_round_trip)
 {
     unsigned seed = 1;
     for (int round = 0; round < 500; round++) {
@@ -126,19 +120,8 @@ START_TEST(random_trees_survive_a_round_trip)
         xml_free(root);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_tree_has_the_names_texts_and_types_of_the_document,
-                                  children_are_matched_against_a_shape,
-                                  a_malformed_document_is_refused,
-                                  a_document_that_declares_an_entity_is_refused,
-                                  a_document_with_nine_levels_is_refused,
-                                  a_document_with_one_element_too_many_is_refused,
-                                  random_trees_survive_a_round_trip,
-                                  NULL};
-    Suite *suite = suite_create("common_xml");
-    suite_case(suite, "xml", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -82,7 +82,7 @@ static bool feed(struct zip_stream *zip, const struct buf *bytes, size_t piece_m
     return true;
 }
 
-START_TEST(any_pieces_give_the_same_entries)
+TEST(any_pieces_give_the_same_entries)
 {
     unsigned seed = 1;
     for (size_t piece_max = 1; piece_max <= 50; piece_max++) {
@@ -99,9 +99,8 @@ START_TEST(any_pieces_give_the_same_entries)
         archive_free(&archive);
     }
 }
-END_TEST
 
-START_TEST(a_name_that_is_too_long_is_refused)
+TEST(a_name_that_is_too_long_is_refused)
 {
     unsigned seed = 1;
     for (size_t piece_max = 1; piece_max <= 50; piece_max += 10) {
@@ -117,13 +116,8 @@ START_TEST(a_name_that_is_too_long_is_refused)
         archive_free(&archive);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {any_pieces_give_the_same_entries,
-                                  a_name_that_is_too_long_is_refused, NULL};
-    Suite *suite = suite_create("common_zip_stream");
-    suite_case(suite, "reader", tests);
-    return suite_run(suite);
+    return run_tests();
 }

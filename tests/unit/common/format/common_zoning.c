@@ -13,7 +13,7 @@
 #include "tests/unit/rows.h"
 
 /* A size counts in TiB. */
-START_TEST(weights_are_numbers_or_sizes)
+TEST(weights_are_numbers_or_sizes)
 {
     static const struct {
         const char *typed, *weight;
@@ -33,9 +33,8 @@ START_TEST(weights_are_numbers_or_sizes)
         ck_assert_str_eq(zoning_weight_text(&zoning, text), row->weight);
     }
 }
-END_TEST
 
-START_TEST(a_bad_weight_is_refused_with_its_cause_and_changes_nothing)
+TEST(a_bad_weight_is_refused_with_its_cause_and_changes_nothing)
 {
     static const struct {
         const char *typed, *part_of_message;
@@ -59,26 +58,23 @@ START_TEST(a_bad_weight_is_refused_with_its_cause_and_changes_nothing)
         ck_assert_uint_eq(zoning.weight, 7);
     }
 }
-END_TEST
 
-START_TEST(a_zone_is_trimmed_and_converted_to_lower_case)
+TEST(a_zone_is_trimmed_and_converted_to_lower_case)
 {
     struct zoning zoning = {.weight = 0};
     ck_assert_ptr_null(zoning_parse_zone(&zoning, " Host-10.0.0.2\r"));
     ck_assert_str_eq(zoning.zone, "host-10.0.0.2");
 }
-END_TEST
 
-START_TEST(a_zone_with_a_space_or_a_quote_is_refused_and_changes_nothing)
+TEST(a_zone_with_a_space_or_a_quote_is_refused_and_changes_nothing)
 {
     struct zoning zoning = {.zone = "host-10.0.0.2"};
     ck_assert_ptr_nonnull(zoning_parse_zone(&zoning, "rack 1"));
     ck_assert_ptr_nonnull(zoning_parse_zone(&zoning, "a\"b"));
     ck_assert_str_eq(zoning.zone, "host-10.0.0.2");
 }
-END_TEST
 
-START_TEST(the_length_of_a_zone_is_limited)
+TEST(the_length_of_a_zone_is_limited)
 {
     struct zoning zoning = {.weight = 0};
     char name[ZONE_MAX + 2] = "";
@@ -89,7 +85,6 @@ START_TEST(the_length_of_a_zone_is_limited)
     memset(name, 'x', ZONE_MAX + 1);
     ck_assert_ptr_nonnull(zoning_parse_zone(&zoning, name));
 }
-END_TEST
 
 /* A weight is stored in millionths. The factor brings it close to the largest weight, 10^12, and
  * the shift varies its number of digits. */
@@ -100,7 +95,7 @@ static struct zoning random_zoning(unsigned round, unsigned *seed)
     return (struct zoning){.zone = "a", .weight = 1 + (large >> shift)};
 }
 
-START_TEST(random_weights_survive_a_round_trip_as_text)
+TEST(random_weights_survive_a_round_trip_as_text)
 {
     unsigned seed = 1;
     for (unsigned round = 0; round < 5000; round++) {
@@ -113,9 +108,8 @@ START_TEST(random_weights_survive_a_round_trip_as_text)
         ck_assert_uint_eq(parsed.weight, original.weight);
     }
 }
-END_TEST
 
-START_TEST(random_weights_survive_a_round_trip_as_json)
+TEST(random_weights_survive_a_round_trip_as_json)
 {
     unsigned seed = 1;
     for (unsigned round = 0; round < 5000; round++) {
@@ -131,19 +125,8 @@ START_TEST(random_weights_survive_a_round_trip_as_json)
         ck_assert(zoning_equal(&parsed, &original));
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {weights_are_numbers_or_sizes,
-                                  a_bad_weight_is_refused_with_its_cause_and_changes_nothing,
-                                  a_zone_is_trimmed_and_converted_to_lower_case,
-                                  a_zone_with_a_space_or_a_quote_is_refused_and_changes_nothing,
-                                  the_length_of_a_zone_is_limited,
-                                  random_weights_survive_a_round_trip_as_text,
-                                  random_weights_survive_a_round_trip_as_json,
-                                  NULL};
-    Suite *suite = suite_create("common_zoning");
-    suite_case(suite, "zoning", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -38,15 +38,14 @@ static struct response request_range(const char *header, uint64_t object_size)
     return response;
 }
 
-START_TEST(a_date_is_written_in_the_standard_format)
+TEST(a_date_is_written_in_the_standard_format)
 {
     char text[DATE_SIZE];
     date_format(modified, text);
     ck_assert_str_eq(text, at_that_time);
 }
-END_TEST
 
-START_TEST(all_three_date_formats_of_http_are_parsed)
+TEST(all_three_date_formats_of_http_are_parsed)
 {
     static const char *const texts[] = {at_that_time, "Wednesday, 21-Oct-15 07:28:00 GMT",
                                         "Wed Oct 21 07:28:00 2015"};
@@ -57,9 +56,8 @@ START_TEST(all_three_date_formats_of_http_are_parsed)
         ck_assert_int_eq(when, modified);
     }
 }
-END_TEST
 
-START_TEST(a_malformed_date_is_refused)
+TEST(a_malformed_date_is_refused)
 {
     static const char *const texts[] = {"", "yesterday", "Wed, 21 Oct 2015 07:28:00",
                                         "Wed, 21 Oct 2015 07:28:00 GMT x", "1445412480"};
@@ -69,9 +67,8 @@ START_TEST(a_malformed_date_is_refused)
         ck_assert_msg(!date_parse(*text, &when), "%s", *text);
     }
 }
-END_TEST
 
-START_TEST(a_time_that_is_out_of_range_is_still_written_as_a_valid_date)
+TEST(a_time_that_is_out_of_range_is_still_written_as_a_valid_date)
 {
     char text[DATE_SIZE];
     date_format((time_t)INT64_MAX, text);
@@ -79,16 +76,14 @@ START_TEST(a_time_that_is_out_of_range_is_still_written_as_a_valid_date)
     time_t when;
     ck_assert(date_parse(text, &when));
 }
-END_TEST
 
-START_TEST(no_condition_gives_200)
+TEST(no_condition_gives_200)
 {
     ck_assert_int_eq(status_for((struct conditions){0}), 200);
 }
-END_TEST
 
 /* The comparison is weak, which means that it ignores the prefix W/. */
-START_TEST(if_none_match_gives_304_if_it_lists_the_etag)
+TEST(if_none_match_gives_304_if_it_lists_the_etag)
 {
     static const char *const headers[] = {
         "\"abc\"",         "W/\"abc\"", "*",     " * ", "\"x\", \"abc\"", "\"x\",W/\"abc\" , \"y\"",
@@ -99,9 +94,8 @@ START_TEST(if_none_match_gives_304_if_it_lists_the_etag)
         ck_assert_msg(status == 304, "%s", *header);
     }
 }
-END_TEST
 
-START_TEST(if_none_match_gives_200_for_other_and_malformed_etags)
+TEST(if_none_match_gives_200_for_other_and_malformed_etags)
 {
     static const char *const headers[] = {"\"abcd\"", "\"ab\"", "ab",    "abcd",    "",
                                           ",",        "\"abc",  "W/abc", "\"x\" , "};
@@ -111,9 +105,8 @@ START_TEST(if_none_match_gives_200_for_other_and_malformed_etags)
         ck_assert_msg(status == 200, "%s", *header);
     }
 }
-END_TEST
 
-START_TEST(if_match_compares_strongly)
+TEST(if_match_compares_strongly)
 {
     ck_assert_int_eq(status_for((struct conditions){.if_match = etag}), 200);
     ck_assert_int_eq(status_for((struct conditions){.if_match = "*"}), 200);
@@ -124,9 +117,8 @@ START_TEST(if_match_compares_strongly)
     /* A weak tag never matches strongly. */
     ck_assert_int_eq(status_for((struct conditions){.if_match = "W/\"abc\""}), 412);
 }
-END_TEST
 
-START_TEST(times_are_compared_and_invalid_ones_ignored)
+TEST(times_are_compared_and_invalid_ones_ignored)
 {
     ck_assert_int_eq(status_for((struct conditions){.if_modified_since = at_that_time}), 304);
     ck_assert_int_eq(status_for((struct conditions){.if_modified_since = after}), 304);
@@ -136,10 +128,9 @@ START_TEST(times_are_compared_and_invalid_ones_ignored)
     ck_assert_int_eq(status_for((struct conditions){.if_unmodified_since = at_that_time}), 200);
     ck_assert_int_eq(status_for((struct conditions){.if_unmodified_since = "x"}), 200);
 }
-END_TEST
 
 /* RFC 9110, 13.2.2, gives the order of the conditions for this test and the next. */
-START_TEST(a_condition_on_the_etag_replaces_the_same_condition_on_the_time)
+TEST(a_condition_on_the_etag_replaces_the_same_condition_on_the_time)
 {
     const struct conditions only_the_time_fails = {.if_match = etag, .if_unmodified_since = before};
     ck_assert_int_eq(status_for(only_the_time_fails), 200);
@@ -148,9 +139,8 @@ START_TEST(a_condition_on_the_etag_replaces_the_same_condition_on_the_time)
                                                          .if_modified_since = after};
     ck_assert_int_eq(status_for(only_the_etag_has_changed), 200);
 }
-END_TEST
 
-START_TEST(if_none_match_applies_only_after_the_preconditions_have_passed)
+TEST(if_none_match_applies_only_after_the_preconditions_have_passed)
 {
     const struct conditions failing = {.if_match = "\"x\"", .if_none_match = etag};
     ck_assert_int_eq(status_for(failing), 412);
@@ -158,14 +148,13 @@ START_TEST(if_none_match_applies_only_after_the_preconditions_have_passed)
     const struct conditions passing = {.if_unmodified_since = after, .if_none_match = etag};
     ck_assert_int_eq(status_for(passing), 304);
 }
-END_TEST
 
 static bool range_applies(const char *if_range)
 {
     return status_for((struct conditions){.if_range = if_range, .range = "bytes=0-9"}) == 206;
 }
 
-START_TEST(if_range_needs_the_exact_tag_or_time)
+TEST(if_range_needs_the_exact_tag_or_time)
 {
     ck_assert(range_applies(NULL));
     ck_assert(range_applies(etag));
@@ -178,9 +167,8 @@ START_TEST(if_range_needs_the_exact_tag_or_time)
     ck_assert(!range_applies("x"));
     ck_assert(!range_applies(""));
 }
-END_TEST
 
-START_TEST(one_range_gives_206)
+TEST(one_range_gives_206)
 {
     static const struct {
         const char *header;
@@ -210,10 +198,9 @@ START_TEST(one_range_gives_206)
         ck_assert_uint_eq(response.length, row->length);
     }
 }
-END_TEST
 
 /* A malformed Range header is ignored, and so is one with several ranges. */
-START_TEST(an_ignored_range_gives_200)
+TEST(an_ignored_range_gives_200)
 {
     static const char *const headers[] = {
         NULL,         "",           "bytes",       "bytes=",        "bytes=,",        "lines=1-2",
@@ -224,9 +211,8 @@ START_TEST(an_ignored_range_gives_200)
     FOR_EACH (header, headers)
         ck_assert_msg(request_range(*header, OBJECT_SIZE).status == 200, "%s", *header);
 }
-END_TEST
 
-START_TEST(an_unsatisfiable_range_gives_416)
+TEST(an_unsatisfiable_range_gives_416)
 {
     static const char *const headers[] = {"bytes=100-", "bytes=100-200", "bytes=-0",
                                           "bytes=200-,300-", "bytes=99999999999999999999-"};
@@ -234,18 +220,16 @@ START_TEST(an_unsatisfiable_range_gives_416)
     FOR_EACH (header, headers)
         ck_assert_msg(request_range(*header, OBJECT_SIZE).status == 416, "%s", *header);
 }
-END_TEST
 
-START_TEST(an_empty_object_satisfies_only_a_request_for_its_last_bytes)
+TEST(an_empty_object_satisfies_only_a_request_for_its_last_bytes)
 {
     const uint64_t object_size = 0;
     ck_assert_int_eq(request_range("bytes=0-", object_size).status, 416);
     ck_assert_int_eq(request_range("bytes=-0", object_size).status, 416);
     ck_assert_int_eq(request_range("bytes=-5", object_size).status, 200);
 }
-END_TEST
 
-START_TEST(huge_ranges_do_not_overflow)
+TEST(huge_ranges_do_not_overflow)
 {
     const uint64_t object_size = UINT64_MAX;
 
@@ -257,29 +241,8 @@ START_TEST(huge_ranges_do_not_overflow)
     ck_assert_int_eq(all.status, 206);
     ck_assert_uint_eq(all.length, object_size);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_date_is_written_in_the_standard_format,
-                                  all_three_date_formats_of_http_are_parsed,
-                                  a_malformed_date_is_refused,
-                                  a_time_that_is_out_of_range_is_still_written_as_a_valid_date,
-                                  no_condition_gives_200,
-                                  if_none_match_gives_304_if_it_lists_the_etag,
-                                  if_none_match_gives_200_for_other_and_malformed_etags,
-                                  if_match_compares_strongly,
-                                  times_are_compared_and_invalid_ones_ignored,
-                                  a_condition_on_the_etag_replaces_the_same_condition_on_the_time,
-                                  if_none_match_applies_only_after_the_preconditions_have_passed,
-                                  if_range_needs_the_exact_tag_or_time,
-                                  one_range_gives_206,
-                                  an_ignored_range_gives_200,
-                                  an_unsatisfiable_range_gives_416,
-                                  an_empty_object_satisfies_only_a_request_for_its_last_bytes,
-                                  huge_ranges_do_not_overflow,
-                                  NULL};
-    Suite *suite = suite_create("common_conditions");
-    suite_case(suite, "conditions", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -208,7 +208,7 @@ static void teardown(void)
 
 /* --- Tests --- */
 
-START_TEST(a_single_call_is_an_ordinary_request)
+TEST(a_single_call_is_an_ordinary_request)
 {
     start_calls(1, get);
     run_until(&calls_done, 1);
@@ -223,7 +223,6 @@ START_TEST(a_single_call_is_an_ordinary_request)
     ck_assert_uint_eq(ordinary_requests, 2);
     ck_assert_uint_eq(batches_begun, 0);
 }
-END_TEST
 
 /* Starts two GETs, a PUT and a DELETE, cancels the first GET, and waits for the batch. Its frames 0
  * to 2 then belong to the calls 1 to 3. */
@@ -238,7 +237,7 @@ static void send_mixed_batch(void)
     run_until(&batches_complete, 1);
 }
 
-START_TEST(a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled)
+TEST(a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled)
 {
     send_mixed_batch();
 
@@ -251,7 +250,6 @@ START_TEST(a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled)
     ck_assert_uint_eq(batches[0].frames[1].len, expected_put.len);
     ck_assert_mem_eq(batches[0].frames[1].data, expected_put.data, expected_put.len);
 }
-END_TEST
 
 static void assert_got_response(const struct result *result, int status, const char *body)
 {
@@ -262,7 +260,7 @@ static void assert_got_response(const struct result *result, int status, const c
 }
 
 /* The responses arrive in reverse order. */
-START_TEST(each_call_ends_when_its_response_arrives)
+TEST(each_call_ends_when_its_response_arrives)
 {
     send_mixed_batch();
 
@@ -280,7 +278,6 @@ START_TEST(each_call_ends_when_its_response_arrives)
 
     ck_assert_uint_eq(ordinary_requests, 0);
 }
-END_TEST
 
 static bool has_batch_of(unsigned requests)
 {
@@ -290,7 +287,7 @@ static bool has_batch_of(unsigned requests)
     return false;
 }
 
-START_TEST(batches_are_split_by_server_count_and_size)
+TEST(batches_are_split_by_server_count_and_size)
 {
     enum { GETS = 70, PUTS = 20 };
     for (int i = 0; i < GETS; i++) {
@@ -308,7 +305,6 @@ START_TEST(batches_are_split_by_server_count_and_size)
     ck_assert(has_batch_of(15));
     ck_assert(has_batch_of(PUTS - 15));
 }
-END_TEST
 
 /* The body declines call 0, but the client must ignore the body of an error. */
 static void fail_batch_of_three_deletes(int status)
@@ -322,7 +318,7 @@ static void fail_batch_of_three_deletes(int status)
 /* These statuses mean that the server has carried out none of the calls. */
 static const int refusals[] = {404, 405, 413, 503};
 
-START_TEST(the_calls_of_a_refused_batch_are_resent_alone)
+LOOP_TEST(the_calls_of_a_refused_batch_are_resent_alone, ROW_COUNT(refusals))
 {
     fail_batch_of_three_deletes(refusals[_i]);
 
@@ -330,12 +326,11 @@ START_TEST(the_calls_of_a_refused_batch_are_resent_alone)
     for (size_t i = 0; i < 3; i++)
         ck_assert_int_eq(results[i].st, ST_OK);
 }
-END_TEST
 
 /* After these statuses, the server may have carried out some of the calls. */
 static const int other_errors[] = {500, 504};
 
-START_TEST(the_calls_of_a_failed_batch_are_not_resent)
+LOOP_TEST(the_calls_of_a_failed_batch_are_not_resent, ROW_COUNT(other_errors))
 {
     fail_batch_of_three_deletes(other_errors[_i]);
 
@@ -343,9 +338,8 @@ START_TEST(the_calls_of_a_failed_batch_are_not_resent)
     for (size_t i = 0; i < 3; i++)
         ck_assert_int_eq(results[i].st, ST_PEER);
 }
-END_TEST
 
-START_TEST(a_bad_response_affects_only_its_own_call)
+TEST(a_bad_response_affects_only_its_own_call)
 {
     start_calls(5, get);
     run_until(&batches_complete, 1);
@@ -368,9 +362,8 @@ START_TEST(a_bad_response_affects_only_its_own_call)
     ck_assert_int_eq(results[3].status, 200);
     ck_assert_int_eq(results[4].st, ST_PEER);
 }
-END_TEST
 
-START_TEST(malformed_frames_fail_the_remaining_calls)
+TEST(malformed_frames_fail_the_remaining_calls)
 {
     start_calls(2, get);
     run_until(&batches_complete, 1);
@@ -382,9 +375,8 @@ START_TEST(malformed_frames_fail_the_remaining_calls)
     ck_assert_int_eq(results[0].st, ST_OK);
     ck_assert_int_eq(results[1].st, ST_PEER);
 }
-END_TEST
 
-START_TEST(an_unreachable_server_fails_all_calls)
+TEST(an_unreachable_server_fails_all_calls)
 {
     http_server_drain(server); /* The server stops listening. */
 
@@ -396,12 +388,11 @@ START_TEST(an_unreachable_server_fails_all_calls)
         ck_assert_str_eq(results[i].why, strerror(ECONNREFUSED));
     }
 }
-END_TEST
 
 /* When the first DELETE times out, the client waits for a grace period of 1000 ms, and then decides
  * whether to abort the batch. The second call times out after that, which shows that the batch has
  * survived. */
-START_TEST(timeouts_and_cancellations_spare_the_other_calls)
+TEST(timeouts_and_cancellations_spare_the_other_calls)
 {
     start_calls(1, (struct http_call_spec){.method = "DELETE", .timeout_ms = 300});
     start_calls(1, (struct http_call_spec){.method = "GET", .stall_ms = 1800});
@@ -421,7 +412,6 @@ START_TEST(timeouts_and_cancellations_spare_the_other_calls)
     ck_assert(!results[3].done);
     ck_assert_int_eq(results[4].status, 200);
 }
-END_TEST
 
 /* Sends later calls to a listener that reads nothing, like a network that is down. Returns it. */
 static int redirect_calls_to_stalled_listener(void)
@@ -457,7 +447,7 @@ static void assert_reset_before(int listener, size_t bytes)
     (void)close(fd);
 }
 
-START_TEST(a_write_that_has_timed_out_is_not_delivered_later)
+TEST(a_write_that_has_timed_out_is_not_delivered_later)
 {
     int listener = redirect_calls_to_stalled_listener();
     struct http_call_spec put_with_timeout = largest_put;
@@ -472,9 +462,8 @@ START_TEST(a_write_that_has_timed_out_is_not_delivered_later)
     assert_reset_before(listener, 3 * sizeof largest_object);
     (void)close(listener);
 }
-END_TEST
 
-START_TEST(a_batch_whose_writes_have_all_timed_out_is_not_delivered_later)
+TEST(a_batch_whose_writes_have_all_timed_out_is_not_delivered_later)
 {
     int listener = redirect_calls_to_stalled_listener();
     struct http_call_spec put_with_timeout = largest_put;
@@ -487,7 +476,6 @@ START_TEST(a_batch_whose_writes_have_all_timed_out_is_not_delivered_later)
     assert_reset_before(listener, 3 * sizeof largest_object);
     (void)close(listener);
 }
-END_TEST
 
 /* Completes call 0, so that the next batch reuses its connection. */
 static void open_connection_with_one_call(void)
@@ -503,7 +491,7 @@ static void reset_connection_without_responding(struct received_batch *batch)
     http_reply_end(batch->req, is_complete);
 }
 
-START_TEST(a_batch_is_repeated_if_a_reused_connection_breaks)
+TEST(a_batch_is_repeated_if_a_reused_connection_breaks)
 {
     open_connection_with_one_call();
     start_calls(3, repeatable_delete);
@@ -515,9 +503,8 @@ START_TEST(a_batch_is_repeated_if_a_reused_connection_breaks)
     ck_assert_uint_eq(batches_begun, 2);
     ck_assert(!results[2].done); /* The call has not failed, and waits for the second batch. */
 }
-END_TEST
 
-START_TEST(a_batch_is_not_repeated_if_one_of_its_writes_was_cancelled)
+TEST(a_batch_is_not_repeated_if_one_of_its_writes_was_cancelled)
 {
     open_connection_with_one_call();
     start_calls(3, repeatable_delete);
@@ -530,9 +517,8 @@ START_TEST(a_batch_is_not_repeated_if_one_of_its_writes_was_cancelled)
     ck_assert_uint_eq(batches_begun, 1);
     ck_assert_int_eq(results[2].st, ST_PEER);
 }
-END_TEST
 
-START_TEST(a_batch_is_not_repeated_if_one_of_its_writes_is_not_repeatable)
+TEST(a_batch_is_not_repeated_if_one_of_its_writes_is_not_repeatable)
 {
     open_connection_with_one_call();
     start_calls(1, delete);
@@ -545,10 +531,9 @@ START_TEST(a_batch_is_not_repeated_if_one_of_its_writes_is_not_repeatable)
     ck_assert_uint_eq(batches_begun, 1);
     ck_assert_int_eq(results[2].st, ST_PEER);
 }
-END_TEST
 
 /* One batch has been sent, and another is still being collected. The sanitizers check for leaks. */
-START_TEST(freeing_the_client_drops_its_batches)
+TEST(freeing_the_client_drops_its_batches)
 {
     start_calls(2, get);
     run_until(&batches_complete, 1);
@@ -557,32 +542,8 @@ START_TEST(freeing_the_client_drops_its_batches)
     client = NULL;
     ck_assert_uint_eq(calls_done, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_single_call_is_an_ordinary_request,
-        a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled,
-        each_call_ends_when_its_response_arrives,
-        batches_are_split_by_server_count_and_size,
-        a_bad_response_affects_only_its_own_call,
-        malformed_frames_fail_the_remaining_calls,
-        an_unreachable_server_fails_all_calls,
-        timeouts_and_cancellations_spare_the_other_calls,
-        a_write_that_has_timed_out_is_not_delivered_later,
-        a_batch_whose_writes_have_all_timed_out_is_not_delivered_later,
-        a_batch_is_repeated_if_a_reused_connection_breaks,
-        a_batch_is_not_repeated_if_one_of_its_writes_was_cancelled,
-        a_batch_is_not_repeated_if_one_of_its_writes_is_not_repeatable,
-        freeing_the_client_drops_its_batches,
-        NULL};
-    Suite *suite = suite_create("common_http_batch");
-    TCase *tcase = suite_case(suite, "client", tests);
-    tcase_add_loop_test(tcase, the_calls_of_a_refused_batch_are_resent_alone, 0,
-                        ROW_COUNT(refusals));
-    tcase_add_loop_test(tcase, the_calls_of_a_failed_batch_are_not_resent, 0,
-                        ROW_COUNT(other_errors));
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -51,7 +51,7 @@ static struct http_batch_frame read_next_frame(const struct buf *body, size_t *a
     return frame;
 }
 
-START_TEST(random_frames_survive_a_round_trip)
+TEST(random_frames_survive_a_round_trip)
 {
     for (unsigned round = 0; round < SEEDS; round++) {
         unsigned seed = round;
@@ -75,9 +75,8 @@ START_TEST(random_frames_survive_a_round_trip)
         ck_assert_uint_eq(offset, body.len);
     }
 }
-END_TEST
 
-START_TEST(malformed_requests_are_rejected)
+TEST(malformed_requests_are_rejected)
 {
     static const struct {
         const char *name, *body;
@@ -104,9 +103,8 @@ START_TEST(malformed_requests_are_rejected)
         ck_row(http_batch_split(row->body, strlen(row->body), frames) == 0);
     }
 }
-END_TEST
 
-START_TEST(a_batch_with_one_request_too_many_is_rejected)
+TEST(a_batch_with_one_request_too_many_is_rejected)
 {
     const size_t frame_len = 0;
     SCOPED_BUF body = BUF_INIT;
@@ -116,9 +114,8 @@ START_TEST(a_batch_with_one_request_too_many_is_rejected)
     struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
     ck_assert_uint_eq(http_batch_split(body.data, body.len, frames), 0);
 }
-END_TEST
 
-START_TEST(a_response_is_read)
+TEST(a_response_is_read)
 {
     static const char text[] =
         "HTTP/1.1 100 Continue\r\nEarly: 1\r\n\r\n"
@@ -135,9 +132,8 @@ START_TEST(a_response_is_read)
     ck_assert_str_eq(frame.data, "\r\n\r\n"); /* The frame now holds only the body. */
     http_response_free(&response);
 }
-END_TEST
 
-START_TEST(malformed_responses_are_rejected)
+TEST(malformed_responses_are_rejected)
 {
     static const struct {
         const char *name, *text;
@@ -160,17 +156,8 @@ START_TEST(malformed_responses_are_rejected)
         http_response_free(&response);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {random_frames_survive_a_round_trip,
-                                  malformed_requests_are_rejected,
-                                  a_batch_with_one_request_too_many_is_rejected,
-                                  a_response_is_read,
-                                  malformed_responses_are_rejected,
-                                  NULL};
-    Suite *suite = suite_create("common_http_batch_format");
-    suite_case(suite, "format", tests);
-    return suite_run(suite);
+    return run_tests();
 }

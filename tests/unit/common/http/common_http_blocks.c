@@ -45,7 +45,7 @@ static void expect_digits(size_t len)
 
 /* The block exceeds both the socket's buffer and one iteration's limit. Later responses stay
  * intact. */
-START_TEST(blocks_leave_whole)
+TEST(blocks_leave_whole)
 {
     client_send(client, GET("/block?9000000") GET("/block?1") GET("/block?0") GET("/hello"));
     expect_digits(LARGE);
@@ -54,9 +54,8 @@ START_TEST(blocks_leave_whole)
     client_expect(client, 200, "hello\n");
     wait_for(&blocks, 0, "the memory is given back");
 }
-END_TEST
 
-START_TEST(head_of_a_block)
+TEST(head_of_a_block)
 {
     client_send(client, "HEAD /block?5000 HTTP/1.1\r\nHost: x\r\n\r\n" GET("/hello"));
     struct buf head = BUF_INIT;
@@ -66,10 +65,9 @@ START_TEST(head_of_a_block)
     client_expect(client, 200, "hello\n");
     wait_for(&blocks, 0, "the memory is given back");
 }
-END_TEST
 
 /* The memory is released even if the client disconnects after a part of the block. */
-START_TEST(block_to_a_client_that_goes)
+TEST(block_to_a_client_that_goes)
 {
     client_send(client, GET("/block?9000000"));
     ck_assert(client_more(client));
@@ -78,9 +76,8 @@ START_TEST(block_to_a_client_that_goes)
     wait_for(&blocks, 0, "the memory is given back");
     client = client_new();
 }
-END_TEST
 
-START_TEST(pieces_of_a_known_length)
+TEST(pieces_of_a_known_length)
 {
     client_send(client, GET("/length?2000") GET("/hello"));
     expect_digits(2000000);
@@ -94,13 +91,8 @@ START_TEST(pieces_of_a_known_length)
     client_send(client, GET("/hello"));
     client_expect(client, 200, "hello\n");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {blocks_leave_whole, head_of_a_block, block_to_a_client_that_goes,
-                                  pieces_of_a_known_length, NULL};
-    Suite *suite = suite_create("common_http_blocks");
-    tcase_add_checked_fixture(suite_case(suite, "blocks", tests), start, end);
-    return suite_run(suite);
+    return run_tests_with_fixture(start, end);
 }

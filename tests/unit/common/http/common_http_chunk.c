@@ -61,7 +61,7 @@ static void check_decoded(const char *text, const char *expected, size_t expecte
         }
 }
 
-START_TEST(good)
+TEST(good)
 {
     check_decoded("0\r\n\r\n", "", 0);
     check_decoded("5\r\nhello\r\n0\r\n\r\n", "hello", 0);
@@ -70,16 +70,14 @@ START_TEST(good)
                   5);
     check_decoded("3;name=value;other=\"a b\"\r\n\r\n.\r\n0\r\n\r\n", "\r\n.", 0);
 }
-END_TEST
 
-START_TEST(trailers)
+TEST(trailers)
 {
     check_decoded("1\r\na\r\n0\r\nX-Sum: 1\r\nY:\r\n\r\nrest", "a", 4);
     check_decoded("0;last\r\nX: \t\xe4\r\n\r\n", "", 0);
 }
-END_TEST
 
-START_TEST(bad)
+TEST(bad)
 {
     static const char *const texts[] = {
         "\r\n",
@@ -116,18 +114,16 @@ START_TEST(bad)
                           "%s", texts[i]);
         }
 }
-END_TEST
 
-START_TEST(nul_in_framing)
+TEST(nul_in_framing)
 {
     size_t rest;
     ck_assert_int_eq(decode("1\0\r\n", 4, 1, 1, &rest), HTTP_CHUNK_BAD);
     ck_assert_int_eq(decode("1;\0\r\n", 5, 1, 1, &rest), HTTP_CHUNK_BAD);
     ck_assert_int_eq(decode("0\r\n\0", 4, 1, 1, &rest), HTTP_CHUNK_BAD);
 }
-END_TEST
 
-START_TEST(largest_size)
+TEST(largest_size)
 {
     struct http_chunk chunk;
     const char *data;
@@ -140,7 +136,6 @@ START_TEST(largest_size)
     ck_assert_uint_eq(len, 2);
     ck_assert_uint_eq(chunk.left, INT64_MAX);
 }
-END_TEST
 
 /* Copies the text without its NUL. */
 static void put(char *to, const char *text)
@@ -150,7 +145,7 @@ static void put(char *to, const char *text)
 }
 
 /* A client must not be able to send framing for ever. */
-START_TEST(framing_is_bounded)
+TEST(framing_is_bounded)
 {
     char text[10000] = "1;";
     size_t rest;
@@ -164,9 +159,8 @@ START_TEST(framing_is_bounded)
     ck_assert_int_eq(decode(text, 3 + 8192, 7, 9, &rest), HTTP_CHUNK_MORE);
     ck_assert_int_eq(decode(text, 3 + 8193, 7, 9, &rest), HTTP_CHUNK_BAD);
 }
-END_TEST
 
-START_TEST(stays_ended_and_stays_bad)
+TEST(stays_ended_and_stays_bad)
 {
     struct http_chunk chunk;
     const char *data;
@@ -180,13 +174,8 @@ START_TEST(stays_ended_and_stays_bad)
     ck_assert_int_eq(http_chunk_next(&chunk, "z", 1, &used, &data, &len), HTTP_CHUNK_BAD);
     ck_assert_int_eq(http_chunk_next(&chunk, "0\r\n\r\n", 5, &used, &data, &len), HTTP_CHUNK_BAD);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("common_http_chunk");
-    suite_case(suite, "decoder",
-               (const TTest *const[]){good, trailers, bad, nul_in_framing, largest_size,
-                                      framing_is_bounded, stays_ended_and_stays_bad, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

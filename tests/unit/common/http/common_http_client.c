@@ -87,7 +87,7 @@ static void run(struct outcome *of, struct http_call_spec spec)
     ck_assert_int_eq(of->done, 1);
 }
 
-START_TEST(answer_comes_back)
+TEST(answer_comes_back)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/hello")});
@@ -96,10 +96,9 @@ START_TEST(answer_comes_back)
     ck_assert_str_eq(of.body, "hello");
     ck_assert_str_eq(of.word, "one");
 }
-END_TEST
 
 /* One response comes in pieces after a 100, and another ends with its connection. */
-START_TEST(answers_of_all_kinds)
+TEST(answers_of_all_kinds)
 {
     struct outcome pieces = {0};
     run(&pieces, (struct http_call_spec){.method = "GET", .url = url("/pieces")});
@@ -120,9 +119,8 @@ START_TEST(answers_of_all_kinds)
     run(&junk, (struct http_call_spec){.method = "GET", .url = url("/junk")});
     ck_assert_int_eq(junk.st, ST_PEER);
 }
-END_TEST
 
-START_TEST(any_status_is_an_answer)
+TEST(any_status_is_an_answer)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/absent")});
@@ -130,18 +128,16 @@ START_TEST(any_status_is_an_answer)
     ck_assert_int_eq(of.status, 404);
     ck_assert_str_eq(of.word, "-");
 }
-END_TEST
 
-START_TEST(redirects_are_not_followed)
+TEST(redirects_are_not_followed)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/moved")});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_int_eq(of.status, 302);
 }
-END_TEST
 
-START_TEST(head_has_no_body)
+TEST(head_has_no_body)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "HEAD", .url = url("/head"), .timeout_ms = 5000});
@@ -150,9 +146,8 @@ START_TEST(head_has_no_body)
     ck_assert_uint_eq(of.body_len, 0);
     ck_assert_int_eq(strncmp(last_request, "HEAD /head ", 11), 0);
 }
-END_TEST
 
-START_TEST(request_is_sent_as_it_was_asked_for)
+TEST(request_is_sent_as_it_was_asked_for)
 {
     struct outcome of = {0};
     const char *const fields[] = {"X-One: 1", "Larder-Tombstone: 7", NULL};
@@ -172,9 +167,8 @@ START_TEST(request_is_sent_as_it_was_asked_for)
                    port);
     ck_assert_str_eq(last_request, expected);
 }
-END_TEST
 
-START_TEST(urls_that_are_none)
+TEST(urls_that_are_none)
 {
     static const char *const bad[] = {
         "ftp://127.0.0.1/",       "127.0.0.1:1/",         "http:///",
@@ -190,10 +184,9 @@ START_TEST(urls_that_are_none)
         ck_assert_msg(of.st == ST_BAD_REQUEST, "%s", bad[i]);
     }
 }
-END_TEST
 
 /* The body exceeds the socket's buffer, so the rest follows when there is space. */
-START_TEST(large_body_in_memory)
+TEST(large_body_in_memory)
 {
     enum { LARGE = 3 * BIG };
     char *body = malloc(LARGE);
@@ -215,7 +208,6 @@ START_TEST(large_body_in_memory)
     ck_assert(early.st == ST_PEER || (early.st == ST_OK && early.status == 507));
     free(body);
 }
-END_TEST
 
 /* These supply `to_send` bytes in pieces, and pause before every second piece. */
 static void resume_later(void *arg)
@@ -244,7 +236,7 @@ static size_t give(void *arg, char *to, size_t max)
     return n;
 }
 
-START_TEST(body_of_known_length)
+TEST(body_of_known_length)
 {
     struct outcome of = {.to_send = BIG};
     run(&of, (struct http_call_spec){.method = "PUT",
@@ -262,9 +254,8 @@ START_TEST(body_of_known_length)
     const char *body = strstr(last_request, "\r\n\r\n") + 4;
     ck_assert_uint_eq(strspn(body, "u"), BIG);
 }
-END_TEST
 
-START_TEST(body_with_pauses)
+TEST(body_with_pauses)
 {
     struct outcome of = {.to_send = 50000};
     of.resume = loop_timer_new(loop, resume_later, &of);
@@ -278,9 +269,8 @@ START_TEST(body_with_pauses)
     ck_assert_uint_eq(strspn(strstr(last_request, "\r\n\r\n") + 4, "u"), 50000);
     loop_timer_free(of.resume);
 }
-END_TEST
 
-START_TEST(body_of_unknown_length_is_chunked)
+TEST(body_of_unknown_length_is_chunked)
 {
     struct outcome of = {.to_send = 1000};
     run(&of, (struct http_call_spec){.method = "PUT",
@@ -292,7 +282,6 @@ START_TEST(body_of_unknown_length_is_chunked)
     ck_assert_ptr_nonnull(strcasestr(last_request, "\r\nTransfer-Encoding: chunked\r\n"));
     ck_assert_ptr_null(strcasestr(last_request, "\r\nContent-Length:"));
 }
-END_TEST
 
 static size_t give_once_then_pause(void *arg, char *to, size_t max UNUSED)
 {
@@ -302,7 +291,7 @@ static size_t give_once_then_pause(void *arg, char *to, size_t max UNUSED)
 }
 
 /* The caller must hear of a response or a closed connection without having to resume the body. */
-START_TEST(server_gives_up_while_the_body_is_paused)
+LOOP_TEST(server_gives_up_while_the_body_is_paused, 3)
 {
     static const char *const paths[] = {"/early?507", "/early?close", "/early?201"};
     struct outcome of = {0};
@@ -316,7 +305,6 @@ START_TEST(server_gives_up_while_the_body_is_paused)
     else
         ck_assert_int_eq(of.st, ST_PEER);
 }
-END_TEST
 
 static size_t give_up(void *arg, char *to, size_t max)
 {
@@ -328,7 +316,7 @@ static size_t give_up(void *arg, char *to, size_t max)
     return max;
 }
 
-START_TEST(body_that_breaks_off)
+TEST(body_that_breaks_off)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "PUT",
@@ -338,7 +326,6 @@ START_TEST(body_that_breaks_off)
                                      .read = give_up});
     ck_assert_int_ne(of.st, ST_OK);
 }
-END_TEST
 
 static bool take(void *arg, const char *data, size_t len)
 {
@@ -354,16 +341,15 @@ static bool take(void *arg, const char *data, size_t len)
     return true;
 }
 
-START_TEST(answer_in_pieces)
+TEST(answer_in_pieces)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/big"), .write = take});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_uint_eq(of.taken, BIG);
 }
-END_TEST
 
-START_TEST(answer_in_pieces_with_pauses)
+TEST(answer_in_pieces_with_pauses)
 {
     struct outcome of = {0};
     of.resume = loop_timer_new(loop, resume_later, &of);
@@ -373,24 +359,22 @@ START_TEST(answer_in_pieces_with_pauses)
     ck_assert_uint_eq(of.taken, BIG);
     loop_timer_free(of.resume);
 }
-END_TEST
 
 static bool refuse(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
 {
     return false;
 }
 
-START_TEST(answer_that_is_refused)
+TEST(answer_that_is_refused)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/big"), .write = refuse});
     ck_assert_int_ne(of.st, ST_OK);
 }
-END_TEST
 
 /* Without a sink, the client keeps a body as large as the health report of a volume with 4,096
  * subvolumes, and truncates a much larger body. */
-START_TEST(answer_that_nobody_takes)
+TEST(answer_that_nobody_takes)
 {
     struct outcome of = {0};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/big")});
@@ -402,9 +386,8 @@ START_TEST(answer_that_nobody_takes)
     ck_assert_uint_ge(cut.body_len, BIG);
     ck_assert_uint_lt(cut.body_len, (size_t)2 * BIG);
 }
-END_TEST
 
-START_TEST(broken_answers_and_timeouts)
+TEST(broken_answers_and_timeouts)
 {
     struct outcome cut = {0};
     run(&cut, (struct http_call_spec){.method = "GET", .url = url("/cut")});
@@ -415,10 +398,9 @@ START_TEST(broken_answers_and_timeouts)
     ck_assert_int_eq(slow.st, ST_PEER_TIMEOUT);
     ck_assert_uint_lt(loop_now_ms() - began, 10000);
 }
-END_TEST
 
 /* This must not count as an unreachable server, because the request may have been carried out. */
-START_TEST(timeout_on_a_kept_connection)
+TEST(timeout_on_a_kept_connection)
 {
     struct outcome first = {0};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/hello"), .stall_ms = 9000});
@@ -429,9 +411,8 @@ START_TEST(timeout_on_a_kept_connection)
     ck_assert_int_eq(slow.st, ST_PEER_TIMEOUT);
     ck_assert_int_eq(atomic_load(&connections), 1);
 }
-END_TEST
 
-START_TEST(nobody_there)
+TEST(nobody_there)
 {
     int free_port;
     int fd = listen_somewhere(&free_port);
@@ -442,7 +423,6 @@ START_TEST(nobody_there)
     run(&of, (struct http_call_spec){.method = "GET", .url = text});
     ck_assert_int_eq(of.st, ST_UNAVAILABLE);
 }
-END_TEST
 
 static void stop_loop(void *arg UNUSED)
 {
@@ -461,7 +441,7 @@ static void one_of_many(void *arg UNUSED, struct http_call *call, enum status st
         loop_stop(loop);
 }
 
-START_TEST(connections_are_kept)
+TEST(connections_are_kept)
 {
     /* Calls in sequence share one connection. */
     for (int i = 0; i < 5; i++) {
@@ -481,11 +461,10 @@ START_TEST(connections_are_kept)
     }
     ck_assert_int_eq(atomic_load(&connections), 1 + 4 + 3);
 }
-END_TEST
 
 /* The loop was stalled for longer than the connect timeout, and has more calls than it can handle
  * in one iteration. That must not count against the server. */
-START_TEST(a_loop_that_stood_still)
+TEST(a_loop_that_stood_still)
 {
     const struct http_call_spec spec = {
         .method = "GET", .url = url("/hello"), .connect_timeout_ms = 100, .done = one_of_many};
@@ -495,7 +474,6 @@ START_TEST(a_loop_that_stood_still)
     (void)usleep(200000);
     loop_run(loop);
 }
-END_TEST
 
 /* Frees a slot in a full backlog once libcurl's own timers for a new connection have run out. */
 static void *serve_after_a_while(void *arg)
@@ -507,7 +485,7 @@ static void *serve_after_a_while(void *arg)
 }
 
 /* The second socket gets the descriptor of the first, and connects when its SYN is repeated. */
-START_TEST(a_slow_connection_after_one_that_timed_out)
+TEST(a_slow_connection_after_one_that_timed_out)
 {
     int full_port, full = listen_somewhere(&full_port), filler = socket(AF_INET, SOCK_STREAM, 0);
     const struct sockaddr_in address = {.sin_family = AF_INET,
@@ -535,7 +513,6 @@ START_TEST(a_slow_connection_after_one_that_timed_out)
     (void)close(filler);
     (void)close(full);
 }
-END_TEST
 
 static const struct stale_row {
     const char *name, *method;
@@ -567,7 +544,7 @@ static const struct stale_row {
 
 /* The server has closed the connection, or is about to. The client notices that when it writes, or
  * while it is idle. A call that cannot be repeated checks first, so it fails only in a race. */
-START_TEST(a_stale_connection_is_no_failure)
+LOOP_TEST(a_stale_connection_is_no_failure, ROW_COUNT(stale_rows))
 {
     const struct stale_row *row = &stale_rows[_i];
     struct outcome last = {0};
@@ -596,10 +573,9 @@ START_TEST(a_stale_connection_is_no_failure)
     else
         ck_row(!strcmp(of.body, "hello"));
 }
-END_TEST
 
 /* A call to another server needs a descriptor, but idle connections have used them all. */
-START_TEST(kept_connections_give_way)
+TEST(kept_connections_give_way)
 {
     struct rlimit usual;
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
@@ -627,10 +603,9 @@ START_TEST(kept_connections_give_way)
     run(&again, (struct http_call_spec){.method = "GET", .url = url("/hello")});
     ck_assert_int_eq(atomic_load(&connections), 2);
 }
-END_TEST
 
 /* libcurl counts the retries of a handle over its whole life, and gives up after five. */
-START_TEST(many_stale_connections_in_a_row)
+TEST(many_stale_connections_in_a_row)
 {
     for (int i = 0; i < 20; i++) {
         struct outcome of = {0};
@@ -640,7 +615,6 @@ START_TEST(many_stale_connections_in_a_row)
     }
     ck_assert_int_eq(atomic_load(&connections), 20);
 }
-END_TEST
 
 static const struct change_row {
     const char *method;
@@ -665,7 +639,7 @@ static const struct change_row {
 };
 
 /* The server has read the request, so it may have acted on it. */
-START_TEST(a_change_is_repeated_only_if_the_caller_allows_it)
+LOOP_TEST(a_change_is_repeated_only_if_the_caller_allows_it, ROW_COUNT(change_rows))
 {
     const struct change_row *row = &change_rows[_i];
     struct outcome first = {0}, change = {0};
@@ -680,9 +654,8 @@ START_TEST(a_change_is_repeated_only_if_the_caller_allows_it)
     ck_assert_int_eq(change.st, row->repeatable ? ST_OK : ST_PEER);
     ck_assert_int_eq(atomic_load(&connections), row->repeatable ? 2 : 1);
 }
-END_TEST
 
-START_TEST(proxy_variables_are_ignored)
+TEST(proxy_variables_are_ignored)
 {
     struct outcome of = {0};
     ck_assert_int_eq(setenv("http_proxy", url(""), 1), 0);
@@ -691,9 +664,8 @@ START_TEST(proxy_variables_are_ignored)
     ck_assert_str_eq(of.body, "hello");
     ck_assert_int_eq(strncmp(last_request, "GET /hello ", 11), 0);
 }
-END_TEST
 
-START_TEST(cancelled_calls_are_silent)
+TEST(cancelled_calls_are_silent)
 {
     struct outcome of = {0};
     struct http_call_spec spec = {
@@ -715,10 +687,9 @@ START_TEST(cancelled_calls_are_silent)
     ck_assert_ptr_nonnull(http_call_start(client, &spec));
     loop_timer_free(timer);
 }
-END_TEST
 
 /* A listener that accepts nothing for a while stands for a network outage. */
-START_TEST(what_is_given_up_is_not_sent_later)
+TEST(what_is_given_up_is_not_sent_later)
 {
     static char body[1024 * 1024];
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -753,7 +724,6 @@ START_TEST(what_is_given_up_is_not_sent_later)
     (void)close(fd);
     (void)close(listening);
 }
-END_TEST
 
 /* A call's `done` callback may start the next call. */
 static int links;
@@ -771,52 +741,15 @@ static void chain_over(void *arg, struct http_call *call, enum status st)
     ck_assert_ptr_nonnull(http_call_start(client, &spec));
 }
 
-START_TEST(calls_start_others)
+TEST(calls_start_others)
 {
     struct http_call_spec spec = {.method = "GET", .url = url("/hello"), .done = chain_over};
     ck_assert_ptr_nonnull(http_call_start(client, &spec));
     loop_run(loop);
     ck_assert_int_eq(links, 20);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {answer_comes_back,
-                                  any_status_is_an_answer,
-                                  redirects_are_not_followed,
-                                  head_has_no_body,
-                                  answers_of_all_kinds,
-                                  request_is_sent_as_it_was_asked_for,
-                                  urls_that_are_none,
-                                  large_body_in_memory,
-                                  body_of_known_length,
-                                  body_with_pauses,
-                                  body_of_unknown_length_is_chunked,
-                                  body_that_breaks_off,
-                                  answer_in_pieces,
-                                  answer_in_pieces_with_pauses,
-                                  answer_that_is_refused,
-                                  answer_that_nobody_takes,
-                                  broken_answers_and_timeouts,
-                                  timeout_on_a_kept_connection,
-                                  nobody_there,
-                                  connections_are_kept,
-                                  kept_connections_give_way,
-                                  many_stale_connections_in_a_row,
-                                  proxy_variables_are_ignored,
-                                  a_loop_that_stood_still,
-                                  a_slow_connection_after_one_that_timed_out,
-                                  cancelled_calls_are_silent,
-                                  what_is_given_up_is_not_sent_later,
-                                  calls_start_others,
-                                  NULL};
-    Suite *suite = suite_create("http_client");
-    TCase *tcase = suite_case(suite, "http_client", tests);
-    tcase_add_loop_test(tcase, a_stale_connection_is_no_failure, 0, ROW_COUNT(stale_rows));
-    tcase_add_loop_test(tcase, a_change_is_repeated_only_if_the_caller_allows_it, 0,
-                        ROW_COUNT(change_rows));
-    tcase_add_loop_test(tcase, server_gives_up_while_the_body_is_paused, 0, 3);
-    tcase_add_checked_fixture(tcase, start, end);
-    return suite_run(suite);
+    return run_tests_with_fixture(start, end);
 }

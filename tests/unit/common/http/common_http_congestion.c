@@ -40,7 +40,7 @@ static void take_sample(const char *host, struct round_trip times)
     http_congestion_sample(host, any_fd);
 }
 
-START_TEST(a_distant_host_is_congested_only_while_its_round_trip_time_is_raised)
+TEST(a_distant_host_is_congested_only_while_its_round_trip_time_is_raised)
 {
     take_sample("far", (struct round_trip){.shortest_ms = 120, .current_ms = 130});
     ck_assert(!http_host_is_congested("far"));
@@ -51,9 +51,8 @@ START_TEST(a_distant_host_is_congested_only_while_its_round_trip_time_is_raised)
     now_ms += 2000; /* A sample counts for two seconds. */
     ck_assert(!http_host_is_congested("far"));
 }
-END_TEST
 
-START_TEST(a_new_connection_is_compared_with_earlier_ones)
+TEST(a_new_connection_is_compared_with_earlier_ones)
 {
     take_sample("near", (struct round_trip){.shortest_ms = 1, .current_ms = 2});
     ck_assert(!http_host_is_congested("near"));
@@ -62,14 +61,8 @@ START_TEST(a_new_connection_is_compared_with_earlier_ones)
     take_sample("near", (struct round_trip){.shortest_ms = 400, .current_ms = 400});
     ck_assert(http_host_is_congested("near"));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_distant_host_is_congested_only_while_its_round_trip_time_is_raised,
-        a_new_connection_is_compared_with_earlier_ones, NULL};
-    Suite *suite = suite_create("common_http_congestion");
-    suite_case(suite, "samples", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -20,7 +20,7 @@ static size_t give(void *arg, char *to, size_t max)
     return n;
 }
 
-START_TEST(blocking_fetches)
+TEST(blocking_fetches)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
     ck_assert_ptr_nonnull(fetcher);
@@ -51,7 +51,6 @@ START_TEST(blocking_fetches)
     http_fetcher_free(fetcher);
     http_fetcher_free(NULL);
 }
-END_TEST
 
 static void *interrupt_soon(void *arg)
 {
@@ -61,7 +60,7 @@ static void *interrupt_soon(void *arg)
 }
 
 /* A program that is stopping must not wait for an unresponsive server. */
-START_TEST(blocking_fetches_are_interrupted)
+TEST(blocking_fetches_are_interrupted)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
     const struct http_call_spec slow = {.method = "GET", .url = url("/slow")};
@@ -84,9 +83,8 @@ START_TEST(blocking_fetches_are_interrupted)
 
     http_fetcher_free(fetcher);
 }
-END_TEST
 
-START_TEST(blocking_upload)
+TEST(blocking_upload)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
     size_t left = 300000;
@@ -103,7 +101,6 @@ START_TEST(blocking_upload)
 
     http_fetcher_free(fetcher);
 }
-END_TEST
 
 static void start(void)
 {
@@ -112,9 +109,5 @@ static void start(void)
 
 int main(void)
 {
-    const TTest *const tests[] = {blocking_fetches, blocking_fetches_are_interrupted,
-                                  blocking_upload, NULL};
-    Suite *suite = suite_create("http_fetch");
-    tcase_add_checked_fixture(suite_case(suite, "http_fetch", tests), start, end_peer);
-    return suite_run(suite);
+    return run_tests_with_fixture(start, end_peer);
 }

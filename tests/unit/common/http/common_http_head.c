@@ -52,7 +52,7 @@ static void check_refused(const struct refused *table, size_t count)
 
 /* --- Accepted heads --- */
 
-START_TEST(plain_get)
+TEST(plain_get)
 {
     ck_assert_int_eq(
         parse("GET /a/b%20c?list&start=%2F HTTP/1.1\r\nHost: h:1\r\nX-y:  z \t\r\n\r\n"), ST_OK);
@@ -73,9 +73,8 @@ START_TEST(plain_get)
     ck_assert_str_eq(http_head_header(&head, "x-Y"), "z");
     ck_assert_ptr_null(http_head_header(&head, "x"));
 }
-END_TEST
 
-START_TEST(methods)
+TEST(methods)
 {
     static const struct {
         const char *name;
@@ -100,9 +99,8 @@ START_TEST(methods)
         ck_assert_str_eq(head.method_name, table[i].name);
     }
 }
-END_TEST
 
-START_TEST(targets)
+TEST(targets)
 {
     static const struct {
         const char *target, *path, *query;
@@ -130,9 +128,8 @@ START_TEST(targets)
     ck_assert_int_eq(parse("OPTIONS *" REST "\r\n"), ST_OK);
     ck_assert_str_eq(head.path, "*");
 }
-END_TEST
 
-START_TEST(bodies)
+TEST(bodies)
 {
     ck_assert_int_eq(parse("PUT /a" REST "Content-Length: 9223372036854775807\r\n\r\n"), ST_OK);
     ck_assert(head.has_length && !head.chunked && http_head_has_body(&head));
@@ -159,9 +156,8 @@ START_TEST(bodies)
     ck_assert_int_eq(parse("PUT /a" REST "\r\n"), ST_OK);
     ck_assert(!head.has_length && !http_head_has_body(&head));
 }
-END_TEST
 
-START_TEST(keep_alive)
+TEST(keep_alive)
 {
     static const struct {
         const char *text;
@@ -179,9 +175,8 @@ START_TEST(keep_alive)
         ck_assert_msg(head.keep_alive == table[i].keep, "%s", table[i].text);
     }
 }
-END_TEST
 
-START_TEST(expectations)
+TEST(expectations)
 {
     ck_assert_int_eq(parse("PUT /" REST "Expect: 100-Continue\r\nContent-Length: 1\r\n\r\n"),
                      ST_OK);
@@ -192,9 +187,8 @@ START_TEST(expectations)
     ck_assert(!head.expects_continue);
     ck_assert_int_eq(parse("PUT /" REST "Expect:\r\n\r\n"), ST_OK);
 }
-END_TEST
 
-START_TEST(empty_lines_before)
+TEST(empty_lines_before)
 {
     ck_assert_int_eq(parse("\r\n\r\n\r\n\r\nGET /" REST "\r\n"), ST_OK);
     ck_assert_str_eq(head.path, "/");
@@ -204,10 +198,9 @@ START_TEST(empty_lines_before)
     ck_assert_int_eq(parse("\r"), ST_TIMEOUT);
     ck_assert_int_eq(parse("\rG"), ST_BAD_REQUEST);
 }
-END_TEST
 
 /* A pipelined request does not affect this head, whatever it contains. */
-START_TEST(what_follows_is_not_looked_at)
+TEST(what_follows_is_not_looked_at)
 {
     static const char text[] = "GET /a" REST "\r\n\0\n\n garbage";
     enum status refusal;
@@ -215,11 +208,10 @@ START_TEST(what_follows_is_not_looked_at)
     ck_assert_int_eq(refusal, ST_OK);
     ck_assert_uint_eq(len, strlen(text));
 }
-END_TEST
 
 /* --- Refused heads --- */
 
-START_TEST(bad_request_lines)
+TEST(bad_request_lines)
 {
     static const struct refused table[] = {
         {"GET  /" REST "\r\n", ST_BAD_REQUEST},
@@ -252,9 +244,8 @@ START_TEST(bad_request_lines)
 
     CHECK_REFUSED(table);
 }
-END_TEST
 
-START_TEST(bad_fields)
+TEST(bad_fields)
 {
     static const struct refused table[] = {
         {"GET /" REST "X : y\r\n\r\n", ST_BAD_REQUEST},
@@ -292,9 +283,8 @@ START_TEST(bad_fields)
     ck_assert_int_eq(parse_bytes(in_target, sizeof in_target - 1), ST_BAD_REQUEST);
     ck_assert_int_eq(parse_bytes(in_value, sizeof in_value - 1), ST_BAD_REQUEST);
 }
-END_TEST
 
-START_TEST(bad_framing)
+TEST(bad_framing)
 {
     static const struct refused table[] = {
         {"PUT /" REST "Content-Length: 1\r\nContent-Length: 2\r\n\r\n", ST_BAD_REQUEST},
@@ -325,7 +315,6 @@ START_TEST(bad_framing)
 
     CHECK_REFUSED(table);
 }
-END_TEST
 
 /* --- Limits --- */
 
@@ -345,7 +334,7 @@ static size_t long_target(char *to, size_t len)
     return 4 + len + sizeof REST + 1;
 }
 
-START_TEST(long_targets)
+TEST(long_targets)
 {
     static char text[BYTES_MAX];
     size_t len = long_target(text, HTTP_URI_MAX);
@@ -359,9 +348,8 @@ START_TEST(long_targets)
     len = long_target(text, 40000);
     ck_assert_int_eq(parse_bytes(text, len), ST_URI_TOO_LONG);
 }
-END_TEST
 
-START_TEST(long_heads)
+TEST(long_heads)
 {
     static char text[BYTES_MAX];
     memset(text, 'x', sizeof text);
@@ -375,9 +363,8 @@ START_TEST(long_heads)
     put(text + HTTP_HEAD_MAX - 3, "\r\n\r\n");
     ck_assert_int_eq(parse_bytes(text, HTTP_HEAD_MAX + 1), ST_HEAD_TOO_LARGE);
 }
-END_TEST
 
-START_TEST(many_fields)
+TEST(many_fields)
 {
     char text[2048] = "GET /" REST;
     for (int i = 1; i < HTTP_HEADERS_MAX; i++)
@@ -389,12 +376,11 @@ START_TEST(many_fields)
     (void)snprintf(text + len, sizeof text - len, "X: y\r\n\r\n");
     ck_assert_int_eq(parse(text), ST_HEAD_TOO_LARGE);
 }
-END_TEST
 
 /* --- Pieces --- */
 
 /* A head that arrives byte by byte gets the same length or refusal as one that arrives at once. */
-START_TEST(byte_by_byte)
+TEST(byte_by_byte)
 {
     static const char *const texts[] = {
         "GET /a" REST "X: y\r\n\r\nGET /b",
@@ -417,17 +403,8 @@ START_TEST(byte_by_byte)
                       texts[i], found, refusal, whole, whole_refusal);
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("common_http_head");
-    suite_case(suite, "accepted",
-               (const TTest *const[]){plain_get, methods, targets, bodies, keep_alive, expectations,
-                                      empty_lines_before, what_follows_is_not_looked_at, NULL});
-    suite_case(suite, "refused",
-               (const TTest *const[]){bad_request_lines, bad_fields, bad_framing, NULL});
-    suite_case(suite, "limits",
-               (const TTest *const[]){long_targets, long_heads, many_fields, byte_by_byte, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

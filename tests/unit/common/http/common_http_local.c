@@ -7,7 +7,7 @@
 
 #include "tests/unit/rows.h"
 
-START_TEST(no_socket_is_made_or_used_in_a_directory_that_others_can_change)
+TEST(no_socket_is_made_or_used_in_a_directory_that_others_can_change)
 {
     static const struct {
         const char *name;
@@ -51,13 +51,8 @@ START_TEST(no_socket_is_made_or_used_in_a_directory_that_others_can_change)
     ck_assert_int_eq(close(earlier_fd), 0);
     ck_assert_int_eq(rmdir(dir), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {no_socket_is_made_or_used_in_a_directory_that_others_can_change,
-                                  NULL};
-    Suite *suite = suite_create("common_http_local");
-    suite_case(suite, "http_local", tests);
-    return suite_run(suite);
+    return run_tests();
 }

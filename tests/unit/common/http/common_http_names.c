@@ -100,7 +100,7 @@ static void *release_resolver_soon(void *arg UNUSED)
     return NULL;
 }
 
-START_TEST(a_lookup_that_outlasts_its_call_is_cached_for_later_calls)
+TEST(a_lookup_that_outlasts_its_call_is_cached_for_later_calls)
 {
     atomic_store(&resolver_hangs, true);
     ck_assert_int_eq(fetch("late.test", SHORT_WAIT_MS), ST_UNAVAILABLE);
@@ -118,7 +118,6 @@ START_TEST(a_lookup_that_outlasts_its_call_is_cached_for_later_calls)
     ck_assert_int_eq(atomic_load(&lookup_count), 1);
     atomic_store(&resolver_hangs, false);
 }
-END_TEST
 
 static void *interrupt_soon(void *arg UNUSED)
 {
@@ -127,7 +126,7 @@ static void *interrupt_soon(void *arg UNUSED)
     return NULL;
 }
 
-START_TEST(a_call_can_be_cancelled_during_its_lookup)
+TEST(a_call_can_be_cancelled_during_its_lookup)
 {
     pthread_t thread;
     atomic_store(&resolver_hangs, true);
@@ -140,10 +139,9 @@ START_TEST(a_call_can_be_cancelled_during_its_lookup)
     atomic_store(&resolver_hangs, false);
     ck_assert_int_eq(fetch("gone.test", LONG_WAIT_MS), ST_OK);
 }
-END_TEST
 
 /* A name that does not exist is looked up again, and works once it exists. */
-START_TEST(an_unknown_name_is_looked_up_again)
+TEST(an_unknown_name_is_looked_up_again)
 {
     atomic_store(&resolver_error, EAI_NONAME);
     ck_assert_int_eq(fetch("none.test", LONG_WAIT_MS), ST_UNAVAILABLE);
@@ -154,9 +152,8 @@ START_TEST(an_unknown_name_is_looked_up_again)
     while (fetch("none.test", LONG_WAIT_MS) != ST_OK)
         ck_assert_uint_lt(loop_now_ms(), until);
 }
-END_TEST
 
-START_TEST(the_second_address_is_used_if_the_first_is_dead)
+TEST(the_second_address_is_used_if_the_first_is_dead)
 {
     atomic_store(&resolves_to, DEAD_THEN_LIVE_ADDRESS);
     ck_assert_int_eq(fetch("two.test", LONG_WAIT_MS), ST_OK);
@@ -171,10 +168,9 @@ START_TEST(the_second_address_is_used_if_the_first_is_dead)
     ck_assert_int_eq(fetch("two.test", LONG_WAIT_MS), ST_OK);
     atomic_store(&resolves_to, LIVE_ADDRESS);
 }
-END_TEST
 
 /* libcurl refuses these hosts, but a volume may have been added under such a name. */
-START_TEST(unusual_host_names_are_accepted)
+TEST(unusual_host_names_are_accepted)
 {
     static const char *const hosts[] = {"[127.0.0.1]", "[name.test]", "a+b", "under_score.test"};
     for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
@@ -182,7 +178,6 @@ START_TEST(unusual_host_names_are_accepted)
         ck_assert_ptr_nonnull(strstr(last_request, hosts[i]));
     }
 }
-END_TEST
 
 /* Looks up so many other names that the earlier names leave the cache. */
 static void evict_cached_names(void)
@@ -197,7 +192,7 @@ static void evict_cached_names(void)
     }
 }
 
-START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
+TEST(a_connection_is_not_reused_after_the_name_has_moved)
 {
     ck_assert_int_eq(fetch("moved.test", LONG_WAIT_MS), ST_OK);
 
@@ -207,11 +202,10 @@ START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
     /* The call would succeed if it used the open connection to the old address. */
     ck_assert_int_eq(fetch("moved.test", LONG_WAIT_MS), ST_UNAVAILABLE);
 }
-END_TEST
 
 /* A replaced container has the same name and a new address. A lookup is otherwise due after a
  * minute. */
-START_TEST(a_failed_call_causes_a_new_lookup)
+TEST(a_failed_call_causes_a_new_lookup)
 {
     uint64_t began = loop_now_ms();
     atomic_store(&resolves_to, DEAD_ADDRESS);
@@ -228,20 +222,8 @@ START_TEST(a_failed_call_causes_a_new_lookup)
     int seconds = (int)((loop_now_ms() - began) / 1000);
     ck_assert_int_le(atomic_load(&lookup_count), needed_lookups + seconds);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_lookup_that_outlasts_its_call_is_cached_for_later_calls,
-                                  a_call_can_be_cancelled_during_its_lookup,
-                                  an_unknown_name_is_looked_up_again,
-                                  the_second_address_is_used_if_the_first_is_dead,
-                                  unusual_host_names_are_accepted,
-                                  a_connection_is_not_reused_after_the_name_has_moved,
-                                  a_failed_call_causes_a_new_lookup,
-                                  NULL};
-    Suite *suite = suite_create("common_http_names");
-    TCase *tcase = suite_case(suite, "names", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

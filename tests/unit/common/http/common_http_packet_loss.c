@@ -47,7 +47,7 @@ static void call_until_timeout(struct http_call_spec spec)
     (void)close(frozen_server);
 }
 
-START_TEST(the_grace_period_begins_when_the_request_is_acknowledged)
+TEST(the_grace_period_begins_when_the_request_is_acknowledged)
 {
     call_until_timeout((struct http_call_spec){.method = "GET", .awaits_lost_packets = true});
 
@@ -55,30 +55,22 @@ START_TEST(the_grace_period_begins_when_the_request_is_acknowledged)
     uint64_t waited_since_ack_ms = loop_now_ms() - unacked_ms;
     ck_assert_uint_ge(waited_since_ack_ms, HTTP_CONGESTION_GRACE_MS * 9 / 10);
 }
-END_TEST
 
-START_TEST(a_delete_does_not_wait_for_the_acknowledgement)
+TEST(a_delete_does_not_wait_for_the_acknowledgement)
 {
     call_until_timeout((struct http_call_spec){.method = "DELETE", .awaits_lost_packets = true});
 
     ck_assert_uint_gt(polls_until_ack, 0);
 }
-END_TEST
 
-START_TEST(an_ordinary_get_does_not_wait_for_the_acknowledgement)
+TEST(an_ordinary_get_does_not_wait_for_the_acknowledgement)
 {
     call_until_timeout((struct http_call_spec){.method = "GET", .awaits_lost_packets = false});
 
     ck_assert_uint_gt(polls_until_ack, 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_grace_period_begins_when_the_request_is_acknowledged,
-                                  a_delete_does_not_wait_for_the_acknowledgement,
-                                  an_ordinary_get_does_not_wait_for_the_acknowledgement, NULL};
-    Suite *suite = suite_create("common_http_packet_loss");
-    suite_case(suite, "timeouts", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -24,7 +24,7 @@ static void make_random_content(struct buf *content, unsigned *seed)
         buf_clear(content);
 }
 
-START_TEST(a_random_form_arrives_unchanged_unless_it_is_truncated)
+TEST(a_random_form_arrives_unchanged_unless_it_is_truncated)
 {
     unsigned seed = 1;
     for (int round = 0; round < 5000; round++) {
@@ -54,9 +54,8 @@ START_TEST(a_random_form_arrives_unchanged_unless_it_is_truncated)
         multipart_free(&form);
     }
 }
-END_TEST
 
-START_TEST(file_names_are_decoded_and_lose_their_path)
+TEST(file_names_are_decoded_and_lose_their_path)
 {
     enum { ALL_AT_ONCE = 999 };
     static const struct {
@@ -85,7 +84,6 @@ START_TEST(file_names_are_decoded_and_lose_their_path)
         multipart_free(&form);
     }
 }
-END_TEST
 
 static const char *random_value(unsigned *seed)
 {
@@ -105,7 +103,7 @@ static bool add_random_condition(struct buf *policy, const char *key, unsigned *
     return strncmp(key, operand, strlen(operand)) == 0;
 }
 
-START_TEST(random_policies_allow_only_what_they_say)
+TEST(random_policies_allow_only_what_they_say)
 {
     const uint64_t now_ms = 0; /* No policy has expired. */
     unsigned seed = 1;
@@ -134,14 +132,8 @@ START_TEST(random_policies_allow_only_what_they_say)
         ck_assert_uint_eq(verdict.max_size, max_size);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_random_form_arrives_unchanged_unless_it_is_truncated,
-                                  file_names_are_decoded_and_lose_their_path,
-                                  random_policies_allow_only_what_they_say, NULL};
-    Suite *suite = suite_create("common_multipart");
-    suite_case(suite, "forms", tests);
-    return suite_run(suite);
+    return run_tests();
 }

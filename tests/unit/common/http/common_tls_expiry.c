@@ -13,13 +13,12 @@
 #define HOUR INT64_C(3600)
 #define DAY  (24 * HOUR)
 
-START_TEST(there_is_no_warning_without_a_certificate)
+TEST(there_is_no_warning_without_a_certificate)
 {
     ck_assert_uint_eq(tls_expiry_announced(), 0);
 }
-END_TEST
 
-START_TEST(the_warning_begins_in_time)
+TEST(the_warning_begins_in_time)
 {
     /* The times are relative to now. */
     static const struct {
@@ -79,13 +78,8 @@ START_TEST(the_warning_begins_in_time)
             ck_row(announced == 0);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {there_is_no_warning_without_a_certificate,
-                                  the_warning_begins_in_time, NULL};
-    Suite *suite = suite_create("common_tls_expiry");
-    suite_case(suite, "tls_expiry", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -160,14 +160,13 @@ static const struct {
     {.client_mode = SSL_MODE_ENABLE_PARTIAL_WRITE, .server_mode = SSL_MODE_RELEASE_BUFFERS},
 };
 
-START_TEST(every_byte_arrives_in_each_mode)
+LOOP_TEST(every_byte_arrives_in_each_mode, ROW_COUNT(modes))
 {
     unsigned seed = 1 + (unsigned)_i;
     send_random_messages(modes[_i].client_mode, modes[_i].server_mode, seed);
 }
-END_TEST
 
-START_TEST(eight_records_share_a_send)
+TEST(eight_records_share_a_send)
 {
     enum { RECORDS = 16, RECORDS_PER_SEND = 8, BYTES = RECORDS * HTTP_TLS_RECORD };
     struct link link;
@@ -179,9 +178,8 @@ START_TEST(eight_records_share_a_send)
     ck_assert_uint_eq(link.sends, RECORDS / RECORDS_PER_SEND);
     link_close(&link);
 }
-END_TEST
 
-START_TEST(data_that_arrives_together_with_the_shutdown_is_not_lost)
+TEST(data_that_arrives_together_with_the_shutdown_is_not_lost)
 {
     struct link link;
     link_open(&link, MESSAGE_MAX, TLS1_3_VERSION);
@@ -194,9 +192,8 @@ START_TEST(data_that_arrives_together_with_the_shutdown_is_not_lost)
     ck_assert_uint_eq(link.arrived_len, strlen("last"));
     link_close(&link);
 }
-END_TEST
 
-START_TEST(a_changed_record_is_an_error)
+TEST(a_changed_record_is_an_error)
 {
     struct link link;
     link_open(&link, MESSAGE_MAX, TLS1_3_VERSION);
@@ -213,15 +210,8 @@ START_TEST(a_changed_record_is_an_error)
     ck_assert_int_eq(error, SSL_ERROR_SSL);
     link_close(&link);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {eight_records_share_a_send,
-                                  data_that_arrives_together_with_the_shutdown_is_not_lost,
-                                  a_changed_record_is_an_error, NULL};
-    Suite *suite = suite_create("common_tls_records");
-    TCase *tcase = suite_case(suite, "records", tests);
-    tcase_add_loop_test(tcase, every_byte_arrives_in_each_mode, 0, ROW_COUNT(modes));
-    return suite_run(suite);
+    return run_tests();
 }

@@ -6,7 +6,7 @@
 #include "common/protocol/reports/account_report.h"
 #include "tests/unit/suite.h"
 
-START_TEST(a_report_survives_a_round_trip)
+TEST(a_report_survives_a_round_trip)
 {
     const char *text =
         "{\"prefix\":\"/\",\"list\":false,\"download\":false,\"write\":false,\"settings\":false,"
@@ -17,7 +17,6 @@ START_TEST(a_report_survives_a_round_trip)
 
     struct account_report report;
     ck_assert(account_report_read(&report, json));
-    ck_assert(report.has_s3);
     ck_assert_uint_eq(report.prefix_count, 1);
     ck_assert(report.prefixes[0].list);
 
@@ -26,26 +25,8 @@ START_TEST(a_report_survives_a_round_trip)
     ck_assert_str_eq(buf_text(&out), text);
     wire_memory_free(&report.memory);
 }
-END_TEST
 
-/* An older release sends none of the members "settings", "keys", "s3" and "name". */
-START_TEST(an_admin_of_an_older_release_may_change_settings)
-{
-    const char *text = "{\"prefix\":\"/\",\"list\":true,\"admin\":true}";
-    SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
-    struct account_report report;
-    ck_assert(account_report_read(&report, json));
-
-    ck_assert(report.may.settings);
-    ck_assert(!report.has_keys);
-    ck_assert(!report.has_s3);
-    ck_assert(!report.has_name);
-    ck_assert_str_eq(report.s3, "");
-    wire_memory_free(&report.memory);
-}
-END_TEST
-
-START_TEST(a_missing_response_grants_no_permission)
+TEST(a_missing_response_grants_no_permission)
 {
     struct account_report report;
     ck_assert(account_report_read(&report, NULL));
@@ -55,14 +36,8 @@ START_TEST(a_missing_response_grants_no_permission)
     ck_assert_uint_eq(report.prefix_count, 0);
     wire_memory_free(&report.memory);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_report_survives_a_round_trip,
-                                  an_admin_of_an_older_release_may_change_settings,
-                                  a_missing_response_grants_no_permission, NULL};
-    Suite *suite = suite_create("common_account_report");
-    suite_case(suite, "account_report", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -33,7 +33,7 @@ static struct arrival files_of_generation(uint64_t generation)
         .generation = generation, .md5 = FILES_MD5, .size = FILES_SIZE, .time_ms = FILES_TIME_MS};
 }
 
-START_TEST(files_with_the_generation_and_md5_of_the_index_match)
+TEST(files_with_the_generation_and_md5_of_the_index_match)
 {
     const struct arrival files = files_of_generation(0);
     const struct record record = {.state = KEY_LIVE, .generation = 0, .md5 = FILES_MD5};
@@ -42,37 +42,33 @@ START_TEST(files_with_the_generation_and_md5_of_the_index_match)
     /* The time does not count, because a copy of the disk may have lost the times. */
     ck_assert(arrival_matches(&files, &record, &later_meta));
 }
-END_TEST
 
 /* An unlinked key is hidden, but its object is kept. */
-START_TEST(the_files_of_an_unlinked_key_match)
+TEST(the_files_of_an_unlinked_key_match)
 {
     const struct arrival files = files_of_generation(7);
     const struct record record = {.state = KEY_UNLINKED, .generation = 7, .md5 = FILES_MD5};
 
     ck_assert(arrival_matches(&files, &record, &same_meta));
 }
-END_TEST
 
-START_TEST(files_of_another_generation_do_not_match)
+TEST(files_of_another_generation_do_not_match)
 {
     const struct arrival files = files_of_generation(0);
     const struct record record = {.state = KEY_LIVE, .generation = 7, .md5 = FILES_MD5};
 
     ck_assert(!arrival_matches(&files, &record, &same_meta));
 }
-END_TEST
 
-START_TEST(files_with_another_md5_do_not_match)
+TEST(files_with_another_md5_do_not_match)
 {
     const struct arrival files = files_of_generation(0);
     const struct record record = {.state = KEY_LIVE, .generation = 0, .md5 = OTHER_MD5};
 
     ck_assert(!arrival_matches(&files, &record, &same_meta));
 }
-END_TEST
 
-START_TEST(no_files_match_a_key_without_an_object)
+TEST(no_files_match_a_key_without_an_object)
 {
     static const enum key_state states[] = {KEY_ABSENT, KEY_PENDING, KEY_DELETED};
     const struct arrival files = files_of_generation(0);
@@ -82,10 +78,9 @@ START_TEST(no_files_match_a_key_without_an_object)
         ck_assert_msg(!arrival_matches(&files, &record, &same_meta), "state %d", (int)*state);
     }
 }
-END_TEST
 
 /* Generation 0 is reused after a deletion, so it does not identify an object. */
-START_TEST(without_an_md5_generation_0_needs_the_same_time)
+TEST(without_an_md5_generation_0_needs_the_same_time)
 {
     const struct arrival files = files_of_generation(0);
     const struct record record = {.state = KEY_LIVE, .generation = 0, .md5 = NO_MD5};
@@ -94,9 +89,8 @@ START_TEST(without_an_md5_generation_0_needs_the_same_time)
     ck_assert(!arrival_matches(&files, &record, &later_meta));
     ck_assert(!arrival_matches(&files, &record, no_meta));
 }
-END_TEST
 
-START_TEST(without_an_md5_a_later_generation_matches_unless_the_size_differs)
+TEST(without_an_md5_a_later_generation_matches_unless_the_size_differs)
 {
     const struct arrival files = files_of_generation(7);
     const struct record record = {.state = KEY_LIVE, .generation = 7, .md5 = NO_MD5};
@@ -104,7 +98,6 @@ START_TEST(without_an_md5_a_later_generation_matches_unless_the_size_differs)
     ck_assert(arrival_matches(&files, &record, no_meta));
     ck_assert(!arrival_matches(&files, &record, &larger_meta));
 }
-END_TEST
 
 /* An arrival lists its files as a set of these bits. Fragments count from 1. */
 #define REPLICA          UINT64_C(1)
@@ -116,16 +109,15 @@ static bool is_valid(struct code code, uint64_t files)
     return arrival_is_valid(&arrival);
 }
 
-START_TEST(an_arrival_without_an_erasure_code_must_be_one_replica)
+TEST(an_arrival_without_an_erasure_code_must_be_one_replica)
 {
     const uint64_t no_files = 0;
     ck_assert(is_valid(NO_CODE, REPLICA));
     ck_assert(!is_valid(NO_CODE, no_files));
     ck_assert(!is_valid(NO_CODE, REPLICA | FRAGMENT(1)));
 }
-END_TEST
 
-START_TEST(an_arrival_with_an_erasure_code_may_have_only_its_fragments)
+TEST(an_arrival_with_an_erasure_code_may_have_only_its_fragments)
 {
     const struct code three_fragments = {.data = 2, .parity = 1};
     ck_assert(is_valid(three_fragments, FRAGMENT(1) | FRAGMENT(2) | FRAGMENT(3)));
@@ -136,21 +128,8 @@ START_TEST(an_arrival_with_an_erasure_code_may_have_only_its_fragments)
     ck_assert(is_valid(twelve_fragments, FRAGMENT(12)));
     ck_assert(!is_valid(twelve_fragments, UINT64_MAX));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {files_with_the_generation_and_md5_of_the_index_match,
-                                  the_files_of_an_unlinked_key_match,
-                                  files_of_another_generation_do_not_match,
-                                  files_with_another_md5_do_not_match,
-                                  no_files_match_a_key_without_an_object,
-                                  without_an_md5_generation_0_needs_the_same_time,
-                                  without_an_md5_a_later_generation_matches_unless_the_size_differs,
-                                  an_arrival_without_an_erasure_code_must_be_one_replica,
-                                  an_arrival_with_an_erasure_code_may_have_only_its_fragments,
-                                  NULL};
-    Suite *suite = suite_create("common_arrival");
-    suite_case(suite, "rules", tests);
-    return suite_run(suite);
+    return run_tests();
 }

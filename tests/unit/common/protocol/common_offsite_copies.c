@@ -13,7 +13,7 @@ enum { HOUR = 3600, NOW = 1000 * HOUR, LONG_AGO = 1, NEVER = 0 };
 
 /* The limit is 30 hours. A continuous copy reports every hour, and its limit is 3 hours after its
  * first success. */
-START_TEST(a_copy_is_overdue_after_the_limit_of_its_schedule)
+TEST(a_copy_is_overdue_after_the_limit_of_its_schedule)
 {
     static const struct {
         const char *name;
@@ -72,12 +72,11 @@ START_TEST(a_copy_is_overdue_after_the_limit_of_its_schedule)
         ck_row(copies.list[0].overdue == row->overdue);
     }
 }
-END_TEST
 
 static const struct offsite_copies two_overdue_copies = {
     .count = 2, .list = {{.name = "old", .last_success = 5}, {.name = "never", .registered = 5}}};
 
-START_TEST(registering_again_does_not_end_a_warning)
+TEST(registering_again_does_not_end_a_warning)
 {
     struct offsite_copies copies = two_overdue_copies;
     const struct offsite_copy old_again = {.name = "old", .registered = NOW};
@@ -92,9 +91,8 @@ START_TEST(registering_again_does_not_end_a_warning)
     ck_assert(copies.list[1].overdue);
     ck_assert_uint_eq(copies.list[0].last_success, 5);
 }
-END_TEST
 
-START_TEST(removing_a_copy_keeps_the_others)
+TEST(removing_a_copy_keeps_the_others)
 {
     struct offsite_copies copies = two_overdue_copies;
 
@@ -103,10 +101,9 @@ START_TEST(removing_a_copy_keeps_the_others)
     ck_assert_uint_eq(copies.count, 1);
     ck_assert_str_eq(copies.list[0].name, "never");
 }
-END_TEST
 
 /* Each shard has its own list, and the lists are merged. */
-START_TEST(a_failure_counts_unless_a_shard_knows_a_later_success)
+TEST(a_failure_counts_unless_a_shard_knows_a_later_success)
 {
     struct offsite_copies merged = {.count = 1, .list = {{.name = "usb", .last_success = 5}}};
     const struct offsite_copies failed = {
@@ -120,9 +117,8 @@ START_TEST(a_failure_counts_unless_a_shard_knows_a_later_success)
     offsite_copies_merge(&merged, &failed);
     ck_assert(!merged.list[0].failing);
 }
-END_TEST
 
-START_TEST(the_reader_skips_invalid_names_and_surplus_copies)
+TEST(the_reader_skips_invalid_names_and_surplus_copies)
 {
     struct offsite_copies copies;
     SCOPED_BUF text = BUF_INIT;
@@ -136,17 +132,8 @@ START_TEST(the_reader_skips_invalid_names_and_surplus_copies)
     ck_assert_uint_eq(copies.count, OFFSITE_COPIES_MAX);
     ck_assert_str_eq(copies.list[0].name, "copy0");
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_copy_is_overdue_after_the_limit_of_its_schedule,
-                                  registering_again_does_not_end_a_warning,
-                                  removing_a_copy_keeps_the_others,
-                                  a_failure_counts_unless_a_shard_knows_a_later_success,
-                                  the_reader_skips_invalid_names_and_surplus_copies,
-                                  NULL};
-    Suite *suite = suite_create("common_offsite_copies");
-    suite_case(suite, "offsite_copies", tests);
-    return suite_run(suite);
+    return run_tests();
 }

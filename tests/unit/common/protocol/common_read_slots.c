@@ -24,7 +24,7 @@
 enum { KEY_SLOT = 3618, OTHER_SLOT = 673 }; /* The slots of KEY and of "/a". */
 
 /* These numbers are part of the protocol. The lengths cover each variant of XXH3. */
-START_TEST(the_hash_never_changes)
+TEST(the_hash_never_changes)
 {
     static const struct {
         const char *key;
@@ -43,18 +43,16 @@ START_TEST(the_hash_never_changes)
     ck_assert_uint_eq(read_slot_of_object(key, 200), 3454);
     ck_assert_uint_eq(read_slot_of_object(key, 1024), 1933);
 }
-END_TEST
 
-START_TEST(a_read_of_anything_but_an_object_waits_for_all_changes)
+TEST(a_read_of_anything_but_an_object_waits_for_all_changes)
 {
     static const char *const keys[] = {
         "", "/", "key", KEY_SETTINGS "bucket", KEY_UPLOADS UPLOAD, HISTORY "00000000000000000"};
     FOR_EACH (key, keys)
         ck_assert_uint_eq(read_slot_of_object(*key, strlen(*key)), READ_SLOT_STORE);
 }
-END_TEST
 
-START_TEST(every_entry_of_the_index_has_its_slot)
+TEST(every_entry_of_the_index_has_its_slot)
 {
     static const struct {
         const char *name;
@@ -109,7 +107,6 @@ START_TEST(every_entry_of_the_index_has_its_slot)
     FOR_EACH (row, cases)
         ck_row(read_slot_of_change(row->name, strlen(row->name)) == row->slot);
 }
-END_TEST
 
 /* Notes a log entry with `count` sequence numbers from `first` that changes the index entry `name`.
  * It also changes a multipart upload, which must delay no read of an object. */
@@ -142,7 +139,7 @@ struct waits {
     } while (0)
 
 /* A term is the time in office of one leader. `term_head` is where the log ended when it began. */
-START_TEST(a_read_waits_for_its_slot_the_store_and_earlier_terms)
+TEST(a_read_waits_for_its_slot_the_store_and_earlier_terms)
 {
     static struct read_slots slots;
 
@@ -184,18 +181,16 @@ START_TEST(a_read_waits_for_its_slot_the_store_and_earlier_terms)
     note_change(&slots, INDEX_ROSTER, .first = 23, .count = 1);
     assert_waits(&slots, .end = 40, .key = 40, .other = 40);
 }
-END_TEST
 
 /* The parser returns the number of slots, or 0 for an invalid request. */
-START_TEST(a_request_lists_slots_with_dots_between_them)
+TEST(a_request_lists_slots_with_dots_between_them)
 {
     uint64_t slots[READ_SLOTS_ASKED];
     ck_assert_uint_eq(read_slots_parse_request("1", slots), 1);
     ck_assert_uint_eq(read_slots_parse_request("4095.0.7", slots), 3);
 }
-END_TEST
 
-START_TEST(a_malformed_request_is_refused)
+TEST(a_malformed_request_is_refused)
 {
     static const char *const texts[] = {"", "4096", "-", "1.", ".1", "1..2", "1 ", "-1", "1,2"};
 
@@ -204,9 +199,8 @@ START_TEST(a_malformed_request_is_refused)
         ck_assert_msg(read_slots_parse_request(*text, slots) == 0, "%s", *text);
     }
 }
-END_TEST
 
-START_TEST(the_longest_request_fits_and_one_more_slot_is_refused)
+TEST(the_longest_request_fits_and_one_more_slot_is_refused)
 {
     uint64_t slots[READ_SLOTS_ASKED];
     for (size_t i = 0; i < READ_SLOTS_ASKED; i++)
@@ -220,11 +214,10 @@ START_TEST(the_longest_request_fits_and_one_more_slot_is_refused)
     buf_adds(&longest, ".1");
     ck_assert_uint_eq(read_slots_parse_request(buf_text(&longest), slots), 0);
 }
-END_TEST
 
 enum { REQUESTED_SLOTS = 3 };
 
-START_TEST(a_response_has_a_number_for_each_slot_or_one_for_all)
+TEST(a_response_has_a_number_for_each_slot_or_one_for_all)
 {
     static const struct {
         const char *text, *rewritten;
@@ -242,9 +235,8 @@ START_TEST(a_response_has_a_number_for_each_slot_or_one_for_all)
         ck_assert_str_eq(buf_text(&text), row->rewritten);
     }
 }
-END_TEST
 
-START_TEST(a_response_with_a_wrong_count_or_an_overflow_is_refused)
+TEST(a_response_with_a_wrong_count_or_an_overflow_is_refused)
 {
     static const char *const texts[] = {"7.8", "7.8.9.10", "", "7.8.99999999999999999999"};
 
@@ -253,21 +245,8 @@ START_TEST(a_response_with_a_wrong_count_or_an_overflow_is_refused)
         ck_assert_msg(!read_slots_parse_response(*text, REQUESTED_SLOTS, needed), "%s", *text);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_hash_never_changes,
-                                  a_read_of_anything_but_an_object_waits_for_all_changes,
-                                  every_entry_of_the_index_has_its_slot,
-                                  a_read_waits_for_its_slot_the_store_and_earlier_terms,
-                                  a_request_lists_slots_with_dots_between_them,
-                                  a_malformed_request_is_refused,
-                                  the_longest_request_fits_and_one_more_slot_is_refused,
-                                  a_response_has_a_number_for_each_slot_or_one_for_all,
-                                  a_response_with_a_wrong_count_or_an_overflow_is_refused,
-                                  NULL};
-    Suite *suite = suite_create("common_read_slots");
-    suite_case(suite, "read_slots", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -43,7 +43,7 @@ static struct volume_health parsed(const char *text)
     return health;
 }
 
-START_TEST(a_report_is_written_as_it_was_read)
+TEST(a_report_is_written_as_it_was_read)
 {
     const char *const texts[] = {brief_report, full_report};
     FOR_EACH (text, texts) {
@@ -53,9 +53,8 @@ START_TEST(a_report_is_written_as_it_was_read)
         ck_assert_str_eq(buf_text(&out), *text);
     }
 }
-END_TEST
 
-START_TEST(json_members_fill_the_struct)
+TEST(json_members_fill_the_struct)
 {
     SCOPED_VOLUME_HEALTH health = parsed(full_report);
     const struct disk_health *own_directory = volume_health_disk(&health, "");
@@ -70,9 +69,8 @@ START_TEST(json_members_fill_the_struct)
     ck_assert_int_eq(volume_health_disk(&health, "sv00")->state, SUBVOLUME_MISSING);
     ck_assert_ptr_null(volume_health_disk(&health, "sv01"));
 }
-END_TEST
 
-START_TEST(other_releases_get_fallbacks)
+TEST(other_releases_get_fallbacks)
 {
     SCOPED_VOLUME_HEALTH health = parsed(
         "{\"server\":\"larder-volume\",\"subvolumes\":{\"\":{\"free\":2,\"total\":9},\"sv00\":"
@@ -95,17 +93,15 @@ START_TEST(other_releases_get_fallbacks)
     /* A state of a newer release is unknown. */
     ck_assert_int_eq(health.disks[2].state, SUBVOLUME_UNKNOWN);
 }
-END_TEST
 
 /* A server that has the cluster secret sends this short report if a request is not signed. */
-START_TEST(the_report_for_an_unsigned_request_says_that_there_is_a_secret)
+TEST(the_report_for_an_unsigned_request_says_that_there_is_a_secret)
 {
     SCOPED_VOLUME_HEALTH health = parsed(VOLUME_HEALTH_UNSIGNED);
     ck_assert(health.has_secret);
 }
-END_TEST
 
-START_TEST(the_response_of_another_server_is_no_report)
+TEST(the_response_of_another_server_is_no_report)
 {
     const char *const texts[] = {"", "<html>nginx</html>", "[]", "{\"server\":\"other\"}"};
 
@@ -115,9 +111,8 @@ START_TEST(the_response_of_another_server_is_no_report)
         ck_assert_int_eq(volume_health_read(&health, json), ST_NOT_FOUND);
     }
 }
-END_TEST
 
-START_TEST(a_scrub_report_is_written_as_it_was_read)
+TEST(a_scrub_report_is_written_as_it_was_read)
 {
     SCOPED_JSON *json = json_parse(SCRUB, strlen(SCRUB), NULL);
 
@@ -126,28 +121,16 @@ START_TEST(a_scrub_report_is_written_as_it_was_read)
 
     ck_assert_str_eq(buf_text(&out), SCRUB);
 }
-END_TEST
 
-START_TEST(a_running_scrub_counts_as_forced_if_the_report_does_not_say)
+TEST(a_running_scrub_counts_as_forced_if_the_report_does_not_say)
 {
     static const char text[] = "{\"running\":true}";
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
 
     ck_assert(scrub_report_read(json).forced);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_report_is_written_as_it_was_read,
-                                  json_members_fill_the_struct,
-                                  other_releases_get_fallbacks,
-                                  the_report_for_an_unsigned_request_says_that_there_is_a_secret,
-                                  the_response_of_another_server_is_no_report,
-                                  a_scrub_report_is_written_as_it_was_read,
-                                  a_running_scrub_counts_as_forced_if_the_report_does_not_say,
-                                  NULL};
-    Suite *suite = suite_create("common_volume_health");
-    suite_case(suite, "volume_health", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -17,7 +17,7 @@ static struct volume_keys round_trip(const char *text)
     return count;
 }
 
-START_TEST(a_count_survives_a_round_trip)
+TEST(a_count_survives_a_round_trip)
 {
     struct volume_keys count = round_trip("{\"keys\":5,\"remnants\":1,\"work\":2,\"draining\":true,"
                                           "\"last_readable\":3,\"last_unreadable\":4}\n");
@@ -30,9 +30,8 @@ START_TEST(a_count_survives_a_round_trip)
     ck_assert_uint_eq(count.last_readable, 3);
     ck_assert_uint_eq(count.last_unreadable, 4);
 }
-END_TEST
 
-START_TEST(a_count_of_zero_is_known_but_missing_members_are_not)
+TEST(a_count_of_zero_is_known_but_missing_members_are_not)
 {
     struct volume_keys count = round_trip("{\"keys\":0}\n");
 
@@ -40,20 +39,13 @@ START_TEST(a_count_of_zero_is_known_but_missing_members_are_not)
     ck_assert(!count.has_work);
     ck_assert(!count.has_last);
 }
-END_TEST
 
-START_TEST(the_count_is_unknown_without_a_response)
+TEST(the_count_is_unknown_without_a_response)
 {
     ck_assert(!volume_keys_read(NULL).is_known);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_count_survives_a_round_trip,
-                                  a_count_of_zero_is_known_but_missing_members_are_not,
-                                  the_count_is_unknown_without_a_response, NULL};
-    Suite *suite = suite_create("common_volume_keys");
-    suite_case(suite, "volume_keys", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -27,7 +27,7 @@ static bool read_text(struct volume_list *list, const char *text)
     return volume_list_read(list, json_parse(text, strlen(text), NULL));
 }
 
-START_TEST(a_list_survives_a_round_trip)
+TEST(a_list_survives_a_round_trip)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
@@ -35,16 +35,14 @@ START_TEST(a_list_survives_a_round_trip)
     ck_assert_int_eq(list.items[0].now.state, VOLUME_LOST);
     ck_assert_int_eq(list.items[0].kind, VOLUME_LARDER);
     ck_assert_int_eq(list.items[1].now.state, VOLUME_UNRECOGNIZED);
-    ck_assert(list.items[1].has_check_age);
     ck_assert(list.items[1].check_age_ms == NEVER_CHECKED);
 
     SCOPED_BUF out = BUF_INIT;
     volume_list_json(&out, &list);
     ck_assert_str_eq(buf_text(&out), current);
 }
-END_TEST
 
-START_TEST(a_volume_is_found_by_its_name_address_or_id)
+TEST(a_volume_is_found_by_its_name_address_or_id)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
@@ -56,9 +54,8 @@ START_TEST(a_volume_is_found_by_its_name_address_or_id)
     ck_assert_ptr_null(volume_list_by_name(&list, "b:2")); /* This is only an address. */
     ck_assert_ptr_null(volume_list_by_id(&list, ""));      /* The second volume has no ID. */
 }
-END_TEST
 
-START_TEST(a_disk_is_found_by_its_name)
+TEST(a_disk_is_found_by_its_name)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
@@ -67,9 +64,8 @@ START_TEST(a_disk_is_found_by_its_name)
     ck_assert_ptr_eq(volume_list_disk(volume, "sv00"), &volume->disks[1]);
     ck_assert_ptr_null(volume_list_disk(volume, "sv01"));
 }
-END_TEST
 
-START_TEST(a_shared_address_finds_the_volume_that_is_not_lost)
+TEST(a_shared_address_finds_the_volume_that_is_not_lost)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
@@ -77,9 +73,8 @@ START_TEST(a_shared_address_finds_the_volume_that_is_not_lost)
 
     ck_assert_ptr_eq(volume_list_by_address(&list, "b:2"), &list.items[1]);
 }
-END_TEST
 
-START_TEST(an_exact_match_is_preferred_to_one_in_another_letter_case)
+TEST(an_exact_match_is_preferred_to_one_in_another_letter_case)
 {
     struct listed_volume items[] = {{.name = "A:1", .address = "B:2"},
                                     {.name = "a:1", .address = "b:2"}};
@@ -99,9 +94,8 @@ START_TEST(an_exact_match_is_preferred_to_one_in_another_letter_case)
     ck_assert(volume_list_by_name(&list, "a:1") == &items[0]);
     ck_assert(volume_list_by_address(&list, "b:2") == &items[0]);
 }
-END_TEST
 
-START_TEST(an_old_list_gets_the_fallbacks)
+TEST(an_old_list_gets_the_fallbacks)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, "{\"volumes\":[{\"name\":\"a:1\",\"free\":5,\"total\":9,"
@@ -116,13 +110,11 @@ START_TEST(an_old_list_gets_the_fallbacks)
     ck_assert_uint_eq(volume->disks[0].now.used, 0);
     ck_assert_uint_eq(volume->disks[0].now.usable, 2);
 
-    ck_assert(!volume->has_check_age);
-    ck_assert(!volume->has_unswept);
+    ck_assert(volume->check_age_ms == NEVER_CHECKED);
     ck_assert(!volume->now.has_downtime);
 }
-END_TEST
 
-START_TEST(a_missing_response_is_refused_and_empties_the_list)
+TEST(a_missing_response_is_refused_and_empties_the_list)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
@@ -130,9 +122,8 @@ START_TEST(a_missing_response_is_refused_and_empties_the_list)
     ck_assert(!volume_list_read(&list, NULL));
     ck_assert_uint_eq(list.count, 0);
 }
-END_TEST
 
-START_TEST(the_volumes_must_be_an_array_which_may_be_empty)
+TEST(the_volumes_must_be_an_array_which_may_be_empty)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(!read_text(&list, "{\"volumes\":3}"));
@@ -140,17 +131,15 @@ START_TEST(the_volumes_must_be_an_array_which_may_be_empty)
     ck_assert(read_text(&list, "{\"volumes\":[]}"));
     ck_assert_uint_eq(list.count, 0);
 }
-END_TEST
 
-START_TEST(each_state_has_its_own_text)
+TEST(each_state_has_its_own_text)
 {
     for (enum volume_state state = VOLUME_UNKNOWN; state < VOLUME_STATE_COUNT; state++)
         ck_assert_int_eq(volume_state_parse(volume_state_text(state)), state);
     ck_assert_int_eq(volume_state_parse("read-only"), VOLUME_READ_ONLY);
 }
-END_TEST
 
-START_TEST(only_a_readable_larder_volume_can_scrub)
+TEST(only_a_readable_larder_volume_can_scrub)
 {
     for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++) {
         const struct listed_volume larder = {.kind = VOLUME_LARDER, .now.state = state};
@@ -161,9 +150,8 @@ START_TEST(only_a_readable_larder_volume_can_scrub)
         ck_assert(!volume_can_scrub(&webdav));
     }
 }
-END_TEST
 
-START_TEST(each_state_has_its_traits)
+TEST(each_state_has_its_traits)
 {
     static const struct {
         const char *name;
@@ -196,23 +184,8 @@ START_TEST(each_state_has_its_traits)
                       buf_text(&states));
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_list_survives_a_round_trip,
-                                  a_volume_is_found_by_its_name_address_or_id,
-                                  a_disk_is_found_by_its_name,
-                                  a_shared_address_finds_the_volume_that_is_not_lost,
-                                  an_exact_match_is_preferred_to_one_in_another_letter_case,
-                                  an_old_list_gets_the_fallbacks,
-                                  a_missing_response_is_refused_and_empties_the_list,
-                                  the_volumes_must_be_an_array_which_may_be_empty,
-                                  each_state_has_its_own_text,
-                                  only_a_readable_larder_volume_can_scrub,
-                                  each_state_has_its_traits,
-                                  NULL};
-    Suite *suite = suite_create("common_volume_list");
-    suite_case(suite, "common_volume_list", tests);
-    return suite_run(suite);
+    return run_tests();
 }

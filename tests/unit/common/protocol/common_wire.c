@@ -72,16 +72,15 @@ static void check_rewritten(const char *text, const char *expected)
     wire_memory_free(&memory);
 }
 
-START_TEST(a_message_survives_a_round_trip)
+TEST(a_message_survives_a_round_trip)
 {
     static const char text[] =
         "{\"name\":\"a\\\"b\",\"locked\":true,\"free\":0,\"tilt\":-3,\"wood\":\"pine\","
         "\"sizes\":[1,2],\"jars\":{\"z\":{\"open\":true},\"\":{\"open\":false}}}";
     check_rewritten(text, text);
 }
-END_TEST
 
-START_TEST(missing_unknown_and_mistyped_members_are_empty)
+TEST(missing_unknown_and_mistyped_members_are_empty)
 {
     static const char empty[] =
         "{\"name\":\"\",\"tilt\":null,\"wood\":\"bare\",\"sizes\":[],\"jars\":{}}";
@@ -91,9 +90,8 @@ START_TEST(missing_unknown_and_mistyped_members_are_empty)
                     "\"jars\":[{}],\"more\":true}",
                     empty);
 }
-END_TEST
 
-START_TEST(a_copied_text_is_independent_of_the_original)
+TEST(a_copied_text_is_independent_of_the_original)
 {
     struct wire_memory memory = {0};
     char text[] = "abc";
@@ -105,9 +103,8 @@ START_TEST(a_copied_text_is_independent_of_the_original)
     ck_assert(!memory.failed);
     wire_memory_free(&memory);
 }
-END_TEST
 
-START_TEST(an_allocation_whose_size_overflows_fails)
+TEST(an_allocation_whose_size_overflows_fails)
 {
     struct wire_memory memory = {0};
     const size_t count = SIZE_MAX / 8;
@@ -118,15 +115,8 @@ START_TEST(an_allocation_whose_size_overflows_fails)
     ck_assert(memory.failed);
     wire_memory_free(&memory);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_message_survives_a_round_trip,
-                                  missing_unknown_and_mistyped_members_are_empty,
-                                  a_copied_text_is_independent_of_the_original,
-                                  an_allocation_whose_size_overflows_fails, NULL};
-    Suite *suite = suite_create("common_wire");
-    suite_case(suite, "wire", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -76,7 +76,7 @@ static struct changes_watcher watcher_of(const char *prefix, uint64_t since)
         ck_assert_str_eq(buf_text(&seen), text);                                                   \
     } while (0)
 
-START_TEST(events_come_in_order)
+TEST(events_come_in_order)
 {
     struct changes_watcher all = watcher_of("/", 100);
     struct changes_watcher some = watcher_of("/b", 100);
@@ -100,17 +100,15 @@ START_TEST(events_come_in_order)
     struct changes_watcher late = watcher_of("/", 108);
     ck_seen(&late, "109:delete:/a 110:unlink:/b/2 ");
 }
-END_TEST
 
-START_TEST(md5s_may_be_unknown)
+TEST(md5s_may_be_unknown)
 {
     struct changes_watcher all = watcher_of("", 100);
     put("/n", 101);
     ck_seen(&all, "101:put:/n:5 ");
 }
-END_TEST
 
-START_TEST(a_reader_may_stop_anywhere)
+TEST(a_reader_may_stop_anywhere)
 {
     struct changes_watcher all = watcher_of("/", 100);
     bool more = true;
@@ -127,10 +125,9 @@ START_TEST(a_reader_may_stop_anywhere)
     ck_assert_uint_eq(told, 9);
     ck_assert_uint_eq(all.seen, 109);
 }
-END_TEST
 
 /* A watcher that wants few events does not hold the ring's lock while it skips all the others. */
-START_TEST(one_look_is_bounded)
+TEST(one_look_is_bounded)
 {
     struct changes_watcher none = watcher_of("/other", 100);
     bool more = true;
@@ -144,9 +141,8 @@ START_TEST(one_look_is_bounded)
     ck_assert_uint_ge(looks, 3);
     ck_assert_uint_eq(none.seen, 2100);
 }
-END_TEST
 
-START_TEST(the_oldest_are_dropped)
+TEST(the_oldest_are_dropped)
 {
     char key[1000];
     uint64_t oldest;
@@ -179,9 +175,8 @@ START_TEST(the_oldest_are_dropped)
     struct changes_watcher future = watcher_of("/", newest + 1);
     ck_assert_int_eq(look(&future, 1, &more), ST_GONE);
 }
-END_TEST
 
-START_TEST(what_is_not_known_is_not_told)
+TEST(what_is_not_known_is_not_told)
 {
     bool more;
     struct changes_watcher one = watcher_of("/", 100);
@@ -204,11 +199,10 @@ START_TEST(what_is_not_known_is_not_told)
     put("/d", 105);
     ck_seen(&third, "105:put:/d:5:md5 ");
 }
-END_TEST
 
 /* If an event is corrupt or from a later release, watchers must start again instead of missing
  * it. */
-START_TEST(what_cannot_be_read_is_not_passed_over)
+LOOP_TEST(what_cannot_be_read_is_not_passed_over, 5)
 {
     static const char *const bad[] = {"", "putt 5", "put 5 short", "reset",
                                       "put 5 0123456789abcdef0123456789abcdefx"};
@@ -218,7 +212,6 @@ START_TEST(what_cannot_be_read_is_not_passed_over)
     changes_publish(changes, 101);
     ck_assert_int_eq(look(&one, SIZE_MAX, &more), ST_GONE);
 }
-END_TEST
 
 /* --- Waking --- */
 
@@ -239,7 +232,7 @@ static struct changes_watcher waiting_for(const char *prefix, uint64_t since)
     return watcher;
 }
 
-START_TEST(who_waits_is_woken_once)
+TEST(who_waits_is_woken_once)
 {
     struct changes_watcher one = waiting_for("/b", 100);
     struct changes_watcher two = waiting_for("/c", 100);
@@ -265,9 +258,8 @@ START_TEST(who_waits_is_woken_once)
     ck_assert(changes_cancel(changes, &two));
     ck_assert(!changes_cancel(changes, &two));
 }
-END_TEST
 
-START_TEST(all_are_woken_at_the_end)
+LOOP_TEST(all_are_woken_at_the_end, 2)
 {
     struct changes_watcher one = waiting_for("/b", 100);
     struct changes_watcher two = waiting_for("/c", 100);
@@ -286,9 +278,8 @@ START_TEST(all_are_woken_at_the_end)
     ck_assert_int_eq(changes_stopped(changes), !_i);
     ck_assert(!changes_wait(changes, &one));
 }
-END_TEST
 
-START_TEST(sizes_are_summed_up)
+TEST(sizes_are_summed_up)
 {
     uint64_t values;
     uint64_t bytes;
@@ -300,9 +291,8 @@ START_TEST(sizes_are_summed_up)
     ck_assert_uint_eq(values, 10000);
     ck_assert_uint_eq(bytes, 50000);
 }
-END_TEST
 
-START_TEST(watchers_are_counted)
+TEST(watchers_are_counted)
 {
     ck_assert(changes_admit(changes, 2));
     ck_assert(changes_admit(changes, 2));
@@ -313,19 +303,8 @@ START_TEST(watchers_are_counted)
     changes_stop(changes);
     ck_assert(!changes_admit(changes, 2));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {events_come_in_order,       md5s_may_be_unknown,
-                                  a_reader_may_stop_anywhere, one_look_is_bounded,
-                                  the_oldest_are_dropped,     what_is_not_known_is_not_told,
-                                  who_waits_is_woken_once,    sizes_are_summed_up,
-                                  watchers_are_counted,       NULL};
-    Suite *suite = suite_create("changes");
-    TCase *tcase = suite_case(suite, "changes", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    tcase_add_loop_test(tcase, what_cannot_be_read_is_not_passed_over, 0, 5);
-    tcase_add_loop_test(tcase, all_are_woken_at_the_end, 0, 2);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -39,7 +39,7 @@ static bool is_at(const char *name, const char *location)
     return same;
 }
 
-START_TEST(what_was_committed_is_read)
+TEST(what_was_committed_is_read)
 {
     struct key key = key_of("/a");
     struct record rec;
@@ -66,9 +66,8 @@ START_TEST(what_was_committed_is_read)
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
     ck_assert_int_eq(index_get(tested, &key, &rec), ST_NOT_FOUND);
 }
-END_TEST
 
-START_TEST(it_is_there_after_a_restart)
+TEST(it_is_there_after_a_restart)
 {
     char id[IDENTITY_SIZE + 1];
     char again[IDENTITY_SIZE + 1];
@@ -89,9 +88,8 @@ START_TEST(it_is_there_after_a_restart)
     ck_assert_int_eq(save("/c", "v:2", ""), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), sequence + 1);
 }
-END_TEST
 
-START_TEST(commits_share_their_syncs)
+TEST(commits_share_their_syncs)
 {
     enum { MANY = 2000 };
     struct commit *commits = calloc(MANY, sizeof *commits);
@@ -126,10 +124,9 @@ START_TEST(commits_share_their_syncs)
     ck_assert_uint_eq(index_queued(tested), 0);
     free(commits);
 }
-END_TEST
 
 /* The wait ends after a timeout, with another change, on request, or when the index closes. */
-START_TEST(a_change_that_may_wait_is_committed)
+LOOP_TEST(a_change_that_may_wait_is_committed, 4)
 {
     struct commit commit;
     fill(&commit, "/a", "v:1");
@@ -157,10 +154,9 @@ START_TEST(a_change_that_may_wait_is_committed)
     ck_assert(is_at("/a", _i == 1 ? "v:2" : "v:1"));
     index_change_free(&commit.change);
 }
-END_TEST
 
 /* Closing the index commits what is queued. The callbacks run in the loop's next iteration. */
-START_TEST(closing_commits_what_is_queued)
+TEST(closing_commits_what_is_queued)
 {
     struct commit commit;
     fill(&commit, "/a", "v:1");
@@ -174,9 +170,8 @@ START_TEST(closing_commits_what_is_queued)
     open_index();
     ck_assert(is_at("/a", "v:1"));
 }
-END_TEST
 
-START_TEST(a_change_without_memory_fails_alone)
+TEST(a_change_without_memory_fails_alone)
 {
     struct commit bad;
     struct commit good;
@@ -195,9 +190,8 @@ START_TEST(a_change_without_memory_fails_alone)
     index_change_free(&bad.change);
     index_change_free(&good.change);
 }
-END_TEST
 
-START_TEST(below_the_reserve_nothing_is_written)
+TEST(below_the_reserve_nothing_is_written)
 {
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     close_index();
@@ -217,9 +211,8 @@ START_TEST(below_the_reserve_nothing_is_written)
     ck_assert_int_eq(index_health(tested), ST_OK);
     ck_assert(is_at("/a", "v:2"));
 }
-END_TEST
 
-START_TEST(a_second_one_is_refused)
+TEST(a_second_one_is_refused)
 {
     struct index *second = NULL;
     struct index_options as = options();
@@ -228,9 +221,8 @@ START_TEST(a_second_one_is_refused)
     as.path = "/proc/no-such-place/db";
     ck_assert_int_ne(index_open(&second, &as), ST_OK);
 }
-END_TEST
 
-START_TEST(damage_is_no_absence)
+TEST(damage_is_no_absence)
 {
     struct ldb *db;
     struct ldb_options as = {0};
@@ -257,7 +249,6 @@ START_TEST(damage_is_no_absence)
     record_free(&rec);
     ck_assert_int_eq(index_get_all(tested, &key, &rec), ST_CORRUPT);
 }
-END_TEST
 
 /* --- Scans --- */
 
@@ -327,7 +318,7 @@ static const char *scan_work(const char *start, int most)
     return seen;
 }
 
-START_TEST(scans_begin_and_end_where_they_should)
+TEST(scans_begin_and_end_where_they_should)
 {
     static const char *const names[] = {"/a", "/b/1", "/b/2", "/b/21", "/b/3", "/b0", "/c"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
@@ -356,9 +347,8 @@ START_TEST(scans_begin_and_end_where_they_should)
     ck_assert_str_eq(scan("", "/b/2", 2), "/b/2 /b/21 ");
     ck_assert_str_eq(scan("/none", "", 0), "");
 }
-END_TEST
 
-START_TEST(work_is_found)
+TEST(work_is_found)
 {
     ck_assert_int_eq(save("/a", "v:1", "W1\nfew\n"), ST_OK);
     ck_assert_int_eq(save("/b", "v:1", ""), ST_OK);
@@ -372,7 +362,6 @@ START_TEST(work_is_found)
     open_index();
     ck_assert_str_eq(scan_work("", 0), "/a /d ");
 }
-END_TEST
 
 static enum status save_volume(const char *name, const char *value)
 {
@@ -382,7 +371,7 @@ static enum status save_volume(const char *name, const char *value)
     return commit_alone(&commit);
 }
 
-START_TEST(volumes_are_kept)
+TEST(volumes_are_kept)
 {
     ck_assert_int_eq(save_volume("b:1/x", "{}"), ST_OK);
     ck_assert_int_eq(save_volume("a:1", "{\"id\":\"1\"}"), ST_OK);
@@ -395,11 +384,10 @@ START_TEST(volumes_are_kept)
     ck_assert_str_eq(seen, "a:1={\"id\":\"2\"} b:1/x={} ");
     ck_assert_str_eq(scan("", "", 0), "/a "); /* Those entries are not keys. */
 }
-END_TEST
 
 /* --- A write that fails halfway --- */
 
-START_TEST(after_a_failed_write_the_database_is_opened_anew)
+TEST(after_a_failed_write_the_database_is_opened_anew)
 {
     static char big[256 * 1024];
     memset(big, 'x', sizeof big - 1);
@@ -426,7 +414,6 @@ START_TEST(after_a_failed_write_the_database_is_opened_anew)
     ck_assert_int_eq(index_scan_volumes(tested, see_volume, NULL), ST_OK);
     ck_assert_str_eq(seen, "");
 }
-END_TEST
 
 static atomic_bool next_sync_fails;
 
@@ -443,7 +430,7 @@ int fdatasync(int fd)
 
 /* If the write appeared later, the next edit of the key would start from the old record, and so
  * undo a write that clients may have read. */
-START_TEST(a_write_whose_sync_fails_does_not_appear_later)
+TEST(a_write_whose_sync_fails_does_not_appear_later)
 {
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     next_sync_fails = true;
@@ -455,7 +442,6 @@ START_TEST(a_write_whose_sync_fails_does_not_appear_later)
     open_index();
     ck_assert(is_at("/a", seen_first) && is_at("/b", "v:1"));
 }
-END_TEST
 
 /* In the middle of a scan, one write fails, and the next write reopens the database. */
 static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED,
@@ -474,7 +460,7 @@ static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED
     return true;
 }
 
-START_TEST(a_scan_holds_up_nobody)
+TEST(a_scan_holds_up_nobody)
 {
     enum { KEYS = 300 }; /* These take several pages. */
     const struct buf all = BUF_INIT;
@@ -487,28 +473,8 @@ START_TEST(a_scan_holds_up_nobody)
     ck_assert_int_eq(index_scan(tested, &all, &all, write_meanwhile, &keys), ST_OK);
     ck_assert_uint_eq(keys, KEYS + 1); /* The new key sorts after the first page. */
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_was_committed_is_read,
-                                  it_is_there_after_a_restart,
-                                  commits_share_their_syncs,
-                                  closing_commits_what_is_queued,
-                                  a_change_without_memory_fails_alone,
-                                  below_the_reserve_nothing_is_written,
-                                  a_second_one_is_refused,
-                                  damage_is_no_absence,
-                                  scans_begin_and_end_where_they_should,
-                                  work_is_found,
-                                  volumes_are_kept,
-                                  after_a_failed_write_the_database_is_opened_anew,
-                                  a_write_whose_sync_fails_does_not_appear_later,
-                                  a_scan_holds_up_nobody,
-                                  NULL};
-    Suite *suite = suite_create("master_index");
-    TCase *index = suite_case(suite, "index", tests);
-    tcase_add_loop_test(index, a_change_that_may_wait_is_committed, 0, 4);
-    tcase_add_checked_fixture(index, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

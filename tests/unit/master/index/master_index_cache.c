@@ -69,7 +69,7 @@ static struct counters cache_counters(void)
     return counters;
 }
 
-START_TEST(a_record_is_cached_until_it_changes)
+TEST(a_record_is_cached_until_it_changes)
 {
     ck_miss("/a", "");
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
@@ -94,9 +94,8 @@ START_TEST(a_record_is_cached_until_it_changes)
     ck_assert_uint_eq(counters.misses, 5);
     ck_assert_uint_eq(counters.keys, 0);
 }
-END_TEST
 
-START_TEST(a_cache_size_of_0_disables_the_cache)
+TEST(a_cache_size_of_0_disables_the_cache)
 {
     close_index();
     open_index(0);
@@ -110,7 +109,6 @@ START_TEST(a_cache_size_of_0_disables_the_cache)
     ck_assert_uint_eq(counters.misses, 0);
     ck_assert_uint_eq(counters.keys, 0);
 }
-END_TEST
 
 /* --- Metadata, always of the key "/a" --- */
 
@@ -168,7 +166,7 @@ static bool reads_metadata_from_cache(const char *location, const char *headers)
     return meta.headers == buf_text(&text);
 }
 
-START_TEST(metadata_is_cached_until_it_or_its_record_changes)
+TEST(metadata_is_cached_until_it_or_its_record_changes)
 {
     assert_object_is_missing();
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
@@ -199,9 +197,8 @@ START_TEST(metadata_is_cached_until_it_or_its_record_changes)
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
     assert_object_is_missing();
 }
-END_TEST
 
-START_TEST(a_larger_cache_accepts_longer_metadata)
+TEST(a_larger_cache_accepts_longer_metadata)
 {
     static const struct {
         const char *name;
@@ -226,13 +223,12 @@ START_TEST(a_larger_cache_accepts_longer_metadata)
         }
     }
 }
-END_TEST
 
 /* --- A write that fails --- */
 
 /* After the database is reopened, the keys of a failed write may have their old or their new
  * records. */
-START_TEST(reopening_the_database_empties_the_cache)
+TEST(reopening_the_database_empties_the_cache)
 {
     static char big[256 * 1024];
     struct commit commit;
@@ -258,7 +254,6 @@ START_TEST(reopening_the_database_empties_the_cache)
     (void)read_location("/a");
     ck_assert(!ticket.found);
 }
-END_TEST
 
 /* --- At the start --- */
 
@@ -293,7 +288,7 @@ static void wait_for_cached_keys(uint64_t count)
     }
 }
 
-START_TEST(the_warm_up_caches_an_index_that_fits)
+TEST(the_warm_up_caches_an_index_that_fits)
 {
     char name[32];
     save_many();
@@ -313,11 +308,10 @@ START_TEST(the_warm_up_caches_an_index_that_fits)
     ck_assert_int_eq(save("/key/0001", "v:2", ""), ST_OK);
     ck_miss("/key/0001", "v:2");
 }
-END_TEST
 
 /* Keys change while the index is being read into the cache, and no old record returns. The prime
  * 7919 scatters the changes over the keys. */
-START_TEST(the_warm_up_undoes_no_concurrent_change)
+TEST(the_warm_up_undoes_no_concurrent_change)
 {
     char name[32];
     save_many();
@@ -336,20 +330,8 @@ START_TEST(the_warm_up_undoes_no_concurrent_change)
         ck_assert_str_eq(read_location(name), "v:2");
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_record_is_cached_until_it_changes,
-                                  a_cache_size_of_0_disables_the_cache,
-                                  metadata_is_cached_until_it_or_its_record_changes,
-                                  a_larger_cache_accepts_longer_metadata,
-                                  reopening_the_database_empties_the_cache,
-                                  the_warm_up_caches_an_index_that_fits,
-                                  the_warm_up_undoes_no_concurrent_change,
-                                  NULL};
-    Suite *suite = suite_create("master_index_cache");
-    TCase *tcase = suite_case(suite, "cache", tests);
-    tcase_add_checked_fixture(tcase, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

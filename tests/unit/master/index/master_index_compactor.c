@@ -61,7 +61,7 @@ static void delete_keys(const char *bucket, bool (*is_selected)(int number))
 }
 
 /* With gaps this short between the kept keys, a scan cannot skip the deleted entries. */
-START_TEST(a_range_shrinks_after_mass_deletion)
+TEST(a_range_shrinks_after_mass_deletion)
 {
     index_is_opened(&(struct index_options){.path = path});
     store_keys("gone", all_keys);
@@ -85,11 +85,10 @@ START_TEST(a_range_shrinks_after_mass_deletion)
     ck_assert_int_eq(index_cursor_end(&cursor), ST_OK);
     ck_assert_uint_eq(keys, KEYS + KEYS / KEPT_EVERY);
 }
-END_TEST
 
 /* An upload of a new key removes its record, and then stores it. These changes fit into LevelDB's
  * log, so only the compactor could create a table. */
-START_TEST(uploads_and_few_deletions_cause_no_compaction)
+TEST(uploads_and_few_deletions_cause_no_compaction)
 {
     index_is_opened(&(struct index_options){.path = path});
     struct index_snapshot *snapshot; /* It holds the compactor back until all has been written. */
@@ -104,14 +103,8 @@ START_TEST(uploads_and_few_deletions_cause_no_compaction)
     (void)nanosleep(&(struct timespec){.tv_sec = 5}, NULL);
     ck_assert_uint_eq(ldb_size(tested->db, "!", "0"), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_range_shrinks_after_mass_deletion,
-                                  uploads_and_few_deletions_cause_no_compaction, NULL};
-    Suite *suite = suite_create("master_index_compactor");
-    TCase *tcase = suite_case(suite, "compactor", tests);
-    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(place_is_made, place_is_removed);
 }

@@ -36,7 +36,7 @@ int fdatasync(int fd)
     return fsync(fd);
 }
 
-START_TEST(a_change_is_counted_only_when_it_can_be_read)
+TEST(a_change_is_counted_only_when_it_can_be_read)
 {
     index_is_opened(&(struct index_options){.path = path, .sync = true});
     ck_assert_int_eq(save("/first", "v:1", ""), ST_OK);
@@ -54,9 +54,8 @@ START_TEST(a_change_is_counted_only_when_it_can_be_read)
     ck_assert_uint_eq(count_changes(), changes_before + 1);
     ck_assert_uint_gt(index_version(tested), version_before);
 }
-END_TEST
 
-START_TEST(an_offsite_report_alone_keeps_the_version)
+TEST(an_offsite_report_alone_keeps_the_version)
 {
     struct commit commit;
     index_is_opened(&(struct index_options){.path = path});
@@ -75,7 +74,6 @@ START_TEST(an_offsite_report_alone_keeps_the_version)
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
     ck_assert_uint_gt(index_version(tested), version);
 }
-END_TEST
 
 static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
 {
@@ -97,7 +95,7 @@ static enum status keep_database(void *arg UNUSED, const char *directory UNUSED)
     return ST_OK;
 }
 
-START_TEST(a_follower_counts_entries_and_checkpoints_but_no_offsite_report)
+TEST(a_follower_counts_entries_and_checkpoints_but_no_offsite_report)
 {
     static const struct index_log follower = {.applied = ignore_applied};
     index_is_opened(&(struct index_options){.path = path, .log = &follower});
@@ -114,15 +112,8 @@ START_TEST(a_follower_counts_entries_and_checkpoints_but_no_offsite_report)
     ck_assert_int_eq(index_replace(tested, keep_database, NULL), ST_OK);
     ck_assert_uint_gt(index_version(tested), version);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_change_is_counted_only_when_it_can_be_read, an_offsite_report_alone_keeps_the_version,
-        a_follower_counts_entries_and_checkpoints_but_no_offsite_report, NULL};
-    Suite *suite = suite_create("master_index_counters");
-    TCase *tcase = suite_case(suite, "counters", tests);
-    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(place_is_made, place_is_removed);
 }

@@ -41,7 +41,7 @@ static bool see_work(void *arg UNUSED, const char *key, size_t len, const struct
 
 /* A corrupt work entry hides no later entry, fails a read of that key's work, and is logged
  * once. */
-START_TEST(damaged_work_is_passed_over)
+TEST(damaged_work_is_passed_over)
 {
     struct buf all = BUF_INIT;
     FILE *captured = tmpfile();
@@ -96,12 +96,8 @@ START_TEST(damaged_work_is_passed_over)
     (void)fclose(captured);
     index_close(index_of_test);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {damaged_work_is_passed_over, NULL};
-    Suite *suite = suite_create("master_index_damage");
-    tcase_add_checked_fixture(suite_case(suite, "damage", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

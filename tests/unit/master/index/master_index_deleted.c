@@ -110,7 +110,7 @@ static const struct {
     {.last_key = "/last", .total_keys = 2},
 };
 
-START_TEST(scans_learn_to_skip_deleted_entries)
+LOOP_TEST(scans_learn_to_skip_deleted_entries, ROW_COUNT(layouts))
 {
     open_with_deletions(layouts[_i].last_key);
 
@@ -132,7 +132,6 @@ START_TEST(scans_learn_to_skip_deleted_entries)
         ck_assert(scan_is_quick("/gone/", 0));
     }
 }
-END_TEST
 
 static bool count_entry(void *arg, const char *key, size_t key_len UNUSED, const char *value UNUSED,
                         size_t value_len UNUSED)
@@ -159,7 +158,7 @@ static struct index_snapshot *take_snapshot(void)
 }
 
 /* ListObjectVersions takes a snapshot for each page. */
-START_TEST(snapshots_skip_only_what_was_deleted_before_them)
+TEST(snapshots_skip_only_what_was_deleted_before_them)
 {
     open_with_deletions("/last");
     ck_assert_int_eq(save("/gone/0100000", "v:1", ""), ST_OK);
@@ -181,7 +180,6 @@ START_TEST(snapshots_skip_only_what_was_deleted_before_them)
     ck_assert_uint_eq(count_keys_in_snapshot(old), 3);
     index_snapshot_free(old);
 }
-END_TEST
 
 static atomic_int syncs_until_slow;
 static atomic_bool sync_is_slow, next_sync_fails;
@@ -211,7 +209,7 @@ int fdatasync(int fd)
 /* LevelDB 1.23 crashes if a sync of its log fails during a manual compaction, so a slow scan must
  * not start one. It would begin with three syncs for the memtable, and the next would be its own.
  */
-START_TEST(a_failed_sync_after_a_slow_scan_is_survived)
+TEST(a_failed_sync_after_a_slow_scan_is_survived)
 {
     open_with_deletions("/last");
     syncs_until_slow = 4;
@@ -227,15 +225,8 @@ START_TEST(a_failed_sync_after_a_slow_scan_is_survived)
     ck_assert_int_eq(save("/before/2", "v:1", ""), ST_OK);
     ck_assert_uint_eq(count_keys("/before/"), 2);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {snapshots_skip_only_what_was_deleted_before_them,
-                                  a_failed_sync_after_a_slow_scan_is_survived, NULL};
-    Suite *suite = suite_create("master_index_deleted");
-    TCase *tcase = suite_case(suite, "deleted", tests);
-    tcase_add_loop_test(tcase, scans_learn_to_skip_deleted_entries, 0, ROW_COUNT(layouts));
-    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(place_is_made, place_is_removed);
 }

@@ -70,7 +70,7 @@ static void assert_known_up_to(const struct epoch *epoch, uint64_t expected)
     ck_assert_uint_eq(last, expected);
 }
 
-START_TEST(each_run_is_an_epoch_and_all_are_known)
+TEST(each_run_is_an_epoch_and_all_are_known)
 {
     enum { RUNS = 4 };
     struct epoch epochs[RUNS];
@@ -97,10 +97,9 @@ START_TEST(each_run_is_an_epoch_and_all_are_known)
     ck_assert_str_eq(later_store_id, store_id);
     ck_assert_uint_eq(index_owning_ms(tested), owning_ms);
 }
-END_TEST
 
 /* Both continue from the same epoch, and from then on neither knows the other's changes. */
-START_TEST(a_copy_and_its_original_diverge)
+TEST(a_copy_and_its_original_diverge)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch common = current_epoch();
@@ -125,11 +124,10 @@ START_TEST(a_copy_and_its_original_diverge)
     ck_assert(knows(&original));
     ck_assert(!knows(&other));
 }
-END_TEST
 
 /* A copy of an open index knows the epoch only up to that moment. Its sequence number jumps, but
  * that adds nothing to what it knows, even after a kill and a restart. */
-START_TEST(a_copy_of_an_open_index_knows_no_later_change)
+TEST(a_copy_of_an_open_index_knows_no_later_change)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch at_copy = current_epoch();
@@ -156,11 +154,10 @@ START_TEST(a_copy_of_an_open_index_knows_no_later_change)
     ck_assert_int_eq(ldb_destroy(killed_path), ST_OK);
     (void)rmdir(killed_path);
 }
-END_TEST
 
 /* Volume servers remember the highest number that they have seen. If a power loss took that number
  * back, they would lock their own master out. */
-START_TEST(an_unsynced_change_does_not_advance_the_epoch)
+TEST(an_unsynced_change_does_not_advance_the_epoch)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch before = current_epoch();
@@ -178,7 +175,6 @@ START_TEST(an_unsynced_change_does_not_advance_the_epoch)
     ck_assert_int_eq(save("/k", "v3:1", ""), ST_OK);
     ck_assert_uint_eq(current_epoch().number, index_sequence(tested));
 }
-END_TEST
 
 static void learn(const struct epoch *epoch)
 {
@@ -190,7 +186,7 @@ static void learn(const struct epoch *epoch)
 }
 
 /* `verify --repair` teaches the index the epochs in which another copy has written. */
-START_TEST(epochs_of_another_copy_are_learnt)
+TEST(epochs_of_another_copy_are_learnt)
 {
     struct epoch other = {.id = "0123456789abcdef0123456789abcdef", .number = 70};
     struct epoch earlier = other;
@@ -211,7 +207,6 @@ START_TEST(epochs_of_another_copy_are_learnt)
     open_index_at(path);
     assert_known_up_to(&other, 71);
 }
-END_TEST
 
 /* --- A master in a cluster --- */
 
@@ -243,7 +238,7 @@ static void begin_epoch(const char *id, uint64_t term)
     index_hold_epoch(tested, id, term);
 }
 
-START_TEST(each_term_of_a_leader_is_an_epoch)
+TEST(each_term_of_a_leader_is_an_epoch)
 {
     enum { FIRST_TERM = 5, SECOND_TERM = 6 };
     static const char first_id[] = "11111111111111111111111111111111";
@@ -275,19 +270,8 @@ START_TEST(each_term_of_a_leader_is_an_epoch)
                      SECOND_TERM); /* This is a late response for the old epoch. */
     ck_assert_str_eq(current_epoch().id, second_id);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_run_is_an_epoch_and_all_are_known,
-                                  a_copy_and_its_original_diverge,
-                                  a_copy_of_an_open_index_knows_no_later_change,
-                                  an_unsynced_change_does_not_advance_the_epoch,
-                                  epochs_of_another_copy_are_learnt,
-                                  each_term_of_a_leader_is_an_epoch,
-                                  NULL};
-    Suite *suite = suite_create("master_index_epoch");
-    TCase *tcase = suite_case(suite, "epochs", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -104,7 +104,7 @@ static void run_warm_up_to_its_end(void)
     tested->warmer_started = false; /* Closing the index must not join the thread again. */
 }
 
-START_TEST(missing_keys_are_ruled_out_after_the_warm_up)
+TEST(missing_keys_are_ruled_out_after_the_warm_up)
 {
     save_many();
     reopen();
@@ -127,10 +127,9 @@ START_TEST(missing_keys_are_ruled_out_after_the_warm_up)
     ck_assert_int_eq(read_key("/no/1"), ST_NOT_FOUND);
     ck_assert(!is_ruled_out("/no/1"));
 }
-END_TEST
 
 /* The space that the keys take on the disk says nothing about their number. */
-START_TEST(long_keys_do_not_disable_the_filter)
+TEST(long_keys_do_not_disable_the_filter)
 {
     enum { FILTER_BYTES = 4096 }; /* Eleven bits for each key. */
     struct commit commit;
@@ -156,10 +155,9 @@ START_TEST(long_keys_do_not_disable_the_filter)
             ruled_out++;
     ck_assert_uint_gt(ruled_out, MANY * 9 / 10);
 }
-END_TEST
 
 /* A new index has nothing to read, and then grows. */
-START_TEST(the_filter_grows_with_the_index)
+TEST(the_filter_grows_with_the_index)
 {
     index_warm(tested, no_memo, NULL);
     wait_for_complete_filter();
@@ -167,7 +165,6 @@ START_TEST(the_filter_grows_with_the_index)
     for (int i = 0; i < MANY; i++)
         ck_assert_int_eq(read_key(name_of(i)), ST_OK);
 }
-END_TEST
 
 /* Returns a new name among the existing keys. The prime 7919 scatters these names over the index.
  */
@@ -179,7 +176,7 @@ static const char *scattered_name(int i)
 }
 
 /* Keys are added before, after and at the position at which the index is being read. */
-START_TEST(keys_added_during_the_warm_up_are_found)
+TEST(keys_added_during_the_warm_up_are_found)
 {
     enum { ADDED = 300 };
     save_many();
@@ -196,7 +193,6 @@ START_TEST(keys_added_during_the_warm_up_are_found)
     for (int i = 0; i < ADDED; i++)
         ck_assert_int_eq(read_key(scattered_name(i)), ST_OK);
 }
-END_TEST
 
 /* --- Unreadable blocks --- */
 
@@ -243,7 +239,7 @@ static unsigned corrupt_tables(void)
 
 /* LevelDB's iterator skips a block that it cannot read. Reading one of that block's keys must be an
  * error, and must not report the key as missing. */
-START_TEST(a_block_that_cannot_be_read_hides_no_keys)
+TEST(a_block_that_cannot_be_read_hides_no_keys)
 {
     save_many();
     reopen(); /* This turns the log into a table. */
@@ -271,18 +267,8 @@ START_TEST(a_block_that_cannot_be_read_hides_no_keys)
     /* The incomplete filter is not used. */
     ck_assert(!is_ruled_out("/no/1"));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {missing_keys_are_ruled_out_after_the_warm_up,
-                                  long_keys_do_not_disable_the_filter,
-                                  the_filter_grows_with_the_index,
-                                  keys_added_during_the_warm_up_are_found,
-                                  a_block_that_cannot_be_read_hides_no_keys,
-                                  NULL};
-    Suite *suite = suite_create("master_index_filter");
-    TCase *tcase = suite_case(suite, "filter", tests);
-    tcase_add_checked_fixture(tcase, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

@@ -50,7 +50,7 @@ static enum status write_back(const char *name, struct record *rec)
     return commit_alone(&commit);
 }
 
-START_TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
+TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
 {
 
     free_mib = 4; /* This is too little to reopen the index. */
@@ -83,13 +83,8 @@ START_TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
     ck_assert_int_eq(read_record("/deleted", &current), KEY_ABSENT);
     ck_assert_int_eq(write_back("/deleted", &current), ST_OK);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_record_that_was_read_meanwhile_cannot_undo_the_write, NULL};
-    Suite *suite = suite_create("master_index_hidden_write");
-    TCase *tcase = suite_case(suite, "hidden", tests);
-    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(place_is_made, place_is_removed);
 }

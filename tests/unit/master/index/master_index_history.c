@@ -56,7 +56,7 @@ static void restart_and_warm_up(void)
         (void)usleep(1000);
 }
 
-START_TEST(after_a_restart_the_index_knows_which_keys_have_a_history)
+TEST(after_a_restart_the_index_knows_which_keys_have_a_history)
 {
     add_history("/b/k", VERSION_OBJECT, 5);
 
@@ -66,9 +66,8 @@ START_TEST(after_a_restart_the_index_knows_which_keys_have_a_history)
     ck_assert(!index_may_have_history(tested, &other));
     ck_assert_uint_eq(version_before("/b/k", UINT64_MAX), 5);
 }
-END_TEST
 
-START_TEST(only_versions_of_the_same_key_are_found)
+TEST(only_versions_of_the_same_key_are_found)
 {
     add_history("/b/k", VERSION_OBJECT, 5);
     restart_and_warm_up(); /* The key filter is now in use, and must learn the entries below. */
@@ -85,9 +84,8 @@ START_TEST(only_versions_of_the_same_key_are_found)
     ck_assert_uint_eq(version_before("/b/k", 5), 0);
     ck_assert_uint_eq(version_before("/b/other", 4), 3);
 }
-END_TEST
 
-START_TEST(the_cache_keeps_every_naming)
+TEST(the_cache_keeps_every_naming)
 {
     struct key key = key_of("/b/k");
     struct buf text = BUF_INIT;
@@ -110,11 +108,10 @@ START_TEST(the_cache_keeps_every_naming)
 
     buf_free(&text);
 }
-END_TEST
 
 /* The mark makes releases without versions refuse the index. It is stored after the index's ID,
  * which must stay the same. */
-START_TEST(the_first_version_marks_the_index_for_good)
+TEST(the_first_version_marks_the_index_for_good)
 {
     char id[IDENTITY_SIZE + 1];
     index_id(tested, id);
@@ -134,16 +131,8 @@ START_TEST(the_first_version_marks_the_index_for_good)
     index_id(tested, id_after_restart);
     ck_assert_str_eq(id, id_after_restart);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {after_a_restart_the_index_knows_which_keys_have_a_history,
-                                  only_versions_of_the_same_key_are_found,
-                                  the_cache_keeps_every_naming,
-                                  the_first_version_marks_the_index_for_good, NULL};
-    Suite *suite = suite_create("master_index_history");
-    TCase *tcase = suite_case(suite, "history", tests);
-    tcase_add_checked_fixture(tcase, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

@@ -107,7 +107,7 @@ static void assert_refused_for_invariant(const struct record *rec, unsigned inva
     ck_assert_int_eq(index_health(tested), ST_OK);
 }
 
-START_TEST(a_live_record_without_a_replica_is_refused)
+TEST(a_live_record_without_a_replica_is_refused)
 {
     struct record rec;
     store_and_read_valid_record(&rec);
@@ -117,9 +117,8 @@ START_TEST(a_live_record_without_a_replica_is_refused)
     assert_refused_for_invariant(&rec, 1);
     record_free(&rec);
 }
-END_TEST
 
-START_TEST(a_deleted_record_with_a_replica_is_refused)
+TEST(a_deleted_record_with_a_replica_is_refused)
 {
     struct record rec;
     store_and_read_valid_record(&rec);
@@ -129,9 +128,8 @@ START_TEST(a_deleted_record_with_a_replica_is_refused)
     assert_refused_for_invariant(&rec, 2);
     record_free(&rec);
 }
-END_TEST
 
-START_TEST(a_current_file_on_the_garbage_list_is_refused)
+TEST(a_current_file_on_the_garbage_list_is_refused)
 {
     struct record rec;
     store_and_read_valid_record(&rec);
@@ -142,9 +140,8 @@ START_TEST(a_current_file_on_the_garbage_list_is_refused)
     assert_refused_for_invariant(&rec, 3);
     record_free(&rec);
 }
-END_TEST
 
-START_TEST(a_tombstone_for_the_current_generation_is_refused)
+TEST(a_tombstone_for_the_current_generation_is_refused)
 {
     struct record rec;
     store_and_read_valid_record(&rec);
@@ -156,9 +153,8 @@ START_TEST(a_tombstone_for_the_current_generation_is_refused)
     assert_refused_for_invariant(&rec, 4);
     record_free(&rec);
 }
-END_TEST
 
-START_TEST(a_manifest_without_md5s_is_refused)
+TEST(a_manifest_without_md5s_is_refused)
 {
     struct record rec;
     store_and_read_valid_record(&rec);
@@ -172,18 +168,16 @@ START_TEST(a_manifest_without_md5s_is_refused)
     assert_refused_for_invariant(&rec, 5);
     record_free(&rec);
 }
-END_TEST
 
 /* A file's name is its key in base64, and the two namings differ only if that has a '/'. They thus
  * give the same file name for "/k", and different names for "/k?". */
-START_TEST(garbage_is_compared_by_file_name)
+TEST(garbage_is_compared_by_file_name)
 {
     ck_assert_int_eq(save(KEY, "a:1", "W1\ngarbage 0 mkv b:1\ngarbage 7 larder a:1\n"), ST_OK);
     ck_assert_int_eq(save(KEY, "a:1", "W1\ngarbage 0 larder a:1\n"), ST_INTERNAL);
     ck_assert_int_eq(save("/k?", "a:1", "W1\ngarbage 0 larder a:1\n"), ST_OK);
     ck_assert_int_eq(save("/k?", "a:1", "W1\ngarbage 0 mkv a:1\n"), ST_INTERNAL);
 }
-END_TEST
 
 /* Writes the record and the work entry of KEY directly into LevelDB, which checks no invariant. */
 static void save_unchecked(const char *record, const char *work)
@@ -202,7 +196,7 @@ static void save_unchecked(const char *record, const char *work)
 }
 
 /* minikeyvalue has stored an object under a key whose deletion larder had not finished. */
-START_TEST(an_inherited_violation_does_not_block_changes)
+TEST(an_inherited_violation_does_not_block_changes)
 {
     save_unchecked("a:1", "W1\ntombstone 0\ngarbage 0 mkv a:1\n");
     struct record rec;
@@ -223,7 +217,6 @@ START_TEST(an_inherited_violation_does_not_block_changes)
     ck_assert_int_eq(commit_record(&rec), ST_OK);
     record_free(&rec);
 }
-END_TEST
 
 /* The generations are from 0 to 2, so that the garbage and the tombstone often hit the current one.
  */
@@ -250,7 +243,7 @@ static void make_random_record(struct record *rec, const struct key *key, unsign
 
 /* A random record is committed exactly if it has no violations. If it is committed, it is read back
  * with all its replicas and with no violations, and it can be deleted. */
-START_TEST(accepted_records_are_read_back_intact)
+TEST(accepted_records_are_read_back_intact)
 {
     enum { ROUNDS = 500 };
     struct key key = key_of(KEY);
@@ -284,21 +277,8 @@ START_TEST(accepted_records_are_read_back_intact)
     ck_assert_uint_gt(accepted, ROUNDS / 10);
     ck_assert_uint_lt(accepted, ROUNDS - ROUNDS / 10);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_live_record_without_a_replica_is_refused,
-                                  a_deleted_record_with_a_replica_is_refused,
-                                  a_current_file_on_the_garbage_list_is_refused,
-                                  a_tombstone_for_the_current_generation_is_refused,
-                                  a_manifest_without_md5s_is_refused,
-                                  garbage_is_compared_by_file_name,
-                                  an_inherited_violation_does_not_block_changes,
-                                  accepted_records_are_read_back_intact,
-                                  NULL};
-    Suite *suite = suite_create("master_index_invariants");
-    TCase *tcase = suite_case(suite, "invariants", tests);
-    tcase_add_checked_fixture(tcase, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

@@ -123,7 +123,7 @@ static enum status apply(uint64_t first, uint32_t count, const char *key, const 
     return st;
 }
 
-START_TEST(a_change_is_applied_when_the_log_has_it)
+TEST(a_change_is_applied_when_the_log_has_it)
 {
     index_begin_term(tested, 5);
     ck_assert_int_eq(put("/a", "v1:1"), ST_OK);
@@ -132,18 +132,16 @@ START_TEST(a_change_is_applied_when_the_log_has_it)
     ck_assert_uint_eq(index_sequence(tested), 1);
     ck_assert_str_eq(location_of("/a"), "v1:1");
 }
-END_TEST
 
-START_TEST(nothing_is_taken_outside_of_a_term)
+TEST(nothing_is_taken_outside_of_a_term)
 {
     ck_assert_int_eq(put("/a", "v1:1"), ST_NOT_LEADER);
     ck_assert_uint_eq(fake.appends, 0);
     ck_assert_str_eq(location_of("/a"), "");
 }
-END_TEST
 
 /* Another master may have changed the key between the read and the commit. */
-START_TEST(a_record_of_another_term_is_refused)
+TEST(a_record_of_another_term_is_refused)
 {
     struct record rec;
     for (unsigned before = 0; before < 2; before++) { /* read in no term; in an earlier one */
@@ -160,9 +158,8 @@ START_TEST(a_record_of_another_term_is_refused)
         record_free(&rec);
     }
 }
-END_TEST
 
-START_TEST(what_is_unknown_ends_the_term)
+TEST(what_is_unknown_ends_the_term)
 {
     static const enum status ends[] = {ST_OUTCOME_UNKNOWN, ST_NOT_LEADER};
     for (size_t i = 0; i < 2; i++) {
@@ -175,10 +172,9 @@ START_TEST(what_is_unknown_ends_the_term)
     }
     ck_assert_uint_eq(fake.appends, 2);
 }
-END_TEST
 
 /* The response to an append of the previous term arrives late. */
-START_TEST(the_next_term_is_not_ended_with_the_last)
+TEST(the_next_term_is_not_ended_with_the_last)
 {
     static const enum status ends[] = {ST_OUTCOME_UNKNOWN, ST_NOT_LEADER};
 
@@ -199,9 +195,8 @@ START_TEST(the_next_term_is_not_ended_with_the_last)
     index_end_term(tested, 7);
     ck_assert_uint_eq(index_term(tested), 0);
 }
-END_TEST
 
-START_TEST(no_space_does_not_end_it)
+TEST(no_space_does_not_end_it)
 {
     index_begin_term(tested, 5);
     fake.answer = ST_NO_SPACE;
@@ -212,9 +207,8 @@ START_TEST(no_space_does_not_end_it)
     ck_assert_uint_eq(fake.first, 1); /* The sequence number was not used up. */
     ck_assert_int_eq(index_health(tested), ST_OK);
 }
-END_TEST
 
-START_TEST(entries_are_applied_in_order_and_once)
+TEST(entries_are_applied_in_order_and_once)
 {
     ck_assert_int_eq(apply(2, 1, "/a", "v2:1"), ST_CONFLICT);
     ck_assert_int_eq(apply(1, 3, "/a", "v1:1"), ST_OK);
@@ -227,10 +221,9 @@ START_TEST(entries_are_applied_in_order_and_once)
     ck_assert_str_eq(location_of("/a"), "");
     ck_assert_uint_eq(fake.applied, 5);
 }
-END_TEST
 
 /* After a restart, the index continues from the last change that is known to be on the disk. */
-START_TEST(it_goes_back_to_what_was_synced)
+TEST(it_goes_back_to_what_was_synced)
 {
     uint64_t synced;
     ck_assert_int_eq(index_note_log(tested), ST_OK);
@@ -250,10 +243,9 @@ START_TEST(it_goes_back_to_what_was_synced)
     ck_assert_uint_eq(index_sequence(tested), 4);
     ck_assert_str_eq(location_of("/a"), "v2:1");
 }
-END_TEST
 
 /* Every few tables, however small, would make LevelDB rewrite a complete level. */
-START_TEST(a_flush_creates_no_table)
+TEST(a_flush_creates_no_table)
 {
     for (uint64_t i = 1, synced; i <= 10; i++) {
         ck_assert_int_eq(apply(i, 1, "/a", "v1:1"), ST_OK);
@@ -266,9 +258,8 @@ START_TEST(a_flush_creates_no_table)
     ck_assert_int_eq(glob(tables, 0, NULL, &found), GLOB_NOMATCH);
     globfree(&found);
 }
-END_TEST
 
-START_TEST(one_that_is_used_alone_has_left_the_log)
+TEST(one_that_is_used_alone_has_left_the_log)
 {
     ck_assert_int_eq(index_note_log(tested), ST_OK);
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
@@ -280,7 +271,6 @@ START_TEST(one_that_is_used_alone_has_left_the_log)
     ck_assert(!index_follows_log(tested));
     ck_assert_uint_eq(index_sequence(tested), alone + 1);
 }
-END_TEST
 
 /* Copies the index before anything is applied, which is what a power loss leaves without a sync.
  * Nothing is written meanwhile, so the files are intact. */
@@ -291,7 +281,7 @@ static void copy_index(const char *to)
     ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
 }
 
-START_TEST(numbers_of_the_log_are_not_given_again_by_one_alone)
+TEST(numbers_of_the_log_are_not_given_again_by_one_alone)
 {
     char copy[96];
     (void)snprintf(copy, sizeof copy, "%s/copy", dir);
@@ -315,9 +305,8 @@ START_TEST(numbers_of_the_log_are_not_given_again_by_one_alone)
     open_index(NULL);
     ck_assert_uint_gt(index_sequence(tested), closed + 9);
 }
-END_TEST
 
-START_TEST(a_blank_one_becomes_that_of_a_store)
+TEST(a_blank_one_becomes_that_of_a_store)
 {
     static const char id[] = "0123456789abcdef0123456789abcdef";
     char its[IDENTITY_SIZE + 1];
@@ -339,7 +328,6 @@ START_TEST(a_blank_one_becomes_that_of_a_store)
     reopen(&fake_log);
     ck_assert(!index_is_blank(tested));
 }
-END_TEST
 
 /* Reads a key as a GET does, which caches the record. */
 static enum status look(const char *name)
@@ -375,7 +363,7 @@ static bool is_told_by_the_filter(void)
     return key_filter_lacks(tested->key_filter, "/no", 3);
 }
 
-START_TEST(another_one_in_its_place_is_read)
+TEST(another_one_in_its_place_is_read)
 {
     ck_assert_int_eq(apply(1, 1, "/a", "v1:1"), ST_OK);
     key_filter_complete(tested->key_filter); /* index_warm() does this too. */
@@ -397,10 +385,9 @@ START_TEST(another_one_in_its_place_is_read)
     ck_assert_int_eq(apply(2, 1, "/a", NULL), ST_OK); /* A log entry also invalidates the cache. */
     ck_assert_int_eq(look("/a"), ST_NOT_FOUND);
 }
-END_TEST
 
 /* A follower can miss the end of a reconciliation, and then catch up from a checkpoint. */
-START_TEST(the_mark_goes_with_the_replaced_index)
+TEST(the_mark_goes_with_the_replaced_index)
 {
     struct commit commit;
     reopen(NULL);
@@ -412,9 +399,8 @@ START_TEST(the_mark_goes_with_the_replaced_index)
     ck_assert_int_eq(index_replace(tested, put_an_empty_one, NULL), ST_OK);
     ck_assert(!index_restored(tested));
 }
-END_TEST
 
-START_TEST(digests_are_of_what_is_in_it)
+TEST(digests_are_of_what_is_in_it)
 {
     char one[MD5_HEX + 1];
     char two[MD5_HEX + 1];
@@ -438,27 +424,8 @@ START_TEST(digests_are_of_what_is_in_it)
     ck_assert_int_eq(index_digest(tested, &sequence, &keys, two), ST_OK);
     ck_assert_str_ne(one, two);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_change_is_applied_when_the_log_has_it,
-                                  nothing_is_taken_outside_of_a_term,
-                                  a_record_of_another_term_is_refused,
-                                  what_is_unknown_ends_the_term,
-                                  the_next_term_is_not_ended_with_the_last,
-                                  no_space_does_not_end_it,
-                                  entries_are_applied_in_order_and_once,
-                                  it_goes_back_to_what_was_synced,
-                                  a_flush_creates_no_table,
-                                  one_that_is_used_alone_has_left_the_log,
-                                  numbers_of_the_log_are_not_given_again_by_one_alone,
-                                  a_blank_one_becomes_that_of_a_store,
-                                  another_one_in_its_place_is_read,
-                                  the_mark_goes_with_the_replaced_index,
-                                  digests_are_of_what_is_in_it,
-                                  NULL};
-    Suite *suite = suite_create("master_index_log");
-    tcase_add_checked_fixture(suite_case(suite, "log", tests), setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

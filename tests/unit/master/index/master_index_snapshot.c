@@ -60,7 +60,7 @@ static const char *scan(struct index_snapshot *snapshot, const char *after, unsi
     return buf_text(&seen);
 }
 
-START_TEST(a_snapshot_does_not_change)
+TEST(a_snapshot_does_not_change)
 {
     struct index_snapshot *first;
     struct index_snapshot *second;
@@ -91,9 +91,8 @@ START_TEST(a_snapshot_does_not_change)
     index_snapshot_free(second);
     buf_free(&seen);
 }
-END_TEST
 
-START_TEST(it_ends_when_the_database_is_opened_anew)
+TEST(it_ends_when_the_database_is_opened_anew)
 {
     struct index_snapshot *snapshot;
     struct buf after = BUF_INIT;
@@ -116,13 +115,12 @@ START_TEST(it_ends_when_the_database_is_opened_anew)
     index_snapshot_free(snapshot);
     buf_free(&seen);
 }
-END_TEST
 
 /* --- Sequence numbers --- */
 
 /* A power loss may discard the last changes. If their numbers were used again, a watcher that had
  * seen them would skip the new changes. To the index, a killed process looks the same. */
-START_TEST(numbers_are_not_given_twice)
+TEST(numbers_are_not_given_twice)
 {
     char command[320];
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
@@ -145,7 +143,6 @@ START_TEST(numbers_are_not_given_twice)
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_assert_uint_eq(index_sequence(tested), sequence + (1 << 20) + 1);
 }
-END_TEST
 
 /* --- Watchers --- */
 
@@ -157,7 +154,7 @@ static bool note(void *arg, const struct changes_item *item)
     return true;
 }
 
-START_TEST(watchers_are_told_what_was_written)
+TEST(watchers_are_told_what_was_written)
 {
     struct changes_watcher watcher = {.prefix = "/", .prefix_len = 1};
     bool more;
@@ -184,9 +181,8 @@ START_TEST(watchers_are_told_what_was_written)
     buf_free(&after);
     buf_free(&seen);
 }
-END_TEST
 
-START_TEST(a_write_that_failed_is_not_told)
+TEST(a_write_that_failed_is_not_told)
 {
     struct changes_watcher watcher = {.prefix = "/", .prefix_len = 1};
     uint64_t oldest;
@@ -214,9 +210,8 @@ START_TEST(a_write_that_failed_is_not_told)
     ck_assert_ptr_nonnull(strstr(buf_text(&seen), ":put:/d "));
     buf_free(&seen);
 }
-END_TEST
 
-START_TEST(the_ring_begins_where_the_index_is)
+TEST(the_ring_begins_where_the_index_is)
 {
     uint64_t oldest;
     uint64_t newest;
@@ -228,7 +223,6 @@ START_TEST(the_ring_begins_where_the_index_is)
     ck_assert_uint_eq(oldest, 2);
     ck_assert_uint_eq(newest, 2);
 }
-END_TEST
 
 /* --- The mark of a restored index --- */
 
@@ -240,7 +234,7 @@ static enum status mark(bool restored)
     return commit_alone(&commit);
 }
 
-START_TEST(the_mark_is_kept)
+TEST(the_mark_is_kept)
 {
     ck_assert(!index_restored(tested));
     ck_assert_int_eq(mark(true), ST_OK);
@@ -263,7 +257,6 @@ START_TEST(the_mark_is_kept)
     open_index();
     ck_assert(!index_restored(tested));
 }
-END_TEST
 
 /* Stores an entry while the index is closed. */
 static void plant(const char *key, const char *value)
@@ -279,7 +272,7 @@ static void plant(const char *key, const char *value)
     ldb_close(db);
 }
 
-START_TEST(a_takeover_lasts_until_the_mark_is_removed)
+TEST(a_takeover_lasts_until_the_mark_is_removed)
 {
     close_index();
     plant(INDEX_CLUSTER, "1");
@@ -299,10 +292,9 @@ START_TEST(a_takeover_lasts_until_the_mark_is_removed)
     ck_assert_int_eq(mark(true), ST_OK);
     ck_assert(!index_is_takeover(tested) && index_outdated(tested));
 }
-END_TEST
 
 /* The backup's time survives when the index is marked again, but not when the mark is removed. */
-START_TEST(the_time_of_the_backup_is_kept)
+TEST(the_time_of_the_backup_is_kept)
 {
     close_index();
     plant("!mrestored", "{\"made\":1700000000000,\"sequence\":7}");
@@ -320,21 +312,8 @@ START_TEST(the_time_of_the_backup_is_kept)
     ck_assert_int_eq(mark(true), ST_OK);
     ck_assert_uint_eq(index_restored_made_ms(tested), 0);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_snapshot_does_not_change,
-                                  it_ends_when_the_database_is_opened_anew,
-                                  numbers_are_not_given_twice,
-                                  watchers_are_told_what_was_written,
-                                  a_write_that_failed_is_not_told,
-                                  the_ring_begins_where_the_index_is,
-                                  the_mark_is_kept,
-                                  a_takeover_lasts_until_the_mark_is_removed,
-                                  the_time_of_the_backup_is_kept,
-                                  NULL};
-    Suite *suite = suite_create("master_index_snapshot");
-    tcase_add_checked_fixture(suite_case(suite, "index", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

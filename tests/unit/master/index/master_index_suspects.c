@@ -28,7 +28,7 @@ static bool may_be_suspect(const char *name)
 static const char *const suspect_work[] = {"W1\nsuspect\n", "W1\nmissing 1\n", "W1\ncorrupt 1\n"};
 static const char no_work[] = "";
 
-START_TEST(only_a_suspect_key_is_flagged_before_and_after_a_restart)
+LOOP_TEST(only_a_suspect_key_is_flagged_before_and_after_a_restart, ROW_COUNT(suspect_work))
 {
     ck_assert(!may_be_suspect("/bad"));
 
@@ -42,9 +42,8 @@ START_TEST(only_a_suspect_key_is_flagged_before_and_after_a_restart)
     ck_assert(may_be_suspect("/bad"));
     ck_assert(!may_be_suspect("/good"));
 }
-END_TEST
 
-START_TEST(a_recheck_clears_only_the_key_whose_work_is_done)
+LOOP_TEST(a_recheck_clears_only_the_key_whose_work_is_done, ROW_COUNT(suspect_work))
 {
     /* The index finds one suspect key at its start, and learns of the other from a commit. */
     ck_assert_int_eq(save("/bad", "v:1", suspect_work[_i]), ST_OK);
@@ -59,17 +58,8 @@ START_TEST(a_recheck_clears_only_the_key_whose_work_is_done)
     ck_assert(!may_be_suspect("/bad"));
     ck_assert(may_be_suspect("/other"));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {NULL};
-    Suite *suite = suite_create("master_index_suspects");
-    TCase *tcase = suite_case(suite, "suspects", tests);
-    tcase_add_loop_test(tcase, only_a_suspect_key_is_flagged_before_and_after_a_restart, 0,
-                        ROW_COUNT(suspect_work));
-    tcase_add_loop_test(tcase, a_recheck_clears_only_the_key_whose_work_is_done, 0,
-                        ROW_COUNT(suspect_work));
-    tcase_add_checked_fixture(tcase, setup, place_is_removed);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, place_is_removed);
 }

@@ -38,7 +38,7 @@ static bool is_ruled_out(const char *key)
     return key_filter_lacks(key_filter, key, strlen(key));
 }
 
-START_TEST(missing_keys_are_ruled_out_only_after_the_filter_is_complete)
+TEST(missing_keys_are_ruled_out_only_after_the_filter_is_complete)
 {
     add("/a");
     ck_assert(!is_ruled_out("/a"));
@@ -53,9 +53,8 @@ START_TEST(missing_keys_are_ruled_out_only_after_the_filter_is_complete)
     add("/b");
     ck_assert(!is_ruled_out("/b"));
 }
-END_TEST
 
-START_TEST(a_disabled_filter_stays_disabled)
+TEST(a_disabled_filter_stays_disabled)
 {
     key_filter_complete(key_filter);
     ck_assert(is_ruled_out("/a"));
@@ -64,7 +63,6 @@ START_TEST(a_disabled_filter_stays_disabled)
     key_filter_complete(key_filter); /* A thread was still reading the old index. */
     ck_assert(!is_ruled_out("/a"));
 }
-END_TEST
 
 static void add_every_second_key(int first)
 {
@@ -109,7 +107,7 @@ static unsigned count_false_positives(int queries)
 }
 
 /* With ten bits per key, about 1% of the missing keys should pass the filter. */
-START_TEST(false_positives_are_rare)
+TEST(false_positives_are_rare)
 {
     /* Two threads add the keys at the same time. */
     pthread_t thread;
@@ -123,10 +121,9 @@ START_TEST(false_positives_are_rare)
     ck_assert_uint_gt(false_positives, 0); /* A real filter has some false positives. */
     ck_assert_uint_lt(false_positives, KEYS / 50);
 }
-END_TEST
 
 /* The filter is not told how many keys to expect, and stays useful with half of the usual bits. */
-START_TEST(the_filter_works_beyond_its_nominal_size)
+TEST(the_filter_works_beyond_its_nominal_size)
 {
     enum { ADDED = 2 * KEYS };
     key_filter_complete(key_filter);
@@ -140,9 +137,8 @@ START_TEST(the_filter_works_beyond_its_nominal_size)
     ck_assert_uint_lt(count_false_positives(ADDED), ADDED / 3);
     ck_assert(!key_filter_is_disabled(key_filter));
 }
-END_TEST
 
-START_TEST(a_full_filter_disables_itself)
+TEST(a_full_filter_disables_itself)
 {
     key_filter_free(key_filter);
     key_filter = key_filter_new(1); /* This gives the smallest size, which is one block. */
@@ -157,18 +153,8 @@ START_TEST(a_full_filter_disables_itself)
     ck_assert(!is_ruled_out("/other"));
     ck_assert(key_filter_is_disabled(key_filter));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {missing_keys_are_ruled_out_only_after_the_filter_is_complete,
-                                  a_disabled_filter_stays_disabled,
-                                  false_positives_are_rare,
-                                  the_filter_works_beyond_its_nominal_size,
-                                  a_full_filter_disables_itself,
-                                  NULL};
-    Suite *suite = suite_create("master_key_filter");
-    TCase *tcase = suite_case(suite, "key_filter", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

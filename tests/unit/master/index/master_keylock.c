@@ -28,7 +28,7 @@ static struct key key_of(const char *bytes)
     return key;
 }
 
-START_TEST(one_holder_a_key)
+TEST(one_holder_a_key)
 {
     struct key a = key_of("/a");
     struct key b = key_of("/b");
@@ -52,9 +52,8 @@ START_TEST(one_holder_a_key)
     keylock_release(locks, &longer);
     ck_assert_uint_eq(keylock_count(locks), 0);
 }
-END_TEST
 
-START_TEST(many_keys_at_once)
+TEST(many_keys_at_once)
 {
     enum { MANY = 50000 };
     char name[32];
@@ -77,7 +76,6 @@ START_TEST(many_keys_at_once)
 
     /* What is still held is freed with the table. */
 }
-END_TEST
 
 /* --- Threads --- */
 
@@ -107,7 +105,7 @@ static void *contend(void *arg)
     return NULL;
 }
 
-START_TEST(threads_exclude_each_other)
+TEST(threads_exclude_each_other)
 {
     pthread_t threads[THREADS];
     unsigned won[THREADS] = {0};
@@ -130,9 +128,8 @@ START_TEST(threads_exclude_each_other)
     ck_assert_uint_eq(entered, sum);
     ck_assert_uint_eq(keylock_count(locks), 0);
 }
-END_TEST
 
-START_TEST(work_of_the_janitor_is_told_apart)
+TEST(work_of_the_janitor_is_told_apart)
 {
     struct key key;
     ck_assert_int_eq(key_from_bytes(&key, "/quiet", 6), ST_OK);
@@ -145,9 +142,8 @@ START_TEST(work_of_the_janitor_is_told_apart)
     ck_assert(keylock_held_by_client(locks, &key));
     keylock_release(locks, &key);
 }
-END_TEST
 
-START_TEST(only_an_edit_contends_for_a_lock)
+TEST(only_an_edit_contends_for_a_lock)
 {
     struct key key;
     ck_assert_int_eq(key_from_bytes(&key, "/key", 4), ST_OK);
@@ -159,24 +155,28 @@ START_TEST(only_an_edit_contends_for_a_lock)
         keylock_release(locks, &key);
     }
 }
-END_TEST
 
-START_TEST(nothing_can_be_freed)
+TEST(maintenance_contends_for_a_lock_but_is_no_client)
+{
+    struct key key;
+    ck_assert_int_eq(key_from_bytes(&key, "/key", 4), ST_OK);
+
+    ck_assert(keylock_try_background(locks, &key));
+    ck_assert(!keylock_try_maintenance(locks, &key));
+    ck_assert(keylock_is_contended(locks, &key));
+    keylock_release(locks, &key);
+
+    ck_assert(keylock_try_maintenance(locks, &key));
+    ck_assert(!keylock_held_by_client(locks, &key));
+    keylock_release(locks, &key);
+}
+
+TEST(nothing_can_be_freed)
 {
     keylock_free(NULL);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {one_holder_a_key,
-                                  many_keys_at_once,
-                                  threads_exclude_each_other,
-                                  work_of_the_janitor_is_told_apart,
-                                  only_an_edit_contends_for_a_lock,
-                                  nothing_can_be_freed,
-                                  NULL};
-    Suite *suite = suite_create("master_keylock");
-    tcase_add_checked_fixture(suite_case(suite, "keylock", tests), setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

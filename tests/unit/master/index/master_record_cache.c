@@ -95,7 +95,7 @@ static void end_changes(void)
     record_cache_changed(record_cache);
 }
 
-START_TEST(all_of_a_record_is_kept)
+TEST(all_of_a_record_is_kept)
 {
     static const struct {
         const char *name;
@@ -159,9 +159,8 @@ START_TEST(all_of_a_record_is_kept)
 
     ck_assert_str_eq(cached_location("/b"), "");
 }
-END_TEST
 
-START_TEST(the_largest_record_is_kept)
+TEST(the_largest_record_is_kept)
 {
     struct key key = {.len = KEY_MAX};
     struct record_view view = {
@@ -189,9 +188,8 @@ START_TEST(the_largest_record_is_kept)
         ck_assert_str_eq(view.locations[RECORD_REPLICAS_MAX - 1], "v:63");
     }
 }
-END_TEST
 
-START_TEST(a_memo_is_added_only_to_the_record_that_was_read)
+TEST(a_memo_is_added_only_to_the_record_that_was_read)
 {
     struct key key = key_of("/a");
     struct record_view view;
@@ -217,9 +215,8 @@ START_TEST(a_memo_is_added_only_to_the_record_that_was_read)
     ck_assert_uint_eq(ticket.memo, 0);
     ck_assert_str_eq(view.locations[0], "v:2");
 }
-END_TEST
 
-START_TEST(a_key_is_not_cached_while_it_changes)
+TEST(a_key_is_not_cached_while_it_changes)
 {
     offer_record("/a", "v:1");
     offer_record("/b", "v:1");
@@ -238,9 +235,8 @@ START_TEST(a_key_is_not_cached_while_it_changes)
     offer_record("/a", "v:2");
     ck_assert_str_eq(cached_location("/a"), "v:2");
 }
-END_TEST
 
-START_TEST(a_read_from_before_a_change_is_not_cached)
+TEST(a_read_from_before_a_change_is_not_cached)
 {
     struct record_cache_ticket before = ticket_for("/a");
     begin_change("/a");
@@ -261,9 +257,8 @@ START_TEST(a_read_from_before_a_change_is_not_cached)
     offer_with_ticket("/a", "v:1", &before); /* It does not replace a newer record either. */
     ck_assert_str_eq(cached_location("/a"), "v:2");
 }
-END_TEST
 
-START_TEST(a_clear_removes_every_record)
+TEST(a_clear_removes_every_record)
 {
     enum { FILLED = 1000 };
     char name[32];
@@ -294,11 +289,10 @@ START_TEST(a_clear_removes_every_record)
     offer_record("/b", "v:2");
     ck_assert_str_eq(cached_location("/b"), "v:2");
 }
-END_TEST
 
 /* The cache holds a third of these 100,000 keys. They are added in two halves, and the first
  * hundred keys of the current half are read again and again. */
-START_TEST(frequently_read_keys_stay_cached_while_others_are_evicted)
+TEST(frequently_read_keys_stay_cached_while_others_are_evicted)
 {
     enum { ALL = 100000, HALF = ALL / 2, HOT = 100, CHANGED_EVERY = 7 };
     static const char *const locations[] = {"v:2", "v:1"}; /* The keys alternate between these. */
@@ -329,10 +323,9 @@ START_TEST(frequently_read_keys_stay_cached_while_others_are_evicted)
     ck_assert_uint_gt(keys, 10000);
     ck_assert_uint_lt(keys, CACHE_BYTES / least_bytes_per_key);
 }
-END_TEST
 
 /* One ticket serves for many keys, as it does when a master fills the cache at its start. */
-START_TEST(one_ticket_caches_only_unchanged_keys)
+TEST(one_ticket_caches_only_unchanged_keys)
 {
     struct record_cache_ticket ticket;
     struct record_view view = view_of("v:1");
@@ -358,7 +351,6 @@ START_TEST(one_ticket_caches_only_unchanged_keys)
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.memo, 5);
 }
-END_TEST
 
 /* Returns a key of 8 to 104 bytes. Every eleventh key is up to ten times as long. */
 static struct key key_of_varying_length(unsigned number)
@@ -374,7 +366,7 @@ static struct key key_of_varying_length(unsigned number)
 
 /* Random keys are read, and every fifth step changes one. The cache must never return an old
  * generation. */
-START_TEST(entries_of_any_length_share_the_memory)
+TEST(entries_of_any_length_share_the_memory)
 {
     enum { NAMES = 20000, STEPS = 400000 };
     static uint32_t versions[NAMES];
@@ -406,7 +398,6 @@ START_TEST(entries_of_any_length_share_the_memory)
     /* The cache had enough hits for the check to mean something. */
     ck_assert_uint_gt(found, STEPS / 5);
 }
-END_TEST
 
 /* --- Concurrent readers and a writer --- */
 
@@ -466,7 +457,7 @@ static void *read_numbers(void *arg)
     return NULL;
 }
 
-START_TEST(no_concurrent_reader_gets_an_outdated_record)
+TEST(no_concurrent_reader_gets_an_outdated_record)
 {
     enum { READERS = 3, KEYS_PER_CHANGE = 3 };
     for (size_t i = 0; i < KEYS; i++) {
@@ -505,23 +496,8 @@ START_TEST(no_concurrent_reader_gets_an_outdated_record)
     for (size_t i = 0; i < KEYS; i++)
         ck_assert_uint_eq(read_number(i), atomic_load(&numbers[i].stored));
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {all_of_a_record_is_kept,
-                                  the_largest_record_is_kept,
-                                  a_memo_is_added_only_to_the_record_that_was_read,
-                                  a_key_is_not_cached_while_it_changes,
-                                  a_read_from_before_a_change_is_not_cached,
-                                  a_clear_removes_every_record,
-                                  frequently_read_keys_stay_cached_while_others_are_evicted,
-                                  one_ticket_caches_only_unchanged_keys,
-                                  entries_of_any_length_share_the_memory,
-                                  no_concurrent_reader_gets_an_outdated_record,
-                                  NULL};
-    Suite *suite = suite_create("master_record_cache");
-    TCase *tcase = suite_case(suite, "record_cache", tests);
-    tcase_add_checked_fixture(tcase, setup, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(setup, teardown);
 }

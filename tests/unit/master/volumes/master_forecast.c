@@ -168,7 +168,7 @@ static unsigned rounded_units(uint64_t bytes)
     return (unsigned)((bytes + UNIT / 2) / UNIT);
 }
 
-START_TEST(the_forecast_matches_the_worked_examples)
+TEST(the_forecast_matches_the_worked_examples)
 {
     FOR_EACH (row, examples) {
         struct volumes *volumes = store_of(row->samples, row->wanted);
@@ -183,10 +183,9 @@ START_TEST(the_forecast_matches_the_worked_examples)
         volumes_free(volumes);
     }
 }
-END_TEST
 
 /* A plain WebDAV server does not report its file systems. */
-START_TEST(nothing_is_forecast_for_a_webdav_server)
+TEST(nothing_is_forecast_for_a_webdav_server)
 {
     const struct sample samples[VOLUMES_MAX] = {{.space = {100}},
                                                 {.space = {100}, .condition = WEBDAV}};
@@ -197,7 +196,6 @@ START_TEST(nothing_is_forecast_for_a_webdav_server)
     ck_assert(!forecast_space(volumes, replicas, replicas, &found));
     volumes_free(volumes);
 }
-END_TEST
 
 struct filling {
     const struct sample *samples;
@@ -249,7 +247,7 @@ static unsigned random_below(unsigned *seed, unsigned limit)
     return (unsigned)rand_r(seed) % limit;
 }
 
-START_TEST(placement_fills_what_was_forecast)
+TEST(placement_fills_what_was_forecast)
 {
     static const char *const zones[] = {"a", "b", "c"};
     unsigned seed = 1;
@@ -280,15 +278,9 @@ START_TEST(placement_fills_what_was_forecast)
         volumes_free(volumes);
     }
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_forecast");
     log_set_level(LOG_ERROR);
-    (void)suite_case(suite, "forecast",
-                     (const TTest *const[]){the_forecast_matches_the_worked_examples,
-                                            nothing_is_forecast_for_a_webdav_server,
-                                            placement_fills_what_was_forecast, NULL});
-    return suite_run(suite);
+    return run_tests();
 }

@@ -164,7 +164,7 @@ static void assert_matches_brute_force(uint64_t usable, struct code code)
     ck_assert_int_eq(form.readable, form.redundancy.volumes > 0);
 }
 
-START_TEST(margins_match_brute_force)
+TEST(margins_match_brute_force)
 {
     for (int round = 0; round < ROUNDS; round++) {
         const struct code code = random_code();
@@ -195,9 +195,8 @@ START_TEST(margins_match_brute_force)
         assert_matches_brute_force(usable, NO_CODE);
     }
 }
-END_TEST
 
-START_TEST(placement_keeps_the_promise_of_a_code)
+TEST(placement_keeps_the_promise_of_a_code)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct code code = random_code();
@@ -228,9 +227,8 @@ START_TEST(placement_keeps_the_promise_of_a_code)
         }
     }
 }
-END_TEST
 
-START_TEST(a_complete_form_has_each_file_on_a_volume_of_its_own)
+TEST(a_complete_form_has_each_file_on_a_volume_of_its_own)
 {
     make_store("aabc", OWN_DISKS);
 
@@ -240,9 +238,8 @@ START_TEST(a_complete_form_has_each_file_on_a_volume_of_its_own)
     ck_assert(!is_complete(NO_CODE, "002"));     /* Volume 0 has two replicas. */
     ck_assert(!is_complete(CODE(2, 2), "0023")); /* Volume 0 has two fragments. */
 }
-END_TEST
 
-START_TEST(a_form_must_use_a_zone_until_its_last_volume_is_removed)
+TEST(a_form_must_use_a_zone_until_its_last_volume_is_removed)
 {
     make_store("aabc", OWN_DISKS);
 
@@ -260,9 +257,8 @@ START_TEST(a_form_must_use_a_zone_until_its_last_volume_is_removed)
     ck_assert_int_eq(volumes_set(volumes, "node3:1", &facts), ST_OK);
     ck_assert(is_complete(CODE(2, 1), "012"));
 }
-END_TEST
 
-START_TEST(the_best_form_is_complete_or_survives_most)
+TEST(the_best_form_is_complete_or_survives_most)
 {
     static const struct {
         const char *name;
@@ -297,7 +293,6 @@ START_TEST(the_best_form_is_complete_or_survives_most)
         ck_row(is_coded == row->fragments_win);
     }
 }
-END_TEST
 
 static void assert_does_not_fit(struct code code, const char *reason)
 {
@@ -311,7 +306,7 @@ static void assert_coded_space(struct code code, double bytes)
     ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &code), bytes, tolerance);
 }
 
-START_TEST(six_volumes_in_one_zone_hold_4_plus_2_even_if_one_is_full)
+TEST(six_volumes_in_one_zone_hold_4_plus_2_even_if_one_is_full)
 {
     make_store("aaaaaa", OWN_DISKS);
     assert_coded_space(CODE(4, 2), 4 * SPACE);
@@ -320,9 +315,8 @@ START_TEST(six_volumes_in_one_zone_hold_4_plus_2_even_if_one_is_full)
 
     ck_assert(code_fit_check(volumes, CODE(4, 2), REPLICAS, why));
 }
-END_TEST
 
-START_TEST(a_code_needs_enough_volumes_and_enough_replicas)
+TEST(a_code_needs_enough_volumes_and_enough_replicas)
 {
     make_store("aaaaaa", OWN_DISKS);
     report_health(0, VOLUME_FULL, FEATURE_FRAGMENTS);
@@ -331,29 +325,26 @@ START_TEST(a_code_needs_enough_volumes_and_enough_replicas)
                         "has only 6; add volumes, or use --erasure 4+2 or --erasure off");
     assert_does_not_fit(CODE(3, 3), "needs --replicas 4");
 }
-END_TEST
 
-START_TEST(a_code_needs_volumes_that_support_fragments)
+TEST(a_code_needs_volumes_that_support_fragments)
 {
     make_store("aaaaaa", OWN_DISKS);
     const unsigned no_features = 0;
     report_health(0, VOLUME_UP, no_features);
 
-    assert_does_not_fit(CODE(2, 1), "node0:1 runs a larder-volume that is too old");
+    assert_does_not_fit(CODE(2, 1), "node0:1 is a WebDAV server");
 }
-END_TEST
 
-START_TEST(with_two_zones_the_message_says_what_the_zones_allow)
+TEST(with_two_zones_the_message_says_what_the_zones_allow)
 {
     make_store("aaabbb", OWN_DISKS);
 
     assert_does_not_fit(CODE(4, 2), "--erasure 2+2");
     assert_does_not_fit(CODE(2, 1), "at most 1 in each zone");
 }
-END_TEST
 
 /* Zone "c" has only volume 5, and gets one fragment of every object. */
-START_TEST(three_zones_hold_2_plus_1_only_while_the_smallest_is_up)
+TEST(three_zones_hold_2_plus_1_only_while_the_smallest_is_up)
 {
     make_store("aaabbc", OWN_DISKS);
     assert_coded_space(CODE(2, 1), 2 * SPACE);
@@ -363,9 +354,8 @@ START_TEST(three_zones_hold_2_plus_1_only_while_the_smallest_is_up)
 
     assert_does_not_fit(CODE(2, 1), "1 of the store's 6 cannot accept fragments now");
 }
-END_TEST
 
-START_TEST(a_code_set_returns_its_codes_and_omits_replicas)
+TEST(a_code_set_returns_its_codes_and_omits_replicas)
 {
     code_set set = code_set_of(CODE(8, 4)) | code_set_of(NO_CODE) | code_set_of(CODE(2, 1));
     struct code code;
@@ -377,7 +367,6 @@ START_TEST(a_code_set_returns_its_codes_and_omits_replicas)
     ck_assert(code_equal(code, CODE(8, 4)));
     ck_assert(!code_set_take(&set, &code));
 }
-END_TEST
 
 /* Makes a store of one volume, whose own directory, sv00 and sv01 are on the file systems 1, 2 and
  * 2. The first of these is large and empty, and the second is nearly full. */
@@ -404,15 +393,14 @@ static void make_store_with_disks(enum volume_state sv00)
 }
 
 /* Only the 10 free bytes of the file system with sv00 and sv01 count, and they count once. */
-START_TEST(a_root_disk_without_objects_adds_no_space)
+TEST(a_root_disk_without_objects_adds_no_space)
 {
     make_store_with_disks(VOLUME_UP);
     ck_assert(code_fit_is_short_of_space(volumes, 11));
     ck_assert(!code_fit_is_short_of_space(volumes, 10));
 }
-END_TEST
 
-START_TEST(a_file_system_counts_although_its_first_disk_is_lost)
+TEST(a_file_system_counts_although_its_first_disk_is_lost)
 {
     make_store_with_disks(VOLUME_DOWN);
     /* Take away the space of the volume's own directory, and mark sv00 as lost. sv01 still has the
@@ -423,7 +411,6 @@ START_TEST(a_file_system_counts_although_its_first_disk_is_lost)
     ck_assert(code_fit_is_short_of_space(volumes, 11));
     ck_assert(!code_fit_is_short_of_space(volumes, 10));
 }
-END_TEST
 
 static void teardown(void)
 {
@@ -433,22 +420,6 @@ static void teardown(void)
 
 int main(void)
 {
-    Suite *suite = suite_create("master_forms");
     log_set_level(LOG_ERROR);
-    TCase *tcase = suite_case(
-        suite, "forms",
-        (const TTest *const[]){margins_match_brute_force, placement_keeps_the_promise_of_a_code,
-                               a_complete_form_has_each_file_on_a_volume_of_its_own,
-                               a_form_must_use_a_zone_until_its_last_volume_is_removed,
-                               the_best_form_is_complete_or_survives_most,
-                               six_volumes_in_one_zone_hold_4_plus_2_even_if_one_is_full,
-                               a_code_needs_enough_volumes_and_enough_replicas,
-                               a_code_needs_volumes_that_support_fragments,
-                               with_two_zones_the_message_says_what_the_zones_allow,
-                               three_zones_hold_2_plus_1_only_while_the_smallest_is_up,
-                               a_code_set_returns_its_codes_and_omits_replicas,
-                               a_root_disk_without_objects_adds_no_space,
-                               a_file_system_counts_although_its_first_disk_is_lost, NULL});
-    tcase_add_checked_fixture(tcase, NULL, teardown);
-    return suite_run(suite);
+    return run_tests_with_fixture(NULL, teardown);
 }

@@ -28,7 +28,7 @@ static const struct subvolume_report *disk_named(const struct volume_report *rep
     return NULL;
 }
 
-START_TEST(a_larder_volume_reports_its_id_space_and_disks)
+TEST(a_larder_volume_reports_its_id_space_and_disks)
 {
     struct volume_report report = report_of(
         "{\"server\":\"larder-volume\",\"id\":\"" ID "\",\"free\":5,\"total\":9,\"subvolumes\":{"
@@ -64,9 +64,8 @@ START_TEST(a_larder_volume_reports_its_id_space_and_disks)
 
     free(report.subvolumes);
 }
-END_TEST
 
-START_TEST(any_other_response_means_a_webdav_server)
+TEST(any_other_response_means_a_webdav_server)
 {
     static const struct {
         const char *name, *text;
@@ -86,9 +85,22 @@ START_TEST(any_other_response_means_a_webdav_server)
         ck_row(report.subvolume_count == 0);
     }
 }
-END_TEST
 
-START_TEST(invalid_members_are_ignored_or_truncated)
+#define OF_RELEASE(version) "{\"server\":\"larder-volume\",\"version\":\"" version "\"}"
+
+TEST(a_volume_server_of_a_refused_release_counts_as_not_responding)
+{
+    struct volume_report previous = report_of(OF_RELEASE(RELEASE_PREVIOUS));
+    ck_assert_int_eq(previous.release, RELEASE_BEHIND);
+
+    static const char text[] = OF_RELEASE("1.6.0");
+    struct volume_report refused = {0};
+    probe_parse(&refused, text, strlen(text));
+    ck_assert(!refused.responded);
+    ck_assert_ptr_nonnull(strstr(refused.why, RELEASE_UPGRADE_STEP));
+}
+
+TEST(invalid_members_are_ignored_or_truncated)
 {
     struct volume_report report =
         report_of("{\"server\":\"larder-volume\",\"id\":\"short\",\"free\":\"x\",\"subvolumes\":{"
@@ -98,14 +110,8 @@ START_TEST(invalid_members_are_ignored_or_truncated)
     ck_assert_uint_eq(strlen(report.subvolumes[0].name), sizeof report.subvolumes[0].name - 1);
     free(report.subvolumes);
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_larder_volume_reports_its_id_space_and_disks,
-                                  any_other_response_means_a_webdav_server,
-                                  invalid_members_are_ignored_or_truncated, NULL};
-    Suite *suite = suite_create("master_probe");
-    suite_case(suite, "probe", tests);
-    return suite_run(suite);
+    return run_tests();
 }

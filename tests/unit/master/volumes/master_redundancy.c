@@ -91,7 +91,7 @@ static struct volumes *random_store(enum disk_sharing sharing)
 }
 
 /* With more than three replicas, the promise may understate the disks. */
-START_TEST(the_promise_is_exact_for_up_to_three_replicas)
+TEST(the_promise_is_exact_for_up_to_three_replicas)
 {
     for (int store = 0; store < STORES; store++) {
         unsigned replicas = 1 + random_below(REPLICAS_MAX);
@@ -110,9 +110,8 @@ START_TEST(the_promise_is_exact_for_up_to_three_replicas)
         volumes_free(volumes);
     }
 }
-END_TEST
 
-START_TEST(the_promise_never_overstates_the_disks_that_zones_share)
+TEST(the_promise_never_overstates_the_disks_that_zones_share)
 {
     for (int store = 0; store < STORES; store++) {
         unsigned replicas = 1 + random_below(REPLICAS_MAX);
@@ -129,11 +128,10 @@ START_TEST(the_promise_never_overstates_the_disks_that_zones_share)
         volumes_free(volumes);
     }
 }
-END_TEST
 
 /* The volume has the address "node0:1" and runs on "Host". A row says whether its zone counts as
  * the name of that machine. */
-START_TEST(only_host_names_are_machines)
+TEST(only_host_names_are_machines)
 {
     static const struct {
         const char *zone;
@@ -153,9 +151,8 @@ START_TEST(only_host_names_are_machines)
         volumes_free(volumes);
     }
 }
-END_TEST
 
-START_TEST(nothing_is_promised_about_unknown_zones_and_disks)
+TEST(nothing_is_promised_about_unknown_zones_and_disks)
 {
     struct volumes *volumes = volumes_new(DISKS_PER_VOLUME, LOST_AFTER_MS);
     const unsigned replicas = 3;
@@ -176,17 +173,9 @@ START_TEST(nothing_is_promised_about_unknown_zones_and_disks)
     ck_assert_uint_eq(outlook.new_objects.volumes, 2);
     volumes_free(volumes);
 }
-END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("master_redundancy");
     log_set_level(LOG_ERROR);
-    (void)suite_case(suite, "redundancy",
-                     (const TTest *const[]){the_promise_is_exact_for_up_to_three_replicas,
-                                            the_promise_never_overstates_the_disks_that_zones_share,
-                                            only_host_names_are_machines,
-                                            nothing_is_promised_about_unknown_zones_and_disks,
-                                            NULL});
-    return suite_run(suite);
+    return run_tests();
 }

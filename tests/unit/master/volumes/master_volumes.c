@@ -5,7 +5,7 @@
 
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
-START_TEST(volumes_are_added_once)
+TEST(volumes_are_added_once)
 {
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, "a:1", &facts));
@@ -13,9 +13,8 @@ START_TEST(volumes_are_added_once)
     ck_assert_uint_eq(volumes_count(volumes), 3);
     ck_assert_str_eq(volumes_name(volumes, 2), "b:1/sub");
 }
-END_TEST
 
-START_TEST(locations_belong_to_volumes)
+TEST(locations_belong_to_volumes)
 {
     (void)checked(0, ID_A);
     (void)checked(1, NULL);
@@ -27,9 +26,8 @@ START_TEST(locations_belong_to_volumes)
     ck_assert_int_eq(volumes_kind(volumes, "a:1/sv00"), VOLUME_LARDER);
     ck_assert_int_eq(volumes_kind(volumes, "c:1/sv00"), VOLUME_WEBDAV);
 }
-END_TEST
 
-START_TEST(what_states_allow)
+TEST(what_states_allow)
 {
     static const struct {
         enum volume_state state;
@@ -43,9 +41,8 @@ START_TEST(what_states_allow)
         ck_assert_int_eq(volume_erasable(allow[i].state), allow[i].erasable);
     }
 }
-END_TEST
 
-START_TEST(ranking_follows_placement)
+TEST(ranking_follows_placement)
 {
     struct ranked *list;
     size_t count;
@@ -71,11 +68,10 @@ START_TEST(ranking_follows_placement)
     ck_assert_ptr_null(list);
     volumes_free(none);
 }
-END_TEST
 
 /* --- Up and down --- */
 
-START_TEST(one_silence_makes_it_slow)
+TEST(one_silence_makes_it_slow)
 {
     (void)checked(0, ID_A);
     (void)checked(0, NULL);
@@ -94,16 +90,14 @@ START_TEST(one_silence_makes_it_slow)
     (void)checked(0, NULL); /* The count of failures has restarted. */
     ck_state("a:1", VOLUME_SLOW);
 }
-END_TEST
 
-START_TEST(one_that_never_answered_is_down_at_once)
+TEST(one_that_never_answered_is_down_at_once)
 {
     (void)checked(0, NULL);
     ck_state("a:1", VOLUME_DOWN);
 }
-END_TEST
 
-START_TEST(a_failed_request_makes_it_down)
+TEST(a_failed_request_makes_it_down)
 {
     (void)checked(0, ID_A);
     volumes_failed(volumes, "a:1/sv01");
@@ -113,9 +107,8 @@ START_TEST(a_failed_request_makes_it_down)
     ck_state("a:1/sv00", VOLUME_UP);
     volumes_failed(volumes, "nobody:1");
 }
-END_TEST
 
-START_TEST(a_timeout_on_a_stalled_disk_leaves_the_volume_up)
+TEST(a_timeout_on_a_stalled_disk_leaves_the_volume_up)
 {
     checked_disk(
         0, &(struct subvolume_report){.name = "sv01", .state = VOLUME_SLOW, .stalled_ms = 6000});
@@ -125,9 +118,8 @@ START_TEST(a_timeout_on_a_stalled_disk_leaves_the_volume_up)
     volumes_failed(volumes, "a:1/sv00");
     ck_state("a:1/sv01", VOLUME_DOWN);
 }
-END_TEST
 
-START_TEST(it_is_settled_after_a_while)
+TEST(it_is_settled_after_a_while)
 {
     /* A volume is settled once it has been up for three seconds. */
     (void)checked(0, ID_A);
@@ -144,9 +136,8 @@ START_TEST(it_is_settled_after_a_while)
     ck_assert(!volumes_settled(volumes, "a:1/sv00")); /* The wait begins again. */
     ck_assert(!volumes_settled(volumes, "nobody:1"));
 }
-END_TEST
 
-START_TEST(a_subvolume_may_be_worse_than_its_volume)
+TEST(a_subvolume_may_be_worse_than_its_volume)
 {
     checked_subvolume(0, "sv01", VOLUME_READ_ONLY);
     ck_state("a:1/sv00", VOLUME_UP); /* An unreported disk has not been created yet. */
@@ -160,19 +151,17 @@ START_TEST(a_subvolume_may_be_worse_than_its_volume)
     (void)checked(0, NULL);
     ck_state("a:1/sv01", VOLUME_DOWN); /* The volume may be worse than its disk too. */
 }
-END_TEST
 
 /* The first object would create the subvolume in the volume's own directory. */
-START_TEST(a_subvolume_that_is_not_made_yet_is_as_its_volume)
+TEST(a_subvolume_that_is_not_made_yet_is_as_its_volume)
 {
     checked_subvolume(0, "", VOLUME_FULL);
     ck_state("a:1/sv00", VOLUME_FULL);
     checked_subvolume(0, "", VOLUME_UP);
     ck_state("a:1/sv00", VOLUME_UP);
 }
-END_TEST
 
-START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
+TEST(a_disk_may_be_lost_while_its_volume_is_up)
 {
     struct ranked *list;
     size_t count;
@@ -205,11 +194,10 @@ START_TEST(a_disk_may_be_lost_while_its_volume_is_up)
     checked_subvolume(0, "sv01", VOLUME_DOWN);
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count + 1); /* The wait begins again. */
 }
-END_TEST
 
 /* --- IDs --- */
 
-START_TEST(the_first_identity_is_to_be_kept)
+TEST(the_first_identity_is_to_be_kept)
 {
     ck_assert(checked(0, ID_A));
     ck_assert(!checked(0, ID_A));
@@ -219,9 +207,8 @@ START_TEST(the_first_identity_is_to_be_kept)
     ck_assert(!checked(1, "")); /* A plain server has no ID. */
     ck_state("b:1", VOLUME_UP);
 }
-END_TEST
 
-START_TEST(another_directory_is_foreign)
+TEST(another_directory_is_foreign)
 {
     /* A server with another ID is foreign, until the right one returns. */
     (void)checked(0, ID_A);
@@ -244,10 +231,9 @@ START_TEST(another_directory_is_foreign)
     ck_assert(checked(0, ID_B)); /* The new ID must be stored. */
     ck_state("a:1/sv00", VOLUME_UP);
 }
-END_TEST
 
 /* A server without an ID gets no readers if it has the address of a volume that had an ID. */
-START_TEST(no_identity_is_another_one)
+TEST(no_identity_is_another_one)
 {
     (void)checked(0, ID_A);
     ck_assert(!checked(0, ""));
@@ -255,16 +241,14 @@ START_TEST(no_identity_is_another_one)
     (void)checked(0, ID_A);
     ck_state("a:1/sv00", VOLUME_UP);
 }
-END_TEST
 
-START_TEST(a_second_name_of_a_volume_is_foreign)
+TEST(a_second_name_of_a_volume_is_foreign)
 {
     (void)checked(0, ID_A);
     ck_assert(!checked(1, ID_A));
     ck_state("b:1/sv00", VOLUME_FOREIGN); /* Two replicas there would be the same file. */
     ck_state("a:1/sv00", VOLUME_UP);
 }
-END_TEST
 
 /* --- Memory and threads --- */
 
@@ -285,11 +269,10 @@ static void play_without_memory(unsigned k)
     volumes_free(table);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+TEST(memory_may_run_out_anywhere)
 {
     memory_sweep(play_without_memory);
 }
-END_TEST
 
 static void *use(void *arg)
 {
@@ -306,7 +289,7 @@ static void *use(void *arg)
     return arg;
 }
 
-START_TEST(threads_use_it_while_volumes_are_added)
+TEST(threads_use_it_while_volumes_are_added)
 {
     pthread_t threads[2];
     void *result;
@@ -328,28 +311,8 @@ START_TEST(threads_use_it_while_volumes_are_added)
     }
     ck_assert_uint_eq(volumes_count(volumes), 103);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{volumes_are_added_once, 1},
-                                   {locations_belong_to_volumes, 1},
-                                   {what_states_allow, 1},
-                                   {ranking_follows_placement, 1},
-                                   {one_silence_makes_it_slow, 1},
-                                   {one_that_never_answered_is_down_at_once, 1},
-                                   {a_failed_request_makes_it_down, 1},
-                                   {a_timeout_on_a_stalled_disk_leaves_the_volume_up, 1},
-                                   {it_is_settled_after_a_while, 1},
-                                   {a_subvolume_may_be_worse_than_its_volume, 1},
-                                   {a_subvolume_that_is_not_made_yet_is_as_its_volume, 1},
-                                   {a_disk_may_be_lost_while_its_volume_is_up, 1},
-                                   {the_first_identity_is_to_be_kept, 1},
-                                   {another_directory_is_foreign, 1},
-                                   {no_identity_is_another_one, 1},
-                                   {a_second_name_of_a_volume_is_foreign, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {threads_use_it_while_volumes_are_added, 1},
-                                   {NULL, 0}};
-    return play_all("master_volumes", tests, three_volumes, no_volumes);
+    return run_tests_with_fixture(three_volumes, no_volumes);
 }

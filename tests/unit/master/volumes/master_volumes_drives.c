@@ -100,7 +100,7 @@ static unsigned place_key(const struct row *row)
     return disks;
 }
 
-START_TEST(objects_get_as_many_drives_as_the_status_promises)
+TEST(objects_get_as_many_drives_as_the_status_promises)
 {
     FOR_EACH (row, rows) {
         add_volumes(row);
@@ -119,12 +119,8 @@ START_TEST(objects_get_as_many_drives_as_the_status_promises)
         volumes_free(volumes);
     }
 }
-END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {objects_get_as_many_drives_as_the_status_promises, NULL};
-    Suite *suite = suite_create("master_volumes_drives");
-    suite_case(suite, "drives", tests);
-    return suite_run(suite);
+    return run_tests();
 }

@@ -71,7 +71,7 @@ static void mark_draining(const char *name)
         buf_free(&text);                                                                           \
     } while (0)
 
-START_TEST(stored_facts_are_written_as_they_were_read)
+TEST(stored_facts_are_written_as_they_were_read)
 {
     static const struct {
         const char *name, *text;
@@ -93,10 +93,9 @@ START_TEST(stored_facts_are_written_as_they_were_read)
         ck_assert_str_eq(buf_text(&written), row->text);
     }
 }
-END_TEST
 
 /* The master connects to a stored address, so it ignores any invalid address or ID. */
-START_TEST(invalid_facts_are_ignored)
+TEST(invalid_facts_are_ignored)
 {
     static const struct {
         const char *name, *text;
@@ -121,9 +120,8 @@ START_TEST(invalid_facts_are_ignored)
         ck_row(!facts.draining);
     }
 }
-END_TEST
 
-START_TEST(locations_are_reached_at_addresses)
+TEST(locations_are_reached_at_addresses)
 {
     ck_address("a:1", "x:1/deep");
     ck_address("a:1/sv01", "x:1/deep/sv01");
@@ -132,10 +130,9 @@ START_TEST(locations_are_reached_at_addresses)
     ck_address("a:11/sv00", "a:11/sv00");
     ck_address("nobody:1", "nobody:1");
 }
-END_TEST
 
 /* A request carries the ID of the volume that it is meant for, if that is known. */
-START_TEST(a_request_carries_the_id_of_its_volume)
+TEST(a_request_carries_the_id_of_its_volume)
 {
     char header[VOLUMES_HEADER];
     size_t batch_base;
@@ -147,9 +144,8 @@ START_TEST(a_request_carries_the_id_of_its_volume)
     ck_assert_str_eq(buf_text(&text), "x:1/deep/sv01");
     buf_free(&text);
 }
-END_TEST
 
-START_TEST(a_request_to_a_volume_without_a_known_id_has_no_header)
+TEST(a_request_to_a_volume_without_a_known_id_has_no_header)
 {
     add("plain:1", NO_ID, AT_ITS_NAME);
     char header[VOLUMES_HEADER];
@@ -163,9 +159,8 @@ START_TEST(a_request_to_a_volume_without_a_known_id_has_no_header)
     ck_assert_ptr_null(volumes_reach(volumes, "nobody:1", &text, header, &batch_base));
     ck_assert_str_eq(buf_text(&text), "plain:1/sv01nobody:1");
 }
-END_TEST
 
-START_TEST(a_name_takes_precedence_over_the_address_of_another_volume)
+TEST(a_name_takes_precedence_over_the_address_of_another_volume)
 {
     ck_assert(volumes_find(volumes, "a:1", found));
     ck_assert_str_eq(found, "a:1"); /* It is not b:1, which has this address. */
@@ -174,17 +169,15 @@ START_TEST(a_name_takes_precedence_over_the_address_of_another_volume)
     ck_assert(volumes_at(volumes, "a:1", found));
     ck_assert_str_eq(found, "b:1");
 }
-END_TEST
 
-START_TEST(only_a_complete_address_finds_a_volume)
+TEST(only_a_complete_address_finds_a_volume)
 {
     ck_assert(volumes_find(volumes, "x:1/deep", found));
     ck_assert_str_eq(found, "a:1");
     ck_assert(!volumes_find(volumes, "x:1", found));
 }
-END_TEST
 
-START_TEST(a_removed_volume_is_not_found_by_its_name_address_or_id)
+TEST(a_removed_volume_is_not_found_by_its_name_address_or_id)
 {
     mark_removed("a:1");
 
@@ -193,16 +186,14 @@ START_TEST(a_removed_volume_is_not_found_by_its_name_address_or_id)
     ck_assert(!volumes_find(volumes, "x:1/deep", found));
     ck_assert(!volumes_with_id(volumes, ID_A, found));
 }
-END_TEST
 
-START_TEST(an_id_finds_its_volume)
+TEST(an_id_finds_its_volume)
 {
     ck_assert(volumes_with_id(volumes, ID_B, found));
     ck_assert_str_eq(found, "a:1/sub");
 }
-END_TEST
 
-START_TEST(an_id_finds_a_removed_volume_that_has_returned_under_another_name)
+TEST(an_id_finds_a_removed_volume_that_has_returned_under_another_name)
 {
     mark_removed("a:1");
     add("c:1", ID_A, AT_ITS_NAME);
@@ -210,10 +201,9 @@ START_TEST(an_id_finds_a_removed_volume_that_has_returned_under_another_name)
     ck_assert(volumes_with_id(volumes, ID_A, found));
     ck_assert_str_eq(found, "c:1");
 }
-END_TEST
 
 /* The volume's earlier state applied to its old address. */
-START_TEST(a_moved_volume_is_unknown_until_its_new_address_responds)
+TEST(a_moved_volume_is_unknown_until_its_new_address_responds)
 {
     struct volume_facts facts;
     const size_t number = 1; /* The position of "a:1/sub" in the table. */
@@ -239,11 +229,10 @@ START_TEST(a_moved_volume_is_unknown_until_its_new_address_responds)
     (void)volumes_checked(volumes, number, &report);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UP);
 }
-END_TEST
 
 /* The loss count rises when replicas cease to count, which makes the master search the index for
  * the affected keys. */
-START_TEST(unchanged_facts_do_not_raise_the_loss_count)
+TEST(unchanged_facts_do_not_raise_the_loss_count)
 {
     uint64_t loss_count = volumes_loss_count(volumes);
     struct volume_facts facts;
@@ -253,9 +242,8 @@ START_TEST(unchanged_facts_do_not_raise_the_loss_count)
 
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count);
 }
-END_TEST
 
-START_TEST(a_drain_raises_the_loss_count)
+TEST(a_drain_raises_the_loss_count)
 {
     uint64_t loss_count = volumes_loss_count(volumes);
 
@@ -267,9 +255,8 @@ START_TEST(a_drain_raises_the_loss_count)
     ck_assert(volumes_facts(volumes, "b:1", &facts));
     ck_assert_uint_eq(facts.drain_changes, 1);
 }
-END_TEST
 
-START_TEST(a_removal_raises_the_loss_count_and_ends_the_membership)
+TEST(a_removal_raises_the_loss_count_and_ends_the_membership)
 {
     mark_draining("b:1");
     uint64_t loss_count = volumes_loss_count(volumes);
@@ -279,10 +266,9 @@ START_TEST(a_removal_raises_the_loss_count_and_ends_the_membership)
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert_uint_eq(volumes_members(volumes), 2); /* "a:1" and the draining "b:1". */
 }
-END_TEST
 
 /* Replicas are not wanted on a volume where they would not count. */
-START_TEST(no_replica_is_wanted_on_a_draining_volume)
+TEST(no_replica_is_wanted_on_a_draining_volume)
 {
     struct key key;
     ck_assert_int_eq(key_from_bytes(&key, "/k", 2), ST_OK);
@@ -314,26 +300,8 @@ START_TEST(no_replica_is_wanted_on_a_draining_volume)
 
     free(all);
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {stored_facts_are_written_as_they_were_read, 1},
-        {invalid_facts_are_ignored, 1},
-        {locations_are_reached_at_addresses, 1},
-        {a_request_carries_the_id_of_its_volume, 1},
-        {a_request_to_a_volume_without_a_known_id_has_no_header, 1},
-        {a_name_takes_precedence_over_the_address_of_another_volume, 1},
-        {only_a_complete_address_finds_a_volume, 1},
-        {a_removed_volume_is_not_found_by_its_name_address_or_id, 1},
-        {an_id_finds_its_volume, 1},
-        {an_id_finds_a_removed_volume_that_has_returned_under_another_name, 1},
-        {a_moved_volume_is_unknown_until_its_new_address_responds, 1},
-        {unchanged_facts_do_not_raise_the_loss_count, 1},
-        {a_drain_raises_the_loss_count, 1},
-        {a_removal_raises_the_loss_count_and_ends_the_membership, 1},
-        {no_replica_is_wanted_on_a_draining_volume, 1},
-        {NULL, 0}};
-    return play_all("master_volumes_facts", tests, setup, teardown);
+    return run_tests_with_fixture(setup, teardown);
 }

@@ -59,7 +59,7 @@ static void set_draining(const char *name, bool draining)
     ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
 }
 
-START_TEST(a_lookup_fills_the_memo_and_then_trusts_it)
+TEST(a_lookup_fills_the_memo_and_then_trusts_it)
 {
     struct location ranked[3];
     const struct placement at = best_placement(ranked);
@@ -78,9 +78,8 @@ START_TEST(a_lookup_fills_the_memo_and_then_trusts_it)
     memo ^= RESULT_BIT;
     ck_assert(!is_well_placed(&at, &memo));
 }
-END_TEST
 
-START_TEST(a_drain_outdates_the_memo_until_the_drain_ends)
+TEST(a_drain_outdates_the_memo_until_the_drain_ends)
 {
     struct location ranked[3];
     const struct placement at = best_placement(ranked);
@@ -97,9 +96,8 @@ START_TEST(a_drain_outdates_the_memo_until_the_drain_ends)
     ck_assert(is_well_placed(&at, &memo));
     ck_assert_uint_eq(memo, first_memo);
 }
-END_TEST
 
-START_TEST(a_new_volume_outdates_the_memo)
+TEST(a_new_volume_outdates_the_memo)
 {
     struct location ranked[3];
     const struct placement at = best_placement(ranked);
@@ -111,7 +109,6 @@ START_TEST(a_new_volume_outdates_the_memo)
 
     ck_assert_uint_ne(without_result(memo), without_result(first_memo));
 }
-END_TEST
 
 static void add_200_volumes(void)
 {
@@ -122,7 +119,7 @@ static void add_200_volumes(void)
     }
 }
 
-START_TEST(the_memo_is_still_used_with_many_volumes)
+TEST(the_memo_is_still_used_with_many_volumes)
 {
     add_200_volumes();
     const struct placement at = {.locations = {"n199:1/sv00"}, .count = 1};
@@ -133,9 +130,8 @@ START_TEST(the_memo_is_still_used_with_many_volumes)
 
     ck_assert(is_well_placed(&at, &memo) == wrong_result);
 }
-END_TEST
 
-START_TEST(a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign)
+TEST(a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign)
 {
     add_200_volumes();
     const struct placement at = {.locations = {"a:1/sv00"}, .count = 1};
@@ -159,9 +155,8 @@ START_TEST(a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign)
     (void)checked(VOLUME_A, ID_B);
     ck_assert_uint_ne(without_result(memo_for(&at)), without_result(while_up));
 }
-END_TEST
 
-START_TEST(a_volume_is_slow_while_its_health_check_is_late)
+TEST(a_volume_is_slow_while_its_health_check_is_late)
 {
     (void)checked(VOLUME_A, ID_A);
     fake_now += 5000; /* No health check was pending meanwhile. */
@@ -181,16 +176,8 @@ START_TEST(a_volume_is_slow_while_its_health_check_is_late)
     (void)checked(VOLUME_A, ID_A);
     ck_assert(!hesitates("a:1/sv00"));
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_lookup_fills_the_memo_and_then_trusts_it, 1},
-                                   {a_drain_outdates_the_memo_until_the_drain_ends, 1},
-                                   {a_new_volume_outdates_the_memo, 1},
-                                   {the_memo_is_still_used_with_many_volumes, 1},
-                                   {a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign, 1},
-                                   {a_volume_is_slow_while_its_health_check_is_late, 1},
-                                   {NULL, 0}};
-    return play_all("master_volumes_lookup", tests, three_volumes, no_volumes);
+    return run_tests_with_fixture(three_volumes, no_volumes);
 }

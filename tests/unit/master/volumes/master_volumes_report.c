@@ -12,7 +12,7 @@
 
 enum { VOLUME_A, VOLUME_B, VOLUME_B_SUB };
 
-START_TEST(unchecked_volumes_count_as_writable)
+TEST(unchecked_volumes_count_as_writable)
 {
     size_t writable;
     size_t checked_count;
@@ -23,9 +23,8 @@ START_TEST(unchecked_volumes_count_as_writable)
     ck_assert_uint_eq(writable, 3);
     ck_assert_uint_eq(checked_count, 0);
 }
-END_TEST
 
-START_TEST(a_volume_with_a_full_disk_is_writable_but_a_volume_that_is_down_is_not)
+TEST(a_volume_with_a_full_disk_is_writable_but_a_volume_that_is_down_is_not)
 {
     (void)checked(VOLUME_A, NULL);
     checked_subvolume(VOLUME_B, "sv00", VOLUME_FULL);
@@ -39,7 +38,6 @@ START_TEST(a_volume_with_a_full_disk_is_writable_but_a_volume_that_is_down_is_no
     ck_assert_uint_eq(checked_count, 2);
     ck_assert_uint_eq(full, 1);
 }
-END_TEST
 
 /* Leaves "a:1" up, "b:1" with a full disk whose name needs escaping, and "b:1/sub" with an error.
  */
@@ -50,7 +48,7 @@ static void give_each_volume_another_state(void)
     volumes_failed(volumes, "b:1/sub/sv00");
 }
 
-START_TEST(the_json_shows_states_and_errors)
+TEST(the_json_shows_states_and_errors)
 {
     give_each_volume_another_state();
 
@@ -77,9 +75,8 @@ START_TEST(the_json_shows_states_and_errors)
     ck_assert_int_eq(json_int(errors, -1), 1);
     json_free(json);
 }
-END_TEST
 
-START_TEST(the_metrics_show_states_and_errors)
+TEST(the_metrics_show_states_and_errors)
 {
     give_each_volume_another_state();
 
@@ -92,7 +89,6 @@ START_TEST(the_metrics_show_states_and_errors)
               NULL);
     buf_free(&text);
 }
-END_TEST
 
 /* Records a health check in which a volume says whether its disks are encrypted. */
 static void declare_encrypted(size_t volume, bool encrypted)
@@ -110,7 +106,7 @@ static void declare_all_encrypted(void)
     ck_assert(volumes_all_encrypted(volumes));
 }
 
-START_TEST(every_volume_must_declare_encryption_itself)
+TEST(every_volume_must_declare_encryption_itself)
 {
     declare_encrypted(VOLUME_A, true);
     declare_encrypted(VOLUME_B, true);
@@ -125,9 +121,8 @@ START_TEST(every_volume_must_declare_encryption_itself)
     declare_encrypted(VOLUME_B_SUB, true);
     ck_assert(volumes_all_encrypted(volumes));
 }
-END_TEST
 
-START_TEST(a_declaration_still_counts_while_its_volume_is_down)
+TEST(a_declaration_still_counts_while_its_volume_is_down)
 {
     declare_all_encrypted();
 
@@ -135,9 +130,8 @@ START_TEST(a_declaration_still_counts_while_its_volume_is_down)
 
     ck_assert(volumes_all_encrypted(volumes));
 }
-END_TEST
 
-START_TEST(a_new_volume_must_declare_encryption_unless_it_is_removed)
+TEST(a_new_volume_must_declare_encryption_unless_it_is_removed)
 {
     declare_all_encrypted();
 
@@ -150,9 +144,8 @@ START_TEST(a_new_volume_must_declare_encryption_unless_it_is_removed)
     ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
     ck_assert(volumes_all_encrypted(volumes));
 }
-END_TEST
 
-START_TEST(a_declaration_can_be_withdrawn)
+TEST(a_declaration_can_be_withdrawn)
 {
     declare_all_encrypted();
 
@@ -160,19 +153,8 @@ START_TEST(a_declaration_can_be_withdrawn)
 
     ck_assert(!volumes_all_encrypted(volumes));
 }
-END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {
-        {unchecked_volumes_count_as_writable, 1},
-        {a_volume_with_a_full_disk_is_writable_but_a_volume_that_is_down_is_not, 1},
-        {the_json_shows_states_and_errors, 1},
-        {the_metrics_show_states_and_errors, 1},
-        {every_volume_must_declare_encryption_itself, 1},
-        {a_declaration_still_counts_while_its_volume_is_down, 1},
-        {a_new_volume_must_declare_encryption_unless_it_is_removed, 1},
-        {a_declaration_can_be_withdrawn, 1},
-        {NULL, 0}};
-    return play_all("master_volumes_report", tests, three_volumes, no_volumes);
+    return run_tests_with_fixture(three_volumes, no_volumes);
 }

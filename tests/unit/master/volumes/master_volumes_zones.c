@@ -117,7 +117,7 @@ static void expect_about(unsigned held, double expected)
     ck_assert_double_eq_tol(held / expected, 1, 0.05);
 }
 
-START_TEST(each_zone_gets_a_replica_and_each_volume_its_share)
+TEST(each_zone_gets_a_replica_and_each_volume_its_share)
 {
     enum { KEYS = 100000, ZONE_WEIGHT = 1 + 2 + 4 };
     static const struct layout_volume layout[VOLUMES_MAX] = THREE_ZONES;
@@ -136,7 +136,6 @@ START_TEST(each_zone_gets_a_replica_and_each_volume_its_share)
     for (size_t i = 0; i < count; i++)
         expect_about(held[i], (double)KEYS * layout[i].weight / ZONE_WEIGHT);
 }
-END_TEST
 
 /* Several replicas are chosen from one group of volumes here, so the weights need a correction. */
 static const struct share_row {
@@ -186,7 +185,7 @@ static const struct share_row {
      .shares = {8 * 2.0 / 20, 8 * 2.0 / 20, 4 * 2.0 / 20, 1 * 1.0 / 3, 2 * 1.0 / 3}},
 };
 
-START_TEST(light_volumes_get_no_more_than_their_share)
+LOOP_TEST(light_volumes_get_no_more_than_their_share, ROW_COUNT(share_rows))
 {
     enum { KEYS = 30000 };
     const struct share_row *row = &share_rows[_i];
@@ -203,7 +202,6 @@ START_TEST(light_volumes_get_no_more_than_their_share)
     for (size_t i = 0; i < count; i++)
         expect_about(held[i], (double)KEYS * row->shares[i]);
 }
-END_TEST
 
 static const struct addition_row {
     const char *name;
@@ -246,7 +244,7 @@ static const struct addition_row {
 };
 
 /* The new volume's share is its part of the total weight. Moves between old volumes count too. */
-START_TEST(a_new_volume_moves_little_more_than_its_share)
+LOOP_TEST(a_new_volume_moves_little_more_than_its_share, ROW_COUNT(addition_rows))
 {
     enum { KEYS = 20000 };
     const struct addition_row *row = &addition_rows[_i];
@@ -280,9 +278,8 @@ START_TEST(a_new_volume_moves_little_more_than_its_share)
     ck_assert_double_le(moved / share, 1.2);
     ck_assert_double_ge(moved / share, 0.5);
 }
-END_TEST
 
-START_TEST(only_a_removed_volume_changes_the_other_weights)
+TEST(only_a_removed_volume_changes_the_other_weights)
 {
     enum { KEYS = 2000 };
     static const struct layout_volume layout[VOLUMES_MAX] = {
@@ -326,11 +323,10 @@ START_TEST(only_a_removed_volume_changes_the_other_weights)
         ck_assert_mem_eq(now.has, without_extra[k].has, sizeof now.has);
     }
 }
-END_TEST
 
 /* Masters and `larder rebuild` list the volumes in different orders, and may be different builds.
  * Every order must therefore give exactly these numbers. */
-START_TEST(effective_weights_are_always_the_same)
+TEST(effective_weights_are_always_the_same)
 {
     enum { COUNT = 5 };
     static const struct {
@@ -360,13 +356,12 @@ START_TEST(effective_weights_are_always_the_same)
             ck_assert_uint_eq(list[i].effective_weight, expected[list[i].volume].effective_weight);
     }
 }
-END_TEST
 
 static const uint64_t equal_weights[] = {1, WEIGHT_ONE, 1000000ULL * WEIGHT_ONE};
 
 /* Equal weights of any size rank the volumes as placement without weights does, and the table
  * chooses the first three of that ranking. */
-START_TEST(equal_weights_keep_the_order_of_the_scores)
+LOOP_TEST(equal_weights_keep_the_order_of_the_scores, ROW_COUNT(equal_weights))
 {
     enum { COUNT = 5, SUBVOLUMES = 10 };
     uint64_t weights[COUNT];
@@ -390,9 +385,8 @@ START_TEST(equal_weights_keep_the_order_of_the_scores)
         }
     }
 }
-END_TEST
 
-START_TEST(two_zones_share_the_replicas_evenly_whatever_their_weights)
+TEST(two_zones_share_the_replicas_evenly_whatever_their_weights)
 {
     static const struct layout_volume layout[VOLUMES_MAX] = {
         {"big", 100}, {"big", 100}, {"big", 100}, {"small", 1}, {"small", 1}, {"small", 1}};
@@ -407,7 +401,6 @@ START_TEST(two_zones_share_the_replicas_evenly_whatever_their_weights)
         ck_assert_uint_eq(replicas_in_zone(&four, layout, "big"), 2);
     }
 }
-END_TEST
 
 /* --- Reads and writes --- */
 
@@ -460,7 +453,7 @@ static bool read_agrees(const struct key *object, size_t wanted, const struct pl
                           memo);
 }
 
-START_TEST(reads_agree_with_writes_in_random_layouts)
+TEST(reads_agree_with_writes_in_random_layouts)
 {
     add_all_volumes_without_zones();
     unsigned seed = 1;
@@ -476,10 +469,9 @@ START_TEST(reads_agree_with_writes_in_random_layouts)
         ck_assert(read_agrees(&object, wanted, &placement, &empty_memo));
     }
 }
-END_TEST
 
 /* Every round asks about the key's first locations, with the memo from the previous layout. */
-START_TEST(a_change_of_the_layout_outdates_the_memo)
+TEST(a_change_of_the_layout_outdates_the_memo)
 {
     add_all_volumes_without_zones();
     unsigned seed = 1;
@@ -503,7 +495,6 @@ START_TEST(a_change_of_the_layout_outdates_the_memo)
     }
     ck_assert_uint_gt(rounds_with_other_locations, 0);
 }
-END_TEST
 
 /* --- Failures --- */
 
@@ -513,7 +504,7 @@ static enum spread_fit always_fits(const void *arg UNUSED, const struct ranked *
 }
 
 /* A spare replaces a volume that fails during a write. */
-START_TEST(every_chosen_zone_has_a_spare)
+TEST(every_chosen_zone_has_a_spare)
 {
     enum { SPARES = 3 };
     static const struct layout_volume layout[VOLUMES_MAX] = THREE_ZONES;
@@ -540,10 +531,9 @@ START_TEST(every_chosen_zone_has_a_spare)
         free(list);
     }
 }
-END_TEST
 
 /* A rise of the loss count makes the master sweep the index for keys to repair. */
-START_TEST(a_zone_that_returns_causes_one_sweep)
+TEST(a_zone_that_returns_causes_one_sweep)
 {
     /* The key is on the first three volumes. They span only two zones, because "a" and "A" are the
      * same zone. Zone "c" is down. */
@@ -573,23 +563,8 @@ START_TEST(a_zone_that_returns_causes_one_sweep)
     ck_assert_uint_eq(volumes_loss_count(volumes), losses + 1);
     ck_assert_uint_eq(volumes_loss_count(volumes), losses + 1);
 }
-END_TEST
 
 int main(void)
 {
-    /* Each test has its number of runs. */
-    const struct played tests[] = {
-        {each_zone_gets_a_replica_and_each_volume_its_share, 1},
-        {light_volumes_get_no_more_than_their_share, ROW_COUNT(share_rows)},
-        {a_new_volume_moves_little_more_than_its_share, ROW_COUNT(addition_rows)},
-        {only_a_removed_volume_changes_the_other_weights, 1},
-        {effective_weights_are_always_the_same, 1},
-        {equal_weights_keep_the_order_of_the_scores, ROW_COUNT(equal_weights)},
-        {two_zones_share_the_replicas_evenly_whatever_their_weights, 1},
-        {reads_agree_with_writes_in_random_layouts, 1},
-        {a_change_of_the_layout_outdates_the_memo, 1},
-        {every_chosen_zone_has_a_spare, 1},
-        {a_zone_that_returns_causes_one_sweep, 1},
-        {NULL, 0}};
-    return play_all("master_volumes_zones", tests, empty_table, no_volumes);
+    return run_tests_with_fixture(empty_table, no_volumes);
 }

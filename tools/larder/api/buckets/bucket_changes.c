@@ -12,7 +12,7 @@
 #include "tools/larder/api/buckets/open_uploads.h"
 #include "tools/larder/api/client.h"
 
-enum fetch_result { FETCHED, FETCH_DENIED, FETCH_TOO_OLD, FETCH_FAILED };
+enum fetch_result { FETCHED, FETCH_DENIED, FETCH_FAILED };
 
 /* Fetches the named document of a bucket. A setting that is not configured counts as FETCHED, and
  * leaves `document` empty. A document that cannot be parsed is a failure, because rewriting it
@@ -34,8 +34,6 @@ static enum fetch_result fetch(struct client *client, const char *bucket, const 
         result = FETCHED;
     } else if (bucket_route_is_denied(http, root)) {
         result = FETCH_DENIED;
-    } else if (bucket_route_is_too_old(http, root)) {
-        result = FETCH_TOO_OLD;
     }
 
     if (result != FETCHED)
@@ -60,14 +58,9 @@ bool bucket_changes_read(struct client *client, const char *bucket, struct bucke
                          struct buf *why)
 {
     *values = (struct bucket_values){0};
-    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
-        enum fetch_result result = fetch_field(client, bucket, field, values, why);
-        /* Continue if the master is too old for quotas or notifications, because it may still have
-         * the other settings. */
-        bool is_recent = field == BUCKET_QUOTA || field == BUCKET_NOTIFY;
-        if (result == FETCH_FAILED || (result == FETCH_TOO_OLD && !is_recent))
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++)
+        if (fetch_field(client, bucket, field, values, why) == FETCH_FAILED)
             return false;
-    }
 
     buf_clear(why);
     return true;
@@ -304,8 +297,6 @@ static bool examine_uploads(const struct change *change, bool may_block, struct 
                  "%s open upload of %s will become a public object. Abort it, or try again when it "
                  "is complete",
                  start, name.data);
-    else if (!is_listed && client_status(change->client) == 501)
-        buf_adds(notes, " Open uploads were not examined, because that needs upgraded masters.");
     else if (!is_listed || !buf_ok(&name))
         buf_addf(change->unmet,
                  "%s open uploads may become public objects, because they could not be examined%s",
@@ -394,10 +385,10 @@ static bool confirm_private(const struct change *change, const struct bucket_doc
     if (known && list.items->public_by)
         explain_public(change, policy, list.items->public_by);
     else if (listed && !known)
-        buf_addf(change->unmet, "%s bucket may still be public for another reason, and %s",
-                 change->unmet->len ? ". The" : ": the",
-                 list.is_too_old ? "the master is too old to tell. Upgrade it"
-                                 : "this access key may not find out");
+        buf_addf(change->unmet,
+                 "%s bucket may still be public for another reason, and this access key may not "
+                 "find out",
+                 change->unmet->len ? ". The" : ": the");
 
     buckets_free(&list);
     return listed;

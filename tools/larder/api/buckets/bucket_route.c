@@ -68,20 +68,9 @@ bool bucket_route_change(struct client *client, const char *method, const char *
 
     /* A slow request gets its 200 early, and reports a failure in the body. */
     bool done = !st && client_status(client) / 100 == 2 && !xml_child(error, "Code");
-    if (!st && client_status(client) == 501 && xml_text(error, "Message")) {
-        buf_clear(why); /* A current master refuses some documents with 501 too. */
-        buf_addf(why, ": %s. If the master is too old for this request, upgrade it",
-                 xml_text(error, "Message"));
-    } else if (!done) {
+    if (!done)
         bucket_route_why(client, st, error, why);
-    }
     return done;
-}
-
-/* An older master either lacks the route, or refuses the operation on it. */
-bool bucket_route_is_too_old(int http, const struct xml *root)
-{
-    return http == 501 || (http == 404 && !root);
 }
 
 /* S3 reports a missing setting either with a 404 of its own, or with an empty document. */
@@ -101,9 +90,7 @@ void bucket_route_why(const struct client *client, enum status st, const struct 
                       struct buf *why)
 {
     buf_clear(why);
-    if (!st && bucket_route_is_too_old(client_status(client), error))
-        buf_adds(why, ": the master is too old for this request. Upgrade it");
-    else if (xml_text(error, "Message"))
+    if (xml_text(error, "Message"))
         buf_addf(why, ": %s", xml_text(error, "Message"));
     else
         client_why(client, st, why);

@@ -20,8 +20,6 @@ enum status bucket_route_get(struct client *client, const char *name, const char
  * NULL. Returns whether the request succeeded, and otherwise sets `why` like bucket_route_why(). */
 bool bucket_route_change(struct client *client, const char *method, const char *name,
                          const char *query, const struct buf *document, struct buf *why) MUST_CHECK;
-/* Returns whether a response means that the master does not serve the request on this route. */
-bool bucket_route_is_too_old(int http, const struct xml *root) MUST_CHECK;
 /* Return whether the response to a GET means that the setting is not configured, or that the access
  * key may not read it. */
 bool bucket_route_is_unset(int http, const struct xml *root) MUST_CHECK;

@@ -106,11 +106,11 @@ static bool request(struct listing *listing, const char *start, const char *name
     return false;
 }
 
-/* Uses S3's ListBuckets, which older masters have too. */
+/* Uses S3's ListBuckets, which reports only the name of the bucket `listing->only`. */
 static bool list_names(struct listing *listing)
 {
     SCOPED_XML *root = NULL;
-    bool listed = request(listing, "prefix=", listing->only ? listing->only : "", &root);
+    bool listed = request(listing, "prefix=", listing->only, &root);
     const struct xml *all = xml_child(root, "Buckets");
     if (listed && !all)
         buf_adds(listing->why, ": the master's list of buckets is too long, or is invalid");
@@ -130,7 +130,6 @@ static bool read_page(struct listing *listing, struct bucket_list *list, bool *m
         fetched = request(listing, "summary&name=", listing->only, &error);
     else
         fetched = request(listing, "summary&after=", listing->last, &error);
-    list->is_too_old = error && client_status(listing->client) == 501;
 
     SCOPED_JSON *json = fetched ? client_json(listing->client) : NULL;
     const struct json *buckets = json_member(json, "buckets");
@@ -167,12 +166,6 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
 
     for (bool more = true; listed && more;)
         listed = read_page(&listing, list, &more);
-
-    if (list->is_too_old) {
-        buf_clear(why);
-        buf_clear(&listing.items);
-        listed = list_names(&listing);
-    }
 
     list->items = (void *)listing.items.data;
     list->count = listing.items.len / sizeof *list->items;
@@ -243,10 +236,6 @@ static void add_caveat_of_sizes(struct buf *out, const struct bucket_list *list)
         unsized |= list->items[i].has_unsized;
     }
 
-    if (list->is_too_old) {
-        buf_adds(out, "The master is too old to report sizes and settings. Upgrade it.");
-        return;
-    }
     if (list->count && !list->is_counted) {
         buf_adds(out, "The sizes are not known yet, because objects are being counted or moved, or "
                       "a shard does not respond.");
@@ -286,9 +275,7 @@ bool buckets_exists(struct client *client, const char *name, bool *exists, struc
     struct listing listing = {.client = client, .only = name, .why = why};
     buf_clear(why);
     bool listed = list_names(&listing);
-
-    /* A 404 comes from a master that is too old to list buckets, and counts as an empty list. */
-    if (listed || client_status(client) == 404)
+    if (listed)
         listed = check_memory(&listing);
 
     *exists = listing.items.len > 0;

@@ -58,7 +58,6 @@ struct bucket_list {
     bool is_counted; /* The store has totals. */
     bool is_current; /* Nothing has changed since they were counted, `age_seconds` ago. */
     uint64_t age_seconds;
-    bool is_too_old; /* The master is too old to report more than the names. */
 };
 
 /* Lists the buckets that the access key may see, or only the bucket `name` if that is not NULL.
@@ -77,7 +76,7 @@ void buckets_add_public(struct buf *out, const struct bucket_summary *bucket);
 /* Appends sentences that say why figures are missing or outdated, or nothing if none are. */
 void buckets_add_caveat(struct buf *out, const struct bucket_list *list);
 
-/* Sets *exists. A master that is too old to list buckets counts as having none. */
+/* Sets *exists. */
 bool buckets_exists(struct client *client, const char *name, bool *exists,
                     struct buf *why) MUST_CHECK;
 /* Creates a bucket. As in S3, this also succeeds if the bucket exists. */

@@ -18,7 +18,7 @@ enum outcome {
     IS_PUBLIC,
     CLOSED,
     FAILED,
-    FAILED_FOR_ALL, /* The master does not respond, or is too old. */
+    FAILED_FOR_ALL, /* The master does not respond. */
     OUTCOMES
 };
 
@@ -56,12 +56,11 @@ static enum outcome examine_version(struct client *client, const struct listed_o
     enum status st =
         bucket_route_get(client, object->key.bytes + 1, acl_query(object, query), &acl);
     int http = st ? 0 : client_status(client);
-    bool is_too_old = bucket_route_is_too_old(http, acl);
-    if (http == 404 && !is_too_old) /* It has been deleted since it was listed. */
+    if (http == 404 && acl) /* It has been deleted since it was listed. */
         return WAS_PRIVATE;
     if (http != 200 || !xml_child(acl, "AccessControlList")) {
         bucket_route_why(client, st, acl, cause);
-        return st || is_too_old ? FAILED_FOR_ALL : FAILED;
+        return st ? FAILED_FOR_ALL : FAILED;
     }
 
     return write_private_acl(document, acl) ? IS_PUBLIC : WAS_PRIVATE;

@@ -47,7 +47,7 @@ enum bucket_versioning settings_versioning(struct client *client, const char *pa
 
     enum status st = bucket_route_get(client, bucket, "versioning", &root);
     int http = st ? 0 : client_status(client);
-    if (http == 400 || http == 404 || bucket_route_is_too_old(http, root))
+    if (http == 400 || http == 404)
         return BUCKET_ABSENT;
     if (http != 200 || !root)
         return BUCKET_UNKNOWN;
@@ -105,11 +105,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
     enum status st = bucket_route_get(client, bucket, setting->name, &root);
     int http = st ? 0 : client_status(client);
     bool unset = bucket_route_is_unset(http, root);
-
-    /* A master may be too old for just these two settings, and still serve the others. */
-    bool too_new = bucket_route_is_too_old(http, root) &&
-                   (!strcmp(setting->name, "quota") || !strcmp(setting->name, "notification"));
-    setting->denied = bucket_route_is_denied(http, root) || too_new;
+    setting->denied = bucket_route_is_denied(http, root);
 
     if (unset) {
         buf_adds(&setting->text, "not configured\n");
@@ -122,8 +118,6 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
             settings_add_outline(&setting->text, root);
         else
             add_lines(&setting->text, buf_text(&setting->document));
-    } else if (too_new) {
-        buf_adds(&setting->text, "the master is too old for it\n");
     } else {
         buf_adds(&setting->text, "this access key may not read it\n");
         bucket_route_why(client, st, root, why);

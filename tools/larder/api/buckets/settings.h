@@ -18,7 +18,7 @@ enum { BUCKET_SETTINGS = 12 };
 struct shown_setting {
     const char *name;    /* The query parameter in S3, such as "cors". */
     const char *title;   /* The heading for people, such as "CORS rules". */
-    bool denied;         /* The access key may not read it, or the master is too old for it. */
+    bool denied;         /* The access key may not read it. */
     struct buf document; /* S3's XML or JSON document. It is empty if there is none. */
     struct buf text;     /* The setting for people, as lines that each end with a newline. */
 };
@@ -43,7 +43,7 @@ void settings_free(struct shown_settings *settings);
 void settings_add_outline(struct buf *out, const struct xml *root);
 
 enum bucket_versioning {
-    BUCKET_ABSENT,  /* The path is in no bucket, or the master is too old for settings. */
+    BUCKET_ABSENT,  /* The path is in no bucket. */
     BUCKET_UNKNOWN, /* The request failed, or was denied. */
     BUCKET_UNVERSIONED,
     BUCKET_VERSIONED,

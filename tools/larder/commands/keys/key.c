@@ -408,7 +408,8 @@ int key_run(int argc, char **argv)
          "give an existing access key a new secret key"},
         {"force", 0, OPTION_FLAG, &key.force, 0, 0, NULL, NULL,
          "allow a change that may grant more than it seems to, or that removes or restricts the "
-         "last access key with admin or keys; import despite missing bucket policies or tags"},
+         "last access key with admin or keys; import despite missing bucket policies or tags, or a "
+         "removed policy or group"},
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL,
          "print JSON (add, list, show and rotate-all)"},
     };
@@ -434,7 +435,8 @@ int key_run(int argc, char **argv)
         "sessions. If it is interrupted, run it again; it keeps an earlier FILE as FILE.old-N.\n"
         "'export' saves the access keys, groups and policies in a new FILE, or in a pipe if FILE\n"
         "is '-'. It needs the cluster secret.\n"
-        "'import' adds those that the store lacks; run it after 'larder offsite restore'.\n"
+        "'import' adds those that the store lacks, once its buckets have their policies. You need\n"
+        "neither if 'larder offsite status' says that the offsite copy has the access keys.\n"
         "Away from the store's machines, give --master, and set LARDER_ACCESS_KEY and\n"
         "LARDER_SECRET_KEY to an access key with the keys permission.\n"
         "For permissions, policies, limits and the credentials file, see larder-security(7).\n"

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -17,24 +16,12 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
-#include "common/protocol/wire.h"
 #include "tools/larder/api/accounts.h"
+#include "tools/larder/api/accounts_import.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/commands/keys/key_rotation.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/terminal/output.h"
-
-static struct json *call_store(struct client *client, const char *query, const struct buf *body,
-                               struct buf *why)
-{
-    struct accounts_call call = {
-        .query = query, .body = body, .is_repeatable = true, .retries = true};
-    struct json *json = accounts_call(client, &call, why);
-
-    if (!json && client_status(client) == 400)
-        buf_adds(why, ". If the master's release is 1.5.0 or earlier, upgrade it first");
-    return json;
-}
 
 /* Refuses to overwrite an earlier export. On a new store, 'export' instead of 'import' must not
  * destroy the only copy of the access keys. */
@@ -50,7 +37,8 @@ static bool check_is_new(const struct edited_file *file, struct buf *why)
 
 static bool fetch_export(struct client *client, struct buf *text, struct buf *why)
 {
-    SCOPED_JSON *json = call_store(client, "export", NULL, why);
+    struct accounts_call call = {.query = "export", .is_repeatable = true, .retries = true};
+    SCOPED_JSON *json = accounts_call(client, &call, why);
     if (!json)
         return false;
 
@@ -61,7 +49,7 @@ static bool fetch_export(struct client *client, struct buf *text, struct buf *wh
     buf_addf(text, "%.*s\n# exported at %s%s", heading, export, iso_time_text(loop_wall_ms(), now),
              export + heading);
     if (!*export || !buf_ok(text)) {
-        buf_addf(why, "%s sent no export. Upgrade that master", client_responder(client));
+        buf_addf(why, "%s sent an invalid response", client_responder(client));
         return false;
     }
     return true;
@@ -132,18 +120,6 @@ bool key_export_run(struct client *client, const char *path, struct buf *why)
     return ok;
 }
 
-static void print_report(const struct account_import_report *report)
-{
-    say("%s", report->notes);
-    say("Access keys, groups and policies: %" PRIu64 " added, %" PRIu64 " already present, %" PRIu64
-        " revoked, %" PRIu64 " refused.\n",
-        report->added, report->kept, report->revoked, report->refused);
-
-    if (report->added)
-        output_note("A new store knows no revocations. If you have removed, rotated or restricted "
-                    "an access key since the export, do that again now; see 'larder key list'.");
-}
-
 bool key_import_run(struct client *client, const char *path, bool force, struct buf *why)
 {
     SCOPED_BUF file = BUF_INIT;
@@ -155,20 +131,5 @@ bool key_import_run(struct client *client, const char *path, bool force, struct 
         return false;
     }
 
-    SCOPED_JSON *json = call_store(client, force ? "import&force" : "import", &file, why);
-    if (!json)
-        return false;
-
-    struct wire_memory memory = {0};
-    struct wire wire = wire_reader(json, &memory);
-    struct account_import_report report = {0};
-    wire_account_import_report(&wire, &report);
-    print_report(&report);
-    wire_memory_free(&memory);
-
-    if (report.refused)
-        buf_adds(why, "the import is incomplete, because the refused entries could allow more than "
-                      "before. Correct the causes and run the command again, or create those "
-                      "access keys with 'larder key add'");
-    return !report.refused;
+    return accounts_import_export(client, &file, force ? IMPORT_FORCED : IMPORT_CHECKED, why);
 }

@@ -106,20 +106,6 @@ static bool print(const struct key_group *command, const struct json *response, 
     return buf_ok(&out) && out.len;
 }
 
-static void explain_withheld(const char *name, const struct preview *preview, struct buf *why)
-{
-    buf_addf(why, "the group '%s' was not changed, because ", name);
-    if (preview->has_failed) {
-        buf_adds(why, "the master could not tell whether its members would stay limited to their "
-                      "buckets. Try again, or add --force");
-        return;
-    }
-
-    buf_adds(why, "a member would no longer be limited to its buckets. If you mean that, add "
-                  "--force. ");
-    preview_add_gains(why, preview);
-}
-
 /* Carries out 'group add' or 'group remove'. `exists` says whether the store has the group. */
 static bool change_group(struct client *client, const struct key_group *command, bool exists,
                          struct buf *why)
@@ -154,8 +140,10 @@ static bool change_group(struct client *client, const struct key_group *command,
 
     struct accounts_call call = {.retries = true, .preview = &preview};
     SCOPED_JSON *result = groups_change(client, &change, &call, why);
-    if (preview.was_withheld)
-        explain_withheld(change.name, &preview, why);
+    if (preview.was_withheld) {
+        buf_addf(why, "the group '%s' was not changed, because ", change.name);
+        preview_explain_withheld(why, &preview, "a member");
+    }
     if (!result)
         return false;
 
@@ -174,10 +162,6 @@ bool key_group_run(struct client *client, const struct key_group *command, struc
     const struct json *groups = json_member(list, "groups");
     if (!list)
         return false;
-    if (!groups) {
-        buf_adds(why, "the master's release has no groups; upgrade all masters first");
-        return false;
-    }
 
     if (verb_of(command) <= SHOW)
         return print(command, list, "Group", why);

@@ -159,11 +159,6 @@ bool key_policy_run(struct client *client, char *const *args, const char *meanin
 
     if (!list)
         return false;
-    if (!policies) {
-        buf_adds(why,
-                 "the master's release has no policies for access keys; upgrade all masters first");
-        return false;
-    }
 
     if (verb == LIST)
         return json ? print_json(policies, why) : print_list(policies);

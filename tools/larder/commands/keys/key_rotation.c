@@ -275,7 +275,7 @@ static bool rotate(struct rotation *rotation)
         if (!save(rotation, &content))
             break;
 
-        /* List the copies while the caller's secret key works. An older master knows none. */
+        /* List the copies while the caller's secret key works. */
         SCOPED_BUF ignored = BUF_INIT;
         (void)!offsite_list(rotation->client, &rotation->copies, &ignored);
 
@@ -283,9 +283,6 @@ static bool rotate(struct rotation *rotation)
         rotation->response = accounts_call(rotation->client, &call, rotation->why);
         if (rotation->response)
             return true;
-
-        if (client_status(rotation->client) == 400)
-            buf_adds(rotation->why, ". An earlier release has no rotate-all; upgrade all masters");
 
         /*
          * Try again only if the access keys have changed since they were listed (412), or if this

@@ -106,21 +106,14 @@ bool key_store_names_gains(const struct key_command *key)
  * the cause, and turns to the file if the store is unavailable. */
 static void explain_withheld(struct key_command *key)
 {
-    if (!key->preview.has_failed) {
-        buf_addf(&key->why,
-                 "'%s' was not changed, because it would no longer be limited to its buckets. If "
-                 "you mean that, add --force. ",
-                 key->name);
-        preview_add_gains(&key->why, &key->preview);
-        return;
+    if (key->preview.has_failed) {
+        SCOPED_JSON *state = key_store_call(key, (struct accounts_call){.query = "revision"});
+        if (!state)
+            return;
     }
 
-    SCOPED_JSON *state = key_store_call(key, (struct accounts_call){.query = "revision"});
-    if (state)
-        buf_addf(&key->why,
-                 "'%s' was not changed, because the master could not tell whether it would stay "
-                 "limited to its buckets. Try again, or add --force",
-                 key->name);
+    buf_addf(&key->why, "'%s' was not changed, because ", key->name);
+    preview_explain_withheld(&key->why, &key->preview, "it");
 }
 
 bool key_store_change(struct key_command *key, enum account_action action)
@@ -224,8 +217,12 @@ static int try_local_store(struct key_command *key)
     key->is_partial = local_config_disk() && has_other_machines();
     if (!arguments_connect(local_config_master(), key->ca, key->secret))
         return EXIT_TROUBLE;
+
+    bool is_old = false;
     if (secret_is_set() || access_key_is_set())
-        key->client = client_new(local_config_master());
+        key->client = client_new_unless_old(local_config_master(), &is_old);
+    if (is_old)
+        return EXIT_TROUBLE;
 
     SCOPED_JSON *state = NULL;
     if (key->client)

@@ -1,31 +1,33 @@
 /*
- * Implements `larder config set`. It writes lines of server.conf, and restarts the service. The
- * service's report (server/settings/report.h) then shows whether the lines are in force, which also
- * tells a repeated run whether it must still restart.
+ * Implements `larder config set`. A setting of the store goes to the supervisor (config_store.h).
+ * For a setting of the machine, the command writes a line of server.conf, and restarts the service.
+ * The service's report (server/settings/report.h) then shows whether the lines are in force, which
+ * also tells a repeated run whether it must still restart.
  */
 #include "tools/larder/commands/machine/config_set.h"
 
-#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "tools/larder/commands/machine/new_settings.h"
+#include "common/base/options/options_trace.h"
+#include "common/base/text.h"
+#include "common/format/erasure/code_option.h"
+#include "tools/larder/commands/machine/config_alerts.h"
+#include "tools/larder/commands/machine/config_checks.h"
+#include "tools/larder/commands/machine/config_store.h"
 #include "tools/larder/commands/machine/store_steps.h"
-#include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/options/given.h"
-#include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/processes/child.h"
-#include "tools/larder/server/settings/report.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
-#include "tools/larder/terminal/question.h"
 
 /* --- The report --- */
 
-/* Opens the report of the service's last run. If there is none, the report has no rows. */
-static void open_report(const struct job *job, struct settings_report *report)
+void config_set_open_report(const struct job *job, struct settings_report *report)
 {
     const char *dir = disk_survey_find_file(&job->survey, REPORT_FILE);
     *report = (struct settings_report){.dir = -1};
@@ -33,10 +35,12 @@ static void open_report(const struct job *job, struct settings_report *report)
         settings_report_find_home(report);
 }
 
-static struct setting_row find_row(const struct settings_report *report,
-                                   const struct new_setting *setting)
+/* Returns whether the setting becomes a line. Until the store has run, all but secrets do. */
+static bool needs_line(const struct settings_report *report, const struct new_setting *setting)
 {
-    return setting_row_read(json_find(report->rows, "name", setting->spec->name));
+    if (setting->spec->is_secret)
+        return false;
+    return !report->rows || !setting_belongs_to_store(setting->spec);
 }
 
 /* Returns whether the running service has read the present server.conf, and follows the lines. */
@@ -48,153 +52,123 @@ static bool is_in_force(const struct job *job, const struct settings_report *rep
         return false;
 
     for (size_t i = 0; i < settings->count; i++) {
-        struct setting_row row = find_row(report, &settings->items[i]);
-        if (row.origin != FROM_FILE || row.file_version != file_version)
+        struct setting_row row = settings_report_row(report, settings->items[i].spec->name);
+        if (needs_line(report, &settings->items[i]) &&
+            (row.origin != FROM_FILE || row.file_version != file_version))
             return false;
     }
     return true;
 }
 
-/* --- Checks --- */
+/* --- The plan --- */
 
-static bool check_file(const struct new_setting *setting)
+/* Says so if the setting is an erasure code that needs more disks than the store has. That is
+ * allowed, because the disks may be added later. */
+static void warn_about_disks(const struct settings_report *report,
+                             const struct new_setting *setting)
 {
-    const char *path = buf_text(&setting->value);
-    if (!new_setting_names_file(setting) || access(path, R_OK) == 0)
-        return true;
+    struct code code;
+    if (strcmp(setting->spec->name, "erasure") != 0 ||
+        code_option_parse(buf_text(&setting->normal), &code))
+        return;
 
-    output_error("the service cannot read %s: %s. Put the file there, or into /etc/larder, with "
-                 "'install -g larder -m 640'",
-                 path, strerror(errno));
-    return false;
+    unsigned needed = code.data + code.parity,
+             disks = (unsigned)json_unsigned(report->json, "disks");
+    if (disks && needed > disks)
+        say("That code needs %u disks, but the store has only %u. It converts nothing until you "
+            "add more.\n",
+            needed, disks);
 }
 
-static bool check_for_store(const struct job *job, const struct new_setting *setting)
+/* Returns whether `shown`, which is the report's value of a setting of the store, is the new one.
+ */
+static bool has_value_already(const struct new_setting *setting, const char *shown)
 {
-    const struct membership *members = job->survey.members;
-    size_t disks = 0;
-    for (size_t i = 0; i < members->volumes.count; i++)
-        disks += !members->volumes.items[i].lost && !members->volumes.items[i].removed;
-
-    unsigned replicas = new_setting_replicas(setting);
-    if (setting_belongs_to_store(setting->spec) && role_of(members) == ROLE_VOLUMES)
-        output_error("%s applies to the whole store, and this machine has no master. Run the "
-                     "command on a machine that 'larder status' lists as a master",
-                     setting->spec->name);
-    else if (replicas > disks)
-        output_error("keeping %u replicas requires %u disks, but the store has only %zu. Add a "
-                     "disk first",
-                     replicas, replicas, disks);
-    else
+    const struct setting_spec *spec = setting->spec;
+    const char *value = buf_text(&setting->normal);
+    bool is_default = spec->reset && strcmp(value, spec->reset) == 0;
+    if (is_default && strcmp(shown, setting_default(spec)) == 0)
         return true;
-    return false;
+    return *shown && strcmp(shown, setting_in_words(spec, value)) == 0;
 }
 
 /* Says what will change, and returns whether that needs no confirmation. */
-static bool announce(const struct job *job, const struct settings_report *report)
+static bool announce(const struct settings_report *report, const struct new_settings *settings,
+                     unsigned replicas, bool has_other_machines)
 {
-    const struct new_settings *settings = job->options.details;
-    bool is_harmless = true;
-
+    bool is_harmless = true, has_shared_change = false;
     for (size_t i = 0; i < settings->count; i++) {
         const struct new_setting *setting = &settings->items[i];
-        const char *before = find_row(report, setting).value;
+        if (setting->spec->is_secret) {
+            say("%s will change to the new URL.\n", setting->spec->name);
+            continue;
+        }
+
+        const char *before = settings_report_row(report, setting->spec->name).value;
         const char *after = setting->value.len ? setting->value.data : "an empty value";
+        bool is_shared = setting_belongs_to_store(setting->spec);
+        if (is_shared && setting->normal.len)
+            after = setting_in_words(setting->spec, setting->normal.data);
+        if (is_shared && has_value_already(setting, before)) {
+            say("%s is already %s.\n", setting->spec->name, after);
+            continue;
+        }
+
+        has_shared_change |= is_shared;
         if (*before)
             say("%s will change from %s to %s.\n", setting->spec->name, before, after);
         else
             say("%s will change to %s.\n", setting->spec->name, after);
 
-        const char *risk = new_setting_risk(setting, job->survey.members->replicas,
-                                            addresses_has_other_volumes(job->survey.members));
+        const char *risk = new_setting_risk(setting, replicas, has_other_machines);
         if (risk)
             say("%s\n", risk);
         is_harmless &= !risk;
+        warn_about_disks(report, setting);
     }
 
-    size_t overridden = settings_report_say_overridden(report);
-    return is_harmless && !overridden;
+    if (has_shared_change)
+        say("The store's masters will restart in turn.\n");
+    return is_harmless;
 }
 
-static bool confirm(struct job *job)
+static bool prepare_restart(struct job *job)
 {
-    if (!job->options.yes && !job->options.dry_run)
-        job->options.yes = question_can_ask() && question_ask("Continue?");
-    if (job->options.yes || job->options.dry_run)
-        return true;
-
-    output_error("nothing was changed. To confirm the change, add --yes");
-    return false;
-}
-
-static bool plan(struct job *job, const struct settings_report *report)
-{
-    const struct new_settings *settings = job->options.details;
-    for (size_t i = 0; i < settings->count; i++)
-        if (!check_for_store(job, &settings->items[i]))
-            return false;
-    if (!announce(job, report) && !confirm(job))
-        return false;
-    if (job->service.is_stopped)
-        return true;
-
     if (!job_check_temporary(job) || !job_check_other_disks(job, false))
         return false;
     job_examine_others(job);
     return job_announce_restart(job);
 }
 
+static bool plan(struct job *job, const struct settings_report *report, bool needs_restart)
+{
+    const struct new_settings *settings = job->options.details;
+    const struct membership *members = job->survey.members;
+    if (!needs_restart && !new_settings_count_for_store(settings))
+        return true;
+    if (report->rows && !config_store_check(report, settings))
+        return false;
+
+    if (!announce(report, settings, members->replicas, addresses_has_other_volumes(members))) {
+        if (!job_confirm(job))
+            return false;
+        job->options.yes = true; /* The restart needs no second question. */
+    }
+    return !needs_restart || job->service.is_stopped || prepare_restart(job);
+}
+
 /* --- The verdict --- */
 
-/* Returns whether the store's roster has the value in this machine's row, if it keeps that. */
-static bool is_in_roster(const struct roster *roster, const struct setting_spec *spec,
-                         const struct setting_row *row)
-{
-    enum roster_option option = shared_options_find(spec->name);
-    if (!roster || option == ROSTER_OPTIONS)
-        return true;
-
-    const char *value = roster->options[option];
-    return strcmp(row->value, value && *value ? setting_in_words(spec, value) : row->standard) == 0;
-}
-
-static bool has_store_decided(const struct job *job)
+/* Prints the value of each setting that has a line, and returns whether all lines are in force. */
+static bool judge(const struct job *job, const struct settings_report *report)
 {
     const struct new_settings *settings = job->options.details;
-    struct settings_report report;
-    open_report(job, &report);
-
-    bool has_decided = settings_report_is_running(&report);
-    for (size_t i = 0; i < settings->count && has_decided; i++) {
-        struct setting_row row = find_row(&report, &settings->items[i]);
-        has_decided = is_in_roster(job->store.roster, settings->items[i].spec, &row);
-    }
-
-    settings_report_close(&report);
-    return has_decided;
-}
-
-static void say_other_machines(const struct setting_spec *spec)
-{
-    if (setting_belongs_to_store(spec))
-        say("The other machines adopt it, and their masters restart in turn. If their server.conf\n"
-            "has a line '%s' too, delete it, because their next start would apply it.\n",
-            spec->name);
-    else
-        say("It applies only to this machine. Run the command on each machine that needs it.\n");
-}
-
-/* Prints each setting's value, and returns whether all lines are in force. */
-static bool judge(const struct job *job)
-{
-    const struct new_settings *settings = job->options.details;
-    struct settings_report report;
     bool ok = true;
-    open_report(job, &report);
-
     for (size_t i = 0; i < settings->count; i++) {
         const struct setting_spec *spec = settings->items[i].spec;
-        struct setting_row row = find_row(&report, &settings->items[i]);
+        struct setting_row row = settings_report_row(report, spec->name);
+        if (!needs_line(report, &settings->items[i]))
+            continue;
         if (row.origin != FROM_FILE) {
             output_error("%s has the new line, but %s is still %s. 'larder config' and "
                          "'journalctl -u " SERVICE_UNIT "' show why",
@@ -207,76 +181,10 @@ static bool judge(const struct job *job)
         if (strcmp(spec->name, "root-password-file") == 0)
             say("Record the root password outside this machine, in case its system disk fails.\n");
         if (addresses_has_other_volumes(job->survey.members))
-            say_other_machines(spec);
+            say("It applies only to this machine. Run the command on each machine that needs "
+                "it.\n");
     }
-
-    settings_report_close(&report);
     return ok;
-}
-
-/* --- Failover, which gets no line, because every start would undo a later change --- */
-
-static bool has_chosen_failover(const struct job *job)
-{
-    const struct new_settings *settings = job->options.details;
-    const struct roster *roster = job->store.roster;
-    if (!roster)
-        return !job->survey.members->roster;
-    if (new_setting_is_on(&settings->items[0]))
-        return roster->failover == FAILOVER_ON;
-    return roster->failover == FAILOVER_OFF && roster->mode == ROSTER_SINGLE;
-}
-
-/* Has `larder server --setup-only` record the choice, which the next start gives to the store. */
-static bool record_failover(struct job *job, bool is_on)
-{
-    SCOPED_BUF banner = BUF_INIT;
-    struct child setup = {0};
-    if (!service_stop(&job->service))
-        return false;
-
-    service_begin_setup(&job->service, &setup);
-    child_add(&setup, "%s", is_on ? "--failover" : "--no-failover");
-    return service_run(&job->service, &setup, NULL, &banner);
-}
-
-static bool set_failover(struct job *job, const struct new_setting *setting)
-{
-    if (!job_require_store(job) || !job_check_temporary(job) || !job_check_other_disks(job, false))
-        return false;
-
-    struct settings_report report;
-    open_report(job, &report);
-    bool has_line = *find_row(&report, setting).place != 0;
-    bool is_harmless = has_line || announce(job, &report);
-    settings_report_close(&report);
-
-    if (has_line) {
-        output_error("%s has a line for failover, which every start applies. Delete it, restart "
-                     "the service, and run the command again",
-                     buf_text(&job->service.conf_path));
-        return false;
-    }
-    if (!is_harmless && !confirm(job))
-        return false;
-
-    job_examine_others(job);
-    if (!job_announce_restart(job))
-        return false;
-    if (job_end_if_dry_run(job))
-        return true;
-
-    bool is_on = new_setting_is_on(setting);
-    if (!record_failover(job, is_on) || !service_start(&job->service))
-        return false;
-    if (!job_await_disks(job) ||
-        !job_await(job, has_chosen_failover, "the store has the setting") ||
-        !job_await_failover(job))
-        return false;
-
-    say("Done: failover is %s.\n", is_on ? "on" : "off");
-    job_say_state(job);
-    return true;
 }
 
 /* --- The job --- */
@@ -351,68 +259,185 @@ static bool restart(struct job *job)
     bool is_restored = restore_record(job, &before);
     for (size_t i = 0; i < settings->count; i++) {
         const struct setting_spec *spec = settings->items[i].spec;
-        if (spec->memory == BY_STORE || (spec->memory == BY_DISKS && !is_restored))
+        if (spec->memory == BY_DISKS && !is_restored)
             output_error("the new value of %s may be remembered. Check it with 'larder config %s'",
                          spec->name, spec->name);
     }
     return false;
 }
 
-static bool set_in_store(struct job *job)
+static bool lacks_store(const struct job *job)
 {
-    struct settings_report report;
-    open_report(job, &report);
-    bool needs_restart = !is_in_force(job, &report);
-    bool may_continue = !needs_restart || plan(job, &report);
-    settings_report_close(&report);
+    return !job->survey.members && access(SERVICE_STATE_FILE, F_OK);
+}
 
-    if (!may_continue)
+static bool set_in_store(struct job *job, struct settings_report *report)
+{
+    const struct new_settings *settings = job->options.details;
+    bool needs_restart = !is_in_force(job, report);
+    if (!plan(job, report, needs_restart))
         return false;
-    if (job->service.is_stopped)
-        return save_only(job, "'systemctl start " SERVICE_UNIT "'");
     if (job_end_if_dry_run(job))
         return true;
-    if (needs_restart && !restart(job))
+    if (!config_alerts_test(settings))
         return false;
 
-    if (!job_await_disks(job) || !job_await(job, has_store_decided, "the store has the setting") ||
-        !job_await_failover(job))
+    if (job->service.is_stopped) {
+        if (!save_only(job, "'systemctl start " SERVICE_UNIT "'"))
+            return false;
+        return !report->rows || config_store_change(report, settings);
+    }
+
+    if (needs_restart && !restart(job))
         return false;
-    return judge(job);
+    if (!job_await_disks(job) || !job_await_failover(job))
+        return false;
+
+    settings_report_close(report);
+    config_set_open_report(job, report);
+    if (!judge(job, report))
+        return false;
+    return config_store_change(report, settings);
+}
+
+static void put_lines(struct job *job, const struct settings_report *report)
+{
+    const struct new_settings *settings = job->options.details;
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct new_setting *setting = &settings->items[i];
+        if (needs_line(report, setting))
+            conf_edit_put(&job->conf.text, setting->spec->name, buf_text(&setting->value));
+    }
 }
 
 static bool set(struct job *job)
 {
-    const struct new_settings *settings = job->options.details;
     if (!service_lock(&job->service) || !server_conf_check(&job->service) || !job_reload(job))
         return false;
-    if (settings->items[0].spec->rule == RULE_FAILOVER)
-        return set_failover(job, &settings->items[0]);
 
-    for (size_t i = 0; i < settings->count; i++) {
-        const struct new_setting *setting = &settings->items[i];
-        if (!check_file(setting))
-            return false;
-        conf_edit_put(&job->conf.text, setting->spec->name, buf_text(&setting->value));
-    }
+    struct settings_report report;
+    config_set_open_report(job, &report);
+    put_lines(job, &report);
+    bool ok = config_checks_pass(job, &report);
+    if (ok && lacks_store(job))
+        ok = save_only(job, "'larder init' or 'larder join'");
+    else if (ok)
+        ok = job_require_store(job) && set_in_store(job, &report);
 
-    if (!job->survey.members && access(SERVICE_STATE_FILE, F_OK))
-        return save_only(job, "'larder init' or 'larder join'");
-    if (!job_require_store(job))
-        return false;
-    return set_in_store(job);
+    settings_report_close(&report);
+    return ok;
 }
 
-int config_set_run(struct job_options *options, char **words, size_t count)
+/* --- Settings of the store alone, which need no service --- */
+
+/* Returns a job that has only its options, which is all that a question needs. */
+static const struct job *as_job(const struct job_options *options)
 {
-    struct new_settings settings = {0};
-    options->details = &settings;
+    static struct job job;
+    job.options = *options;
+    return &job;
+}
 
-    int result = EXIT_TROUBLE;
-    if (new_settings_parse(&settings, words, count) && new_settings_check(&settings))
-        result = job_run(set, options, BY_HAND("restart 'larder server' with the option"), NULL, 0);
+bool config_set_confirm(const struct job_options *options)
+{
+    return output_flush() && job_confirm(as_job(options));
+}
 
-    new_settings_free(&settings);
-    options->details = NULL;
-    return result;
+static bool set_by_request(const struct job_options *options, struct settings_report *report,
+                           const struct new_settings *settings)
+{
+    if (!config_store_check(report, settings))
+        return false;
+
+    bool is_harmless = announce(report, settings, settings_report_replicas(report), false);
+    if (!is_harmless && !config_set_confirm(options))
+        return false;
+    if (job_end_if_dry_run(as_job(options)))
+        return true;
+    if (!output_flush() || !config_alerts_test(settings))
+        return false;
+    return config_store_change(report, settings);
+}
+
+int config_set_run(struct job_options *options, struct settings_report *report,
+                   const struct new_settings *settings)
+{
+    if (report && new_settings_count_for_store(settings) == settings->count)
+        return set_by_request(options, report, settings) ? EXIT_OK : EXIT_FAILED;
+
+    options->details = settings;
+    return job_run(set, options,
+                   BY_HAND("restart 'larder server' with the option. If 'larder server --help' "
+                           "lacks it, write it into the file of --config"),
+                   NULL, 0);
+}
+
+/* --- Deleting a line --- */
+
+static void remove_lines(struct buf *text, const char *name)
+{
+    conf_edit_put(text, name, "x"); /* This also replaces the lines "NAME" and "no-NAME". */
+    conf_edit_remove(text, name, NULL);
+}
+
+bool config_set_has_line(const struct setting_spec *spec, struct buf *path)
+{
+    SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT;
+    local_config_find_dir(path);
+    if (!path->len)
+        return false;
+
+    buf_adds(path, "/server.conf");
+    if (durable_read(AT_FDCWD, buf_text(path), &bytes) ||
+        !text_decode(&text, buf_text(&bytes), bytes.len))
+        return false;
+
+    struct given *lines = NULL;
+    const struct option_spec option = {spec->name, .kind = spec->kind};
+    const struct option_program program = {.name = "larder", .options = &option, .count = 1};
+    const struct option_trace trace = {.note = given_note, .arg = (void *)&lines};
+    (void)!options_trace_subset(&program, buf_text(&text), text.len, buf_text(path), &trace);
+
+    bool has_line = lines != NULL;
+    given_free(lines);
+    return has_line;
+}
+
+static bool delete_line(struct job *job)
+{
+    const struct setting_spec *spec = job->options.details;
+    if (!service_lock(&job->service) || !job_reload(job))
+        return false;
+
+    /* The service cannot start with the rest of a certificate or of a root access key. */
+    remove_lines(&job->conf.text, spec->name);
+    if (strcmp(spec->name, "tls-cert") == 0) {
+        remove_lines(&job->conf.text, "tls-key");
+        remove_lines(&job->conf.text, "tls-ca");
+    }
+    if (text_is_one_of("root-user|root-password-file", spec->name)) {
+        remove_lines(&job->conf.text, "root-user");
+        remove_lines(&job->conf.text, "root-password-file");
+    }
+
+    if (lacks_store(job))
+        return save_only(job, "'larder init' or 'larder join'");
+    if (job->service.is_stopped)
+        return save_only(job, "'systemctl start " SERVICE_UNIT "'");
+    if (!server_conf_check(&job->service) || !job_require_store(job) || !prepare_restart(job))
+        return false;
+    if (job_end_if_dry_run(job))
+        return true;
+
+    if (!job_restart_or_undo(job))
+        return false;
+    return job_await_disks(job) && job_await_failover(job);
+}
+
+int config_set_delete_line(struct job_options *options, const struct setting_spec *spec)
+{
+    options->details = spec;
+    return job_run(delete_line, options,
+                   BY_HAND("remove the option, restart 'larder server', and run the command again"),
+                   NULL, 0);
 }

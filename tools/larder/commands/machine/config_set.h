@@ -1,12 +1,23 @@
-/* The job of `larder config set`, whose options commands/config.c parses. */
-#ifndef LARDER_TOOLS_MACHINE_CONFIG_SET_H
-#define LARDER_TOOLS_MACHINE_CONFIG_SET_H
+/* The parts of `larder config set` and `unset` that may change the package's service. */
+#ifndef LARDER_TOOLS_CONFIG_SET_H
+#define LARDER_TOOLS_CONFIG_SET_H
 
-#include <stddef.h>
+#include "tools/larder/commands/machine/job.h"
+#include "tools/larder/commands/machine/new_settings.h"
+#include "tools/larder/server/settings/report.h"
 
-struct job_options;
-
-/* `words` are the arguments after "set". Returns the exit status. */
-int config_set_run(struct job_options *options, char **words, size_t count);
+/* Applies checked settings, and returns the exit status. `report` is that of the local store, or
+ * NULL. Settings of the store need only that report, and any others need the service. */
+int config_set_run(struct job_options *options, struct settings_report *report,
+                   const struct new_settings *settings);
+/* Returns whether the package's server.conf has a line for the setting. It appends that file's
+ * path to `path`. */
+bool config_set_has_line(const struct setting_spec *spec, struct buf *path) MUST_CHECK;
+/* Deletes that line, restarts the service if it is running, and returns the exit status. */
+int config_set_delete_line(struct job_options *options, const struct setting_spec *spec);
+/* Asks like job_confirm(), for a change that needs no job. */
+bool config_set_confirm(const struct job_options *options) MUST_CHECK;
+/* Opens the report of the service's last run. If there is none, the report has no rows. */
+void config_set_open_report(const struct job *job, struct settings_report *report);
 
 #endif

@@ -216,6 +216,27 @@ static bool check_password(const struct job *job)
     return false;
 }
 
+/* Checks that the name to be advertised resolves. It need not lead to an address of this machine,
+ * because a router may translate addresses. */
+static bool check_advertised_name(const struct job *job)
+{
+    const struct init_options *init = job->options.details;
+    const char *name = job->conf.options.settings[SETTING_ADVERTISE];
+    char address[NETWORK_HOST_SIZE];
+    if (init->advertise)
+        name = init->advertise;
+    if (!name || !*name)
+        return true;
+
+    network_numeric(name, address);
+    if (network_is_numeric(address))
+        return true;
+    output_error("nothing was changed, because the store would advertise the name %s, which this "
+                 "machine cannot resolve. Correct its spelling, or add it to DNS or /etc/hosts",
+                 name);
+    return false;
+}
+
 /* Surveys the job's directories in place of those in server.conf, and checks that they are new. */
 static bool check_directories(struct job *job)
 {
@@ -244,6 +265,8 @@ static bool plan(struct job *job)
     if (!check_unused(job) || !check_password(job))
         return false;
     if (!edit_conf(job, standards_for_new_store(job)) || !check_directories(job))
+        return false;
+    if (!check_advertised_name(job))
         return false;
 
     say("A new store will be created on %zu disk%s, with the index in %s.\n", job->count,
@@ -288,8 +311,8 @@ static bool create_directories(const struct job *job)
 
 static bool create_store(struct job *job)
 {
-    SCOPED_BUF old_conf = BUF_INIT, banner = BUF_INIT;
-    buf_adds(&old_conf, buf_text(&job->conf.saved));
+    SCOPED_BUF banner = BUF_INIT;
+    job_prepare_undo(job);
     if (!create_directories(job) || !create_password(job) || !job_save(job))
         return false;
 
@@ -300,7 +323,7 @@ static bool create_store(struct job *job)
 
     /* The setup has failed. Undo the edit, unless the disks already have a record. */
     if (job_reload(job) && !job->survey.members)
-        job_undo(job, &old_conf);
+        job_undo(job);
     output_error("the store was not created. Correct the cause above, and run the command again");
     return false;
 }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/files/tree.h"
@@ -19,15 +20,38 @@
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/signals.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/question.h"
 
 /* --- Beginning and ending --- */
 
+/* Finds the directories in the record, and sees from their locks whether the server is running. */
+static bool reload_without_unit(struct job *job)
+{
+    struct service *service = &job->service;
+    if (!disk_survey_add_machine(&job->survey, buf_text(&service->disk)))
+        return false;
+    service->is_active = disk_survey_is_in_use(&job->survey);
+    service->is_stopped = !service->is_active;
+
+    /* Every run must find the same marks, by whichever disk it has found the store. */
+    const char *dir = disk_survey_find_file(&job->survey, SERVICE_JOBS_FOLDER);
+    if (!dir)
+        dir = disk_survey_find_file(&job->survey, RECORD_FILE);
+    if (dir)
+        service_use_disk(service, dir);
+    return server_conf_load(&job->conf, service);
+}
+
 bool job_reload(struct job *job)
 {
     const struct server_options *options = &job->conf.options;
     disk_survey_free(&job->survey);
+    if (!job->service.has_unit)
+        return reload_without_unit(job);
+
     bool ok = server_conf_load(&job->conf, &job->service);
 
     for (size_t i = 0; i < options->dirs.count && ok; i++)
@@ -52,14 +76,15 @@ bool job_lock(struct job *job)
 bool job_knows(const struct job *job, const char *path)
 {
     return disk_survey_find_dir(&job->survey, path) || disk_survey_find_disk(&job->survey, path) ||
-           job_is_unfinished(job, "remove", path);
+           job_is_unfinished(job, UNFINISHED_REMOVE, path);
 }
 
-/* Returns whether server.conf lists the directory with exactly this spelling. */
+/* Returns whether server.conf lists the directory with exactly this spelling. Without a unit, the
+ * directories come from the record instead. */
 static bool is_in_conf(const struct job *job, const char *path)
 {
     const struct surveyed *dir = disk_survey_find_dir(&job->survey, path);
-    return dir && strcmp(dir->listed, path) == 0;
+    return job->service.has_unit && dir && strcmp(dir->listed, path) == 0;
 }
 
 static bool has_record(const char *dir)
@@ -127,16 +152,62 @@ static bool check_environment(const struct job *job, const char *store)
     return false;
 }
 
-static bool begin(struct job *job, char *const *dirs, size_t count)
+/* Returns whether one of this machine's volume servers accepts connections, or it has none. */
+static bool reaches_volumes(const struct membership *members)
 {
-    const char *variable = getenv("LARDER_STORE");
-    char store[DISK_PATH_SIZE] = "";
-    if (variable && *variable && !files_absolute(variable, false, store))
-        return false;
-    for (size_t i = 0; i < count; i++)
-        if (!files_absolute(dirs[i], false, job->paths[i]))
-            return false;
+    bool has_volume = false;
+    for (size_t i = 0; i < members->volumes.count; i++) {
+        const struct member_volume *volume = &members->volumes.items[i];
+        char host[NETWORK_HOST_SIZE];
+        unsigned port = addresses_split(volume->address, host);
+        if (!addresses_is_local(members, volume))
+            continue;
+        if (network_accepts(host, port))
+            return true;
+        has_volume = true;
+    }
+    return !has_volume;
+}
 
+/* Checks that the job can reach a server that has locked the disks. From another container, the
+ * whole store could look lost. A server that is starting gets a moment. */
+static bool check_reachable(const struct job *job)
+{
+    enum { POLL_MS = 250, START_MS = 20 * 1000 };
+    uint64_t until_ms = loop_now_ms() + START_MS;
+    while (job->service.is_active && !reaches_volumes(job->survey.members)) {
+        if (loop_now_ms() >= until_ms) {
+            output_error(
+                "'larder server' is using the disks, but does not respond here. If it runs "
+                "in a container, run this command there, with 'docker exec' or 'docker "
+                "compose exec'. Otherwise, see its log");
+            return false;
+        }
+        interrupt_sleep(POLL_MS);
+    }
+    return true;
+}
+
+static bool open_without_unit(struct job *job, const char *store)
+{
+    if (!*store)
+        local_config_discover();
+    const char *dir = *store ? store : local_config_disk();
+    if (!dir) {
+        output_error("found no store on this machine. Add --store DIR, with a disk that works. If "
+                     "no disk is left, see larder-by-hand(7), 'The jobs'");
+        return false;
+    }
+
+    if (!service_open_without_unit(&job->service, dir) || !job_reload(job))
+        return false;
+    return check_reachable(job);
+}
+
+static bool open_service(struct job *job, const char *store)
+{
+    if (job->options.works_without_unit && !service_has_unit())
+        return open_without_unit(job, store);
     if (!service_open(&job->service, job->by_hand))
         return false;
 
@@ -145,7 +216,27 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
         output_error("cannot change to the root directory: %s", strerror(errno));
         return false;
     }
+    return true;
+}
 
+static bool begin(struct job *job, char *const *dirs, size_t count)
+{
+    /* As before the command, --store sets the variable, which the job's other commands read too. */
+    if (job->options.store && setenv("LARDER_STORE", job->options.store, 1)) {
+        output_error("out of memory");
+        return false;
+    }
+
+    const char *variable = getenv("LARDER_STORE");
+    char store[DISK_PATH_SIZE] = "";
+    if (variable && *variable && !files_absolute(variable, false, store))
+        return false;
+    for (size_t i = 0; i < count; i++)
+        if (!files_absolute(dirs[i], false, job->paths[i]))
+            return false;
+
+    if (!open_service(job, store))
+        return false;
     if (count && (!service_lock(&job->service) || !server_conf_check(&job->service)))
         return false;
     if (!job_reload(job) || !check_environment(job, store))
@@ -182,6 +273,8 @@ int job_run(bool (*work)(struct job *job), const struct job_options *options, co
     departure_free(&job->store);
     disk_survey_free(&job->survey);
     server_conf_free(&job->conf);
+    buf_free(&job->earlier_text);
+    buf_free(&job->earlier_marks);
     service_close(&job->service);
     free(job);
     return output_flush() && ok ? EXIT_OK : EXIT_FAILED;
@@ -295,7 +388,7 @@ bool job_check_other_machines(const struct member_volumes *volumes, const char *
 
         output_error("the index must be rebuilt from all other disks, but %s does not respond. "
                      "Start that machine, and mount its disks. If that disk is lost too, see "
-                     "larder-by-hand(7), 'Replace a disk'",
+                     "larder-by-hand(7), 'The jobs'",
                      volume->address);
         return false;
     }
@@ -341,6 +434,17 @@ bool job_check_other_disks(const struct job *job, bool rebuilds)
 
 /* --- Consent --- */
 
+const char *job_name_server(const struct job *job)
+{
+    return job->service.has_unit ? "service" : "server";
+}
+
+const char *job_advise_new_secrets(const struct job *job)
+{
+    return job->service.has_unit ? "run 'larder secrets replace FILE'"
+                                 : "follow larder-by-hand(7), 'Replace the secrets'";
+}
+
 enum restart_effect job_restart_effect(const struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -364,9 +468,9 @@ void job_say_restart(struct job *job)
     };
     job->announced = job_restart_effect(job);
     if (job->announced == INTERRUPTS_NOBODY)
-        say("The service will be started.\n");
+        say("The %s will be started.\n", job_name_server(job));
     else
-        say("The service will restart, and %s will be unavailable meanwhile.\n",
+        say("The %s will restart, and %s will be unavailable meanwhile.\n", job_name_server(job),
             victims[job->announced]);
 
     if (job->announced == INTERRUPTS_SOME)
@@ -389,11 +493,12 @@ bool job_announce_restart(struct job *job)
     return job_confirm_outage(job);
 }
 
-void job_say_rebuild(void)
+void job_say_rebuild(const struct job *job)
 {
     say("The store will be unavailable while it rebuilds its index from the other disks.\n"
-        "'journalctl -fu " SERVICE_UNIT "' shows the progress. For the limits, see\n"
-        "larder-recovery(7), 'What a rebuild cannot recover'.\n");
+        "%s shows the progress. For the limits, see\n"
+        "larder-recovery(7), 'What a rebuild cannot recover'.\n",
+        job->service.has_unit ? "'journalctl -fu " SERVICE_UNIT "'" : "The server's log");
 }
 
 /* Returns whether the command runs in the foreground of a terminal, or under sudo there. In a
@@ -444,18 +549,14 @@ bool job_end_if_dry_run(const struct job *job)
 
 /* --- Changes --- */
 
-bool job_is_unfinished(const struct job *job, const char *verb, const char *path)
+bool job_is_unfinished(const struct job *job, const char *kind, const char *subject)
 {
-    SCOPED_BUF comment = BUF_INIT;
-    buf_addf(&comment, JOB_UNFINISHED "%s %s", verb, path);
-    return conf_edit_count_comments(&job->conf.saved, buf_text(&comment)) > 0;
+    return unfinished_count(&job->conf.saved_marks, kind, subject) > 0;
 }
 
-void job_set_unfinished(struct job *job, const char *verb, const char *path, bool is_unfinished)
+void job_set_unfinished(struct job *job, const char *kind, const char *subject, bool is_unfinished)
 {
-    SCOPED_BUF comment = BUF_INIT;
-    buf_addf(&comment, JOB_UNFINISHED "%s %s", verb, path);
-    conf_edit_set_comment(&job->conf.text, buf_text(&comment), is_unfinished);
+    unfinished_set(&job->conf.marks, kind, subject, is_unfinished);
 }
 
 void job_unlist(struct job *job, const char *option)
@@ -473,22 +574,33 @@ bool job_save(struct job *job)
     return server_conf_save(&job->conf, &job->service);
 }
 
-void job_undo(struct job *job, const struct buf *text)
+void job_prepare_undo(struct job *job)
 {
-    if (buf_equal(text, &job->conf.saved))
+    buf_assign(&job->earlier_text, &job->conf.saved);
+    buf_assign(&job->earlier_marks, &job->conf.saved_marks);
+}
+
+/* The marks go last, so that a crash cannot leave a change without its mark. */
+void job_undo(struct job *job)
+{
+    if (!buf_ok(&job->earlier_text) || !buf_ok(&job->earlier_marks))
         return;
 
-    buf_clear(&job->conf.text);
-    buf_adds(&job->conf.text, buf_text(text));
-    if (buf_ok(text) && job_save(job))
+    bool was_edited = !buf_equal(&job->earlier_text, &job->conf.saved);
+    buf_assign(&job->conf.text, &job->earlier_text);
+    if (!job_save(job))
+        return;
+    if (was_edited)
         output_error("the change to %s was undone", buf_text(&job->service.conf_path));
+
+    buf_assign(&job->conf.marks, &job->earlier_marks);
+    (void)!job_save(job);
 }
 
 static bool restart_or_undo(struct job *job)
 {
-    SCOPED_BUF before = BUF_INIT;
     size_t disks = job->survey.members->disk_count;
-    buf_adds(&before, buf_text(&job->conf.saved));
+    job_prepare_undo(job);
 
     if (!job_save(job))
         return false;
@@ -501,7 +613,7 @@ static bool restart_or_undo(struct job *job)
     if (is_reloaded)
         is_reloaded = job_reload(job);
     if (is_reloaded && job->survey.members && job->survey.members->disk_count == disks)
-        job_undo(job, &before);
+        job_undo(job);
     (void)!service_start(&job->service);
     return false;
 }

@@ -1,7 +1,8 @@
 /*
  * A *job* is one run of a command such as `larder init`, `disk` or `join`. These change the
  * package's service by editing server.conf, and by running `larder server --setup-only`, systemctl,
- * and other commands of larder. Each job has the same stages:
+ * and other commands of larder. A job that changes no option also works without the unit, as in
+ * a container (restart.h). Each job has the same stages:
  *
  * 1. It checks the directories and the store (store_steps.h), and changes nothing if a check fails.
  * 2. It says what will happen, and asks before a loss or an unexpected outage.
@@ -9,8 +10,8 @@
  *    stopped the service, it starts it again, even after a failure or a signal (signals.h).
  * 4. It waits for the store, and prints a verdict.
  *
- * From stage 3 until the verdict, a comment in server.conf marks a replacement or a removal as
- * *unfinished*. The same command then continues, although the disk already works, or is gone.
+ * From stage 3 until the verdict, a replacement or a removal is marked as *unfinished*
+ * (unfinished.h). The same command then continues, although the disk already works, or is gone.
  *
  * To *give up* a disk is to remove it from the store for good, with whatever is still on it. The
  * *record* is this machine's membership record (server/disks/membership.h).
@@ -27,16 +28,13 @@
 #include "tools/larder/service/disk_survey.h"
 #include "tools/larder/service/server_conf.h"
 
-/* The beginnings of those comments. A verb and a directory follow the first, and a host the
- * second. */
-#define JOB_UNFINISHED "Unfinished, so run it again: larder disk "
-#define JOB_REPLACES   "Unfinished: this machine replaces "
-
 struct job_options {
     bool dry_run, allow_loss, allow_shared, yes;
     bool lacks_allow_loss;   /* The command takes directories, but has no --allow-loss. */
+    bool works_without_unit; /* The job changes no option of `larder server`. */
     unsigned replicas;       /* The --replicas of `larder disk remove`, or 0. */
     char *listen;            /* The --listen of `larder token`, or NULL. */
+    char *store;             /* The --store that follows the command, or NULL. */
     const struct buf *token; /* The token that `larder join` has read, or NULL. */
     const void *details;     /* What only one command needs, in a struct of that command. */
 };
@@ -50,13 +48,16 @@ struct job {
 
     struct service service;
     struct server_conf conf;
-    struct disk_survey survey; /* It covers the directories in server.conf. */
+    struct disk_survey
+        survey; /* It covers the directories in server.conf, or else in the record. */
 
     /* What the store's leader has last reported. */
     struct client *client;
     struct departure store;
+    enum status asked; /* The result of the client's last request for `store`. */
 
-    enum restart_effect announced; /* What job_announce_restart() has last said. */
+    struct buf earlier_text, earlier_marks; /* What job_undo() puts back. */
+    enum restart_effect announced;          /* What job_announce_restart() has last said. */
 };
 
 /* Builds the text for `by_hand`. */
@@ -71,6 +72,10 @@ struct job {
      "continue without asking even if objects would be lost"},                                     \
     {"allow-shared", 0, OPTION_FLAG, &(o).allow_shared, 0, 0, NULL, NULL,                          \
      "accept a DIR that shares its disk with the system or with another DIR"}
+#define JOB_STORE_OPTION(o)                                                                        \
+    {"store", 0, OPTION_TEXT, &(o).store, 0, 0, NULL, "DIR",                                       \
+     "without systemd, find the store on DIR, a disk that works (default: LARDER_STORE, "          \
+     "otherwise the store that is configured in /etc/larder)"}
 /* clang-format on */
 
 /* Opens the service, surveys the machine, calls `work`, and returns the exit status. If there are
@@ -108,6 +113,10 @@ bool job_check_other_machines(const struct member_volumes *volumes, const char *
 
 /* --- Consent --- */
 
+/* Returns "service", or "server" if there is no unit. */
+const char *job_name_server(const struct job *job);
+/* Returns a clause that says how to replace the store's secrets on this machine. */
+const char *job_advise_new_secrets(const struct job *job);
 /* Unless this machine has the only master, the store must have been examined. */
 enum restart_effect job_restart_effect(const struct job *job);
 /* Says whom the restart will interrupt. */
@@ -115,7 +124,7 @@ void job_say_restart(struct job *job);
 /* Does that too. If it may be a store that would normally continue
  * without this machine, it calls job_confirm_outage(). */
 bool job_announce_restart(struct job *job) MUST_CHECK;
-void job_say_rebuild(void);
+void job_say_rebuild(const struct job *job);
 /* Asks whether to continue, if there is a terminal. Without a terminal, it returns true. */
 bool job_confirm_outage(const struct job *job) MUST_CHECK;
 /* Asks whether to continue, unless the options decide. Without a terminal, it refuses. */
@@ -127,15 +136,18 @@ bool job_end_if_dry_run(const struct job *job) MUST_CHECK;
 
 /* --- Changes --- */
 
-/* Returns whether `larder disk VERB PATH` is unfinished. It prints nothing. */
-bool job_is_unfinished(const struct job *job, const char *verb, const char *path) MUST_CHECK;
-/* These two change `job->conf.text`, which job_save() then writes. */
-void job_set_unfinished(struct job *job, const char *verb, const char *path, bool is_unfinished);
+/* Returns whether the machine has this mark (unfinished.h), or any mark of this kind if `subject`
+ * is NULL. It prints nothing. */
+bool job_is_unfinished(const struct job *job, const char *kind, const char *subject) MUST_CHECK;
+/* These two change `job->conf`, which job_save() then writes. The first calls unfinished_set(). */
+void job_set_unfinished(struct job *job, const char *kind, const char *subject, bool is_unfinished);
 /* Removes the job's directories from an option. */
 void job_unlist(struct job *job, const char *option);
 bool job_save(struct job *job) MUST_CHECK;
-/* Puts an earlier text of server.conf back, after a change has failed. */
-void job_undo(struct job *job, const struct buf *text);
+/* Remembers what is saved in server.conf and in the marks, before the job changes them. */
+void job_prepare_undo(struct job *job);
+/* Puts that back, after a change has failed. */
+void job_undo(struct job *job);
 /* Saves server.conf, and restarts the service. If the service fails before it has changed its
  * disks, it is started again with the previous file. Pointers to disks may become invalid. */
 bool job_restart_or_undo(struct job *job) MUST_CHECK;

@@ -219,9 +219,9 @@ static bool prepare(struct job *job, struct index_plan *plan)
 
 static void say_offsite(void)
 {
-    say("If you have an off-site copy, it now withholds deletions and overwrites until it agrees\n"
-        "with the store. Run 'larder offsite status' on its machine, which says what to do if the\n"
-        "two differ; see larder-offsite(7), 'Withheld deletions'.\n");
+    say("If you have an offsite copy, it keeps any objects that the store has lost. After its "
+        "next\n"
+        "night, 'larder offsite status' on its machine shows how to restore them.\n");
 }
 
 /* --- The package's service --- */
@@ -358,22 +358,10 @@ static bool replace_in_service(struct job *job)
 
 /* --- A store that the operator starts --- */
 
-/* Surveys `dir`, and the other directories that its record names. */
 static bool survey_stopped(struct disk_survey *survey, const char *dir)
 {
-    if (!disk_survey_add(survey, dir))
+    if (!disk_survey_add_machine(survey, dir))
         return false;
-    if (!survey->members) {
-        output_error("%s has no usable membership record. Name another disk of the store", dir);
-        return false;
-    }
-
-    for (size_t i = 0; i < survey->members->disk_count; i++) {
-        const struct disk disk = survey->members->disks[i]; /* A newer record may replace it. */
-        if (!disk_survey_add(survey, disk.path))
-            return false;
-    }
-
     if (!disk_survey_is_in_use(survey))
         return true;
     output_error("'larder server' is using %s. Stop it, and run this command again", dir);
@@ -393,8 +381,11 @@ static bool replace_in_stopped(struct job *job, struct index_plan *plan, const c
         [FROM_MACHINE] = "It then fetches the index.",
         [FROM_OBJECTS] = "It then rebuilds the index.",
         [FROM_BACKUP] = "Then run 'larder verify --repair', with the same --store."};
-    say("Now start 'larder server' %s. %s\n",
-        plan->takes_over ? "once with --sole-master" : "as usual", next[plan->source]);
+    say("Now %sstart 'larder server' as usual. %s\n",
+        plan->takes_over
+            ? "run 'larder server --setup-only --sole-master' with its usual options.\nThen "
+            : "",
+        next[plan->source]);
     if (plan->options->forget.count)
         say("From now on, start it without any directory that you have given up.\n");
     if (plan->source != FROM_MACHINE)
@@ -427,11 +418,13 @@ bool new_index_has_options(const struct new_index_options *options)
            options->forget.count;
 }
 
-/* Root may name a disk of the service with --store, as the master's advice does. */
+/* Root may name a disk of the service with --store, as the master's advice does. The image has
+ * a server.conf too, but no unit. */
 static bool is_for_service(const char *dir)
 {
     struct stat info;
-    return local_config_is_service() || (geteuid() == 0 && !stat(dir, &info) && info.st_uid != 0);
+    return (local_config_is_service() && service_has_unit()) ||
+           (geteuid() == 0 && !stat(dir, &info) && info.st_uid != 0);
 }
 
 int new_index_run(const struct new_index_options *options)

@@ -7,10 +7,13 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/base/options/options_trace.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "tools/larder/commands/server.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/options/given.h"
+#include "tools/larder/server/settings/check.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/output.h"
 
@@ -56,8 +59,7 @@ static const char *find_remark(const struct remark *remarks, size_t count, const
     return NULL;
 }
 
-/* Returns NULL if the command can change the setting, and otherwise what to do instead. */
-static const char *find_other_job(const struct setting_spec *spec)
+const char *new_setting_other_job(const struct setting_spec *spec)
 {
     if (spec->scope == SCOPE_OWN_FILE)
         return "Write it into the file that 'volume-config' names, without the prefix";
@@ -99,7 +101,7 @@ const char *new_setting_risk(const struct new_setting *setting, unsigned replica
     if (wanted && wanted < replicas)
         return "The store will delete replicas of every object, and will survive fewer failures.";
 
-    if (spec->rule == RULE_FAILOVER && !new_setting_is_on(setting))
+    if (strcmp(spec->name, "failover") == 0 && !new_setting_is_on(setting))
         return "Only one machine will serve clients, and the store will stop if that machine "
                "fails.";
 
@@ -120,10 +122,10 @@ static const struct setting_spec *find_spec(const char *typed, size_t len)
     const char *text = name.len ? text_trim(name.data) : "";
 
     const struct setting_spec *spec = settings_find(text);
-    const char *other_job = spec ? find_other_job(spec) : NULL;
+    const char *other_job = spec ? new_setting_other_job(spec) : NULL;
     if (!spec)
         output_error("there is no setting '%s'. 'larder config' lists them all. Separate the items "
-                     "of a list with commas, and turn a setting off with 'NAME off'",
+                     "of a list with commas, and restore a default with 'larder config unset NAME'",
                      options_redact(text));
     else if (other_job)
         output_error("'larder config set' does not change %s. %s", spec->name, other_job);
@@ -183,10 +185,35 @@ bool new_settings_parse(struct new_settings *settings, char *const *words, size_
     return true;
 }
 
-void new_settings_free(struct new_settings *settings)
+void new_settings_add_default(struct new_settings *settings, const struct setting_spec *spec)
+{
+    struct new_setting *setting = &settings->items[settings->count++];
+    *setting = (struct new_setting){.spec = spec, .is_unset = true};
+    buf_adds(&setting->normal, spec->reset ? spec->reset : "");
+}
+
+const struct new_setting *new_settings_find(const struct new_settings *settings, const char *name)
 {
     for (size_t i = 0; i < settings->count; i++)
+        if (strcmp(settings->items[i].spec->name, name) == 0)
+            return &settings->items[i];
+    return NULL;
+}
+
+size_t new_settings_count_for_store(const struct new_settings *settings)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < settings->count; i++)
+        count += setting_belongs_to_store(settings->items[i].spec);
+    return count;
+}
+
+void new_settings_free(struct new_settings *settings)
+{
+    for (size_t i = 0; i < settings->count; i++) {
         buf_free(&settings->items[i].value);
+        buf_free(&settings->items[i].normal);
+    }
     settings->count = 0;
 }
 
@@ -206,8 +233,24 @@ static bool check_unit(const struct new_setting *setting)
     return false;
 }
 
+/* Spells the value as `larder server` spells a line. */
+static bool note_normal(void *arg, const struct option_spec *option, const char *value,
+                        const char *file, unsigned line)
+{
+    struct new_setting *setting = arg;
+    struct given *given = NULL;
+    char text[CODE_TEXT];
+    const char *code = strcmp(option->name, "erasure") == 0 ? check_spell_code(value, text) : NULL;
+
+    bool ok = given_add(&given, option, code ? code : value, file, line);
+    if (ok)
+        buf_assign(&setting->normal, &given->value);
+    given_free(given);
+    return ok && buf_ok(&setting->normal);
+}
+
 /* Checks the value's type and range. An error names the setting, and not a line of a file. */
-static bool check_type(const struct new_setting *setting)
+static bool check_type(struct new_setting *setting)
 {
     const struct setting_spec *spec = setting->spec;
     struct settings_parser parser = {.program = {.name = "larder", .count = 1}};
@@ -217,10 +260,11 @@ static bool check_type(const struct new_setting *setting)
     SCOPED_BUF option = BUF_INIT;
     char program[] = "larder";
     int rest;
+    struct option_trace trace = {.note = note_normal, .arg = setting};
     buf_addf(&option, "--%s=%s", spec->name, buf_text(&setting->value));
     bool ok = buf_ok(&option) &&
-              options_parse(&parser.program, 2, (char *[]){program, option.data, NULL}, &rest) ==
-                  OPTIONS_OK;
+              options_trace_parse(&parser.program, 2, (char *[]){program, option.data, NULL}, &rest,
+                                  &trace) == OPTIONS_OK;
 
     options_free(&parser.program);
     return ok;
@@ -243,16 +287,13 @@ static bool check_lines(const struct buf *lines)
     return ok;
 }
 
-bool new_settings_check(const struct new_settings *settings)
+bool new_settings_check(struct new_settings *settings)
 {
     SCOPED_BUF lines = BUF_INIT;
     for (size_t i = 0; i < settings->count; i++) {
-        const struct new_setting *setting = &settings->items[i];
-        if (setting->spec->rule == RULE_FAILOVER && settings->count > 1) {
-            output_error(
-                "failover cannot be set together with other settings. Run a separate command");
-            return false;
-        }
+        struct new_setting *setting = &settings->items[i];
+        if (setting->spec->is_secret) /* See config_alerts.h. */
+            continue;
         if (!check_unit(setting) || !check_type(setting))
             return false;
         conf_edit_put(&lines, setting->spec->name, buf_text(&setting->value));

@@ -9,7 +9,9 @@
 
 struct new_setting {
     const struct setting_spec *spec;
-    struct buf value; /* A path is absolute. */
+    struct buf value;  /* A path is absolute. */
+    struct buf normal; /* The value as the store keeps it. new_settings_check() sets it. */
+    bool is_unset;     /* The setting returns to its default. */
 };
 
 struct new_settings {
@@ -21,9 +23,16 @@ struct new_settings {
  * refuses a setting that another command changes. Free the struct even after a failure. */
 bool new_settings_parse(struct new_settings *settings, char *const *words, size_t count) MUST_CHECK;
 /* Checks the values with the parser of `larder server`. */
-bool new_settings_check(const struct new_settings *settings) MUST_CHECK;
+bool new_settings_check(struct new_settings *settings) MUST_CHECK;
+/* Adds a setting that returns to its default. It needs no check. */
+void new_settings_add_default(struct new_settings *settings, const struct setting_spec *spec);
+/* Returns the setting with this name, or NULL. */
+const struct new_setting *new_settings_find(const struct new_settings *settings, const char *name);
+size_t new_settings_count_for_store(const struct new_settings *settings);
 void new_settings_free(struct new_settings *settings);
 
+/* Returns NULL if `larder config` can change the setting, and otherwise what to do instead. */
+const char *new_setting_other_job(const struct setting_spec *spec);
 /* Returns whether the value is a file that the service must read. It prints nothing. */
 bool new_setting_names_file(const struct new_setting *setting) MUST_CHECK;
 /* Returns whether a switch is turned on. It prints nothing. */

@@ -9,8 +9,8 @@
  *    The former root password opens the encrypted copy of the secrets until the operator has been
  *    told to record the new one (reopen.h).
  *
- * A comment in server.conf marks the job as unfinished. It has the fingerprint of the new secret,
- * and is saved first, so a repeated run can tell whether that secret has reached its file.
+ * The job's mark (unfinished.h) has the fingerprint of the new secret. It is saved first, so a
+ * repeated run can tell whether that secret has reached its file.
  */
 #include "tools/larder/commands/machine/secrets.h"
 
@@ -31,6 +31,8 @@
 #include "tools/larder/commands/machine/secrets_probe.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/outcome.h"
+#include "tools/larder/offsite/renewal.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/processes/child.h"
@@ -41,10 +43,8 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
-#include "tools/larder/terminal/question.h"
 
-#define UNFINISHED "Unfinished, so run 'larder secrets replace' again. The secret's fingerprint is "
-#define JOIN_LINE  "ssh %s larder token | larder join"
+#define JOIN_LINE "ssh %s larder token | larder join"
 
 enum { SECRET_BYTES = 32, POLL_MS = 1000, PATIENCE_MS = 30 * 60 * 1000 };
 
@@ -54,9 +54,8 @@ struct copy_key {
 };
 
 struct replacement {
-    const char *keys_path;  /* The absolute path of FILE. */
-    struct buf secret_path; /* The file `secret` beside server.conf. */
-    struct buf secret;      /* The new cluster secret, once it is in that file. */
+    const char *keys_path; /* The absolute path of FILE. */
+    struct buf secret;     /* The new cluster secret, once it is in its file beside server.conf. */
     struct secrets_probe others;
     struct secrets_probe planned; /* The machines as they were when the operator agreed. */
     struct rotation_outcome rotation;
@@ -66,18 +65,19 @@ struct replacement {
 
 /* --- What other commands need --- */
 
-bool secrets_check_same_everywhere(struct job *job)
+static bool check_other_machines(struct job *job, bool needs_all)
 {
     struct secrets_probe probe = {0};
-    SCOPED_BUF hosts = BUF_INIT;
+    SCOPED_BUF hosts = BUF_INIT, matching = BUF_INIT;
     const char *own = job->survey.members->host;
     bool ok = secrets_probe_run(&probe, job);
     size_t count = secrets_probe_list(&probe, SECRETS_DIFFER, &hosts);
+    bool has_enough = !needs_all && secrets_probe_list(&probe, SECRETS_MATCH, &matching);
     secrets_probe_free(&probe);
-    if (!ok || !count)
+    if (!ok || !count || has_enough)
         return ok;
 
-    if (conf_edit_count_comments(&job->conf.saved, UNFINISHED))
+    if (job_is_unfinished(job, UNFINISHED_SECRETS, NULL))
         output_error("nothing was changed, because the store's secrets are half replaced. These "
                      "machines are running with the old secrets: %s. Run '" JOIN_LINE "' on each",
                      buf_text(&hosts), own);
@@ -90,15 +90,36 @@ bool secrets_check_same_everywhere(struct job *job)
     return false;
 }
 
+bool secrets_check_same_everywhere(struct job *job)
+{
+    return check_other_machines(job, true);
+}
+
+bool secrets_check_not_isolated(struct job *job)
+{
+    return check_other_machines(job, false);
+}
+
+/* Appends the file of this name beside server.conf, or nothing if it cannot be read. */
+static void read_config_file(const char *name, struct buf *text)
+{
+    SCOPED_BUF path = BUF_INIT;
+    local_config_find_dir(&path);
+    buf_addf(&path, "/%s", name);
+    if (durable_read(AT_FDCWD, buf_text(&path), text))
+        buf_clear(text);
+}
+
 void secrets_warn_if_unfinished(void)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
-    local_config_find_dir(&path);
-    buf_adds(&path, "/server.conf");
-    if (!local_config_is_service() || durable_read(AT_FDCWD, buf_text(&path), &text))
+    SCOPED_BUF marks = BUF_INIT, conf = BUF_INIT;
+    if (!local_config_is_service())
         return;
 
-    if (conf_edit_count_comments(&text, UNFINISHED))
+    read_config_file(UNFINISHED_FILE, &marks);
+    read_config_file("server.conf", &conf);
+    unfinished_read_comments(&marks, &conf);
+    if (unfinished_count(&marks, UNFINISHED_SECRETS, NULL))
         output_error("warning: this machine has not finished replacing the store's secrets, so the "
                      "old secrets may still work. Machines that have the old secrets seem to be "
                      "down until they have run 'larder join'. Unless that command is still "
@@ -146,23 +167,14 @@ void secrets_advise(const struct membership *members)
 
 /* --- Checks --- */
 
-static bool format_comment(const struct buf *secret, struct buf *comment)
-{
-    char fingerprint[FINGERPRINT_LENGTH + 1];
-    if (!revocations_fingerprint(secret, fingerprint))
-        return false;
-    buf_addf(comment, UNFINISHED "%s", fingerprint);
-    return buf_ok(comment);
-}
-
 /* Reads the new secret, if an interrupted run has written it. */
 static void recall_secret(const struct job *job, struct replacement *replacement)
 {
-    SCOPED_BUF comment = BUF_INIT;
+    char fingerprint[FINGERPRINT_LENGTH + 1];
     struct buf *secret = &replacement->secret;
-    bool is_new = !durable_read(AT_FDCWD, buf_text(&replacement->secret_path), secret) &&
-                  format_comment(secret, &comment) &&
-                  conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
+    bool is_new = !durable_read(AT_FDCWD, buf_text(&job->service.secret_path), secret) &&
+                  revocations_fingerprint(secret, fingerprint) &&
+                  job_is_unfinished(job, UNFINISHED_SECRETS, fingerprint);
     if (!is_new)
         buf_clear(secret);
 }
@@ -210,7 +222,7 @@ static bool check_keys_file(const struct job *job, const char *path)
 
     if (!ok)
         output_error("%s", buf_text(&why));
-    else if (is_used && !conf_edit_count_comments(&job->conf.saved, UNFINISHED))
+    else if (is_used && !job_is_unfinished(job, UNFINISHED_SECRETS, NULL))
         output_error("nothing was changed, because no replacement is unfinished here, and %s has "
                      "the secret keys of an earlier one. To replace all secrets once more, name "
                      "a new file",
@@ -264,9 +276,9 @@ static bool check_store(struct job *job)
     return false;
 }
 
-static bool check_beginning(struct job *job, const struct replacement *replacement)
+static bool check_beginning(struct job *job)
 {
-    return check_old_secret(job) && check_private(job, buf_text(&replacement->secret_path)) &&
+    return check_old_secret(job) && check_private(job, buf_text(&job->service.secret_path)) &&
            secrets_check_same_everywhere(job) && check_store(job);
 }
 
@@ -313,7 +325,8 @@ static void announce(const struct job *job, const struct replacement *replacemen
         "all but its remaining machines, and stop any proxy on those machines.\n");
 }
 
-static bool confirm(const struct job *job, const struct replacement *replacement)
+/* The operator has agreed to an unfinished replacement, but not to leaving a machine out. */
+static bool get_consent(const struct job *job, const struct replacement *replacement)
 {
     SCOPED_BUF hosts = BUF_INIT;
     size_t absent = secrets_probe_list(&replacement->planned, SECRETS_UNKNOWN, &hosts);
@@ -322,12 +335,7 @@ static bool confirm(const struct job *job, const struct replacement *replacement
             buf_text(&hosts));
 
     bool has_agreed = replacement->secret.len && !absent;
-    if (has_agreed || job->options.yes || job->options.dry_run)
-        return true;
-    if (question_ask_tty(absent ? "Continue without them?" : "Continue?"))
-        return true;
-    output_error("nothing was changed. To continue without a question, add --yes");
-    return false;
+    return has_agreed || job_confirm(job);
 }
 
 /* --- Step 1: this machine --- */
@@ -335,9 +343,9 @@ static bool confirm(const struct job *job, const struct replacement *replacement
 static bool create_secret(struct job *job, struct replacement *replacement)
 {
     unsigned char bytes[SECRET_BYTES];
-    char hex[2 * SECRET_BYTES + 1];
-    SCOPED_BUF secret = BUF_INIT, comment = BUF_INIT;
-    const char *path = buf_text(&replacement->secret_path);
+    char hex[2 * SECRET_BYTES + 1], fingerprint[FINGERPRINT_LENGTH + 1];
+    SCOPED_BUF secret = BUF_INIT;
+    const char *path = buf_text(&job->service.secret_path);
     if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes) {
         output_error("the kernel provides no random numbers");
         return false;
@@ -345,12 +353,16 @@ static bool create_secret(struct job *job, struct replacement *replacement)
 
     hex_encode(hex, bytes, sizeof bytes);
     buf_addf(&secret, NEW_CA_PREFIX "%s\n", hex);
-    job->conf.text.failed |= !format_comment(&secret, &comment);
-    conf_edit_set_comment(&job->conf.text, UNFINISHED, false);
-    conf_edit_set_comment(&job->conf.text, buf_text(&comment), true);
+    if (!buf_ok(&secret) || !revocations_fingerprint(&secret, fingerprint)) {
+        output_error("out of memory");
+        return false;
+    }
+
+    job_set_unfinished(job, UNFINISHED_SECRETS, NULL, false);
+    job_set_unfinished(job, UNFINISHED_SECRETS, fingerprint, true);
     if (!job_save(job))
         return false;
-    if (!server_conf_write_secret(&job->service, path, &secret))
+    if (!server_conf_write_secret(&job->service, &secret))
         return false;
 
     recall_secret(job, replacement);
@@ -377,7 +389,7 @@ static bool install_secret(struct job *job, struct replacement *replacement)
     if (runs_with_secret(job, &replacement->secret))
         return true;
 
-    conf_edit_set(&job->conf.text, "secret", buf_text(&replacement->secret_path));
+    conf_edit_set(&job->conf.text, "secret", buf_text(&job->service.secret_path));
     /* That line would hide the old secret, which the start keeps for the master. */
     conf_edit_remove(&job->conf.text, "previous-secret", NULL);
     if (!job_save(job))
@@ -517,44 +529,24 @@ static bool read_copy_key(const struct job *job, struct copy_key *key)
     return has_copy;
 }
 
-/* Runs `larder offsite status`, which renews the copy's token. Its messages are dropped, because
- * they repeat the errors that the copy has met during the restarts. */
-static bool run_offsite_status(const struct job *job)
-{
-    SCOPED_BUF report = BUF_INIT;
-    struct child command = {0};
-    child_set_program(&command, "larder offsite", "larder");
-    child_add(&command, "offsite");
-    child_add(&command, "status");
-
-    int errors = fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
-    int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
-    bool is_muted = errors >= 0 && dup2(null, STDERR_FILENO) >= 0;
-
-    service_become_root();
-    bool is_well = service_run(NULL, &command, NULL, &report);
-    service_become_user(&job->service);
-
-    if (is_muted)
-        (void)dup2(errors, STDERR_FILENO);
-    (void)close(errors);
-    (void)close(null);
-    return is_well;
-}
-
 /* Renews the token of this machine's copy, which had the access key `old` before the rotation. */
 static void renew_offsite_copy(const struct job *job, const struct copy_key *old,
                                struct replacement *replacement)
 {
+    service_become_root();
+    bool token_works = offsite_renew_token() != RENEWAL_FAILED;
+    bool is_failing = offsite_outcome_state() == OUTCOME_FAILED;
+    service_become_user(&job->service);
+
+    /* A continuous copy may have renewed its token first, so compare the secret keys. */
     struct copy_key key;
-    bool is_well = run_offsite_status(job);
     bool is_renewed = read_copy_key(job, &key) && strcmp(key.secret, old->secret) != 0;
     if (is_renewed)
         replacement->renewed = key;
 
-    if (is_well)
+    if (token_works && !is_failing)
         say("This machine's offsite copy has the new secrets.\n");
-    else if (is_renewed)
+    else if (token_works || is_renewed)
         say("This machine's offsite copy has the new secrets. The restarts may have interrupted "
             "it,\n"
             "so check in a few minutes that 'larder offsite status' shows no problem.\n");
@@ -616,7 +608,7 @@ static bool finish(struct job *job, struct replacement *replacement)
 {
     if (!service_lock(&job->service) || !server_conf_load(&job->conf, &job->service))
         return false;
-    if (!conf_edit_count_comments(&job->conf.saved, UNFINISHED)) {
+    if (!job_is_unfinished(job, UNFINISHED_SECRETS, NULL)) {
         output_error("another run of this command has finished the replacement; see its output");
         return false;
     }
@@ -638,7 +630,7 @@ static bool finish(struct job *job, struct replacement *replacement)
     if (!reopen_drop_former_copy(job))
         return false;
 
-    conf_edit_set_comment(&job->conf.text, UNFINISHED, false);
+    job_set_unfinished(job, UNFINISHED_SECRETS, NULL, false);
     if (!job_save(job))
         return false;
     say_verdict(job, replacement);
@@ -665,13 +657,13 @@ static bool replace_secrets(struct job *job, struct replacement *replacement)
     if (!check_machine(job, replacement))
         return false;
     recall_secret(job, replacement);
-    if (!replacement->secret.len && !check_beginning(job, replacement))
+    if (!replacement->secret.len && !check_beginning(job))
         return false;
     if (!secrets_probe_run(&replacement->planned, job))
         return false;
 
     announce(job, replacement);
-    if (!confirm(job, replacement))
+    if (!get_consent(job, replacement))
         return false;
     if (job_end_if_dry_run(job))
         return true;
@@ -690,10 +682,8 @@ static bool replace_secrets(struct job *job, struct replacement *replacement)
 static bool work(struct job *job)
 {
     struct replacement replacement = {.keys_path = job->options.details};
-    buf_addf(&replacement.secret_path, "%s/secret", buf_text(&job->service.config_dir));
     bool ok = replace_secrets(job, &replacement);
 
-    buf_free(&replacement.secret_path);
     buf_free(&replacement.secret);
     buf_free(&replacement.rotation.unchanged);
     secrets_probe_free(&replacement.others);

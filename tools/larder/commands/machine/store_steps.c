@@ -10,10 +10,11 @@
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/commands/machine/disks/disk_refusal.h"
+#include "tools/larder/commands/machine/secrets_probe.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/processes/child.h"
-#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/disk_rules.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -23,7 +24,7 @@
 
 #define CLIENT_CONF "client.conf"
 #define OLD_DISK_ADVICE                                                                            \
-    "If the old disk still works, mount it again, start the service, and run 'larder repair "      \
+    "If the old disk still works, mount it again, start the store, and run 'larder repair "        \
     "--wait'. 'larder disk remove' can then move its objects. If the disk can only be read, "      \
     "accept the loss, and run 'larder recover' on it afterwards"
 
@@ -39,7 +40,6 @@ enum { PAUSE_MS = 30 * 1000, PAUSES_MAX = 5 };
 static bool fetch(struct job *job, const char *masters)
 {
     const char *dir = masters ? NULL : disk_survey_find_file(&job->survey, CLIENT_CONF);
-    enum status st;
     client_free(job->client);
     departure_free(&job->store);
     job->store = (struct departure){0};
@@ -51,11 +51,10 @@ static bool fetch(struct job *job, const char *masters)
         return false;
 
     client_find_leader(job->client);
-    if (!departure_fetch_rest(&job->store, job->client, &st))
+    if (!departure_fetch_rest(&job->store, job->client, &job->asked))
         return false;
-    if (departure_fetch_volumes(&job->store, job->client) != ST_OK)
-        return false;
-    return job->store.volumes.count > 0;
+    job->asked = departure_fetch_volumes(&job->store, job->client);
+    return job->asked == ST_OK && job->store.volumes.count > 0;
 }
 
 /* Works like fetch(), but gives a store that has just restarted a moment to become ready and to
@@ -122,6 +121,10 @@ bool job_start_if_stopped(struct job *job)
     if (job->service.is_active || job->options.dry_run || !can_start(job))
         return true;
 
+    /* Only the operator can start a server without a unit. It is needed to count any losses. */
+    if (!job->service.has_unit)
+        return job->options.allow_loss || service_start(&job->service);
+
     (void)!service_start(&job->service);
     return job_reload(job) && job_require_store(job);
 }
@@ -185,9 +188,8 @@ static bool check_count(struct job *job, struct last_keys last)
         return true;
 
     if (!last.is_known)
-        output_error(
-            "objects may be lost, because no master can tell whether the other disks have "
-            "them all. Start the service on the store's machines, and see 'larder status'");
+        output_error("objects may be lost, because no master can tell whether the other disks have "
+                     "them all. Start the store's machines, and see 'larder status'");
     else
         output_error(
             "%" PRIu64 " object%s would be lost, because the disks that are up have no "
@@ -209,7 +211,7 @@ bool job_check_lost_disks(struct job *job)
 
     /* Count the job's lost disks, and the disks whose replacement or removal is unfinished. */
     size_t lost = 0;
-    size_t unfilled = conf_edit_count_comments(&job->conf.saved, JOB_UNFINISHED "remove ");
+    size_t unfilled = unfinished_count(&job->conf.saved_marks, UNFINISHED_REMOVE, NULL);
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (!disk->name[0])
@@ -218,7 +220,7 @@ bool job_check_lost_disks(struct job *job)
             job_choose_volume(job, disk->name, &choice);
             lost++;
         } else {
-            unfilled += job_is_unfinished(job, "replace", disk->path);
+            unfilled += job_is_unfinished(job, UNFINISHED_REPLACE, disk->path);
         }
     }
     if (!lost)
@@ -295,6 +297,14 @@ bool job_check_encryption(const struct job *job)
 {
     if (!lacks_encryption(job))
         return true;
+    if (!job->service.has_unit) {
+        output_error(
+            "the store refuses the new disks, because a bucket has default encryption. "
+            "Encrypt this machine's disks, restart 'larder server' with the variable "
+            "LARDER_ENCRYPTED_DISKS=on, and run the command again. See larder-encryption(7)");
+        return false;
+    }
+
     output_error(
         "the store refuses the new disks, because a bucket has default encryption. Encrypt "
         "this machine's disks, add the line 'encrypted-disks' to %s, %sand run the command "
@@ -329,35 +339,85 @@ bool job_run_command(const struct job *job, const char *const *words, struct buf
     return job_run_for_status(job, words, output) == EXIT_OK;
 }
 
+/* Says what may keep this machine and the others from working together. */
+static void explain_other_machines(const struct job *job)
+{
+    const struct membership *members = job->survey.members;
+    const struct server_options *options = &job->conf.options;
+    struct secrets_probe probe = {0};
+    SCOPED_BUF strangers = BUF_INIT;
+    if (members->secured && secrets_probe_run(&probe, job))
+        (void)secrets_probe_list(&probe, SECRETS_DIFFER, &strangers);
+    secrets_probe_free(&probe);
+
+    if (strangers.len)
+        output_error("these machines are running with other secrets, or with a wrong clock: %s. "
+                     "Run 'larder join' with a new token on each machine that has the old secrets",
+                     buf_text(&strangers));
+    else
+        output_error("a firewall must let the store's machines reach each other at the ports %u to "
+                     "%u, and %u to %u",
+                     options->port - ETCD_CLIENT_PORT, options->port, options->volume_port,
+                     options->volume_port + members->next_slot - 1);
+}
+
+/* Says what the last fetch() has found, and what may cause that. */
+static void explain_delay(const struct job *job, bool responded)
+{
+    const struct membership *members = job->survey.members;
+    const struct status_problems *problems = &job->store.status.problems;
+    SCOPED_BUF why = BUF_INIT;
+
+    if (!job->client) {
+        output_error("the store cannot be asked, because no disk has a usable " CLIENT_CONF);
+        return;
+    }
+    if (!responded) {
+        client_why(job->client, job->asked, &why);
+        output_error("could not ask the store%s", buf_text(&why));
+    } else if (problems->count) {
+        output_error("the store reports: %s", problems->list[0].problem);
+    }
+
+    if (!responded && !network_has_address(members->host))
+        output_error("this machine advertises %s, which is not one of its addresses. If that is "
+                     "wrong, run 'larder config set advertise HOST'",
+                     members->host);
+    else if (members->joined || addresses_has_other_volumes(members))
+        explain_other_machines(job);
+}
+
 bool job_await(struct job *job, bool (*has_happened)(const struct job *job), const char *what)
 {
     SCOPED_BUF note = BUF_INIT;
-    const struct server_options *options = &job->conf.options;
     buf_addf(&note, "Waiting until %s.", what);
 
     uint64_t began_ms = loop_now_ms();
-    for (bool has_said = false, has_hinted = false; loop_now_ms() - began_ms < WAIT_MS;) {
+    for (bool has_said = false, has_explained = false;; interrupt_sleep(POLL_MS)) {
         disk_survey_refresh(&job->survey);
-        if (fetch(job, NULL) && has_happened(job))
+        bool responded = fetch(job, NULL);
+        if (responded && has_happened(job))
             return true;
 
         if (!has_said)
             output_note(buf_text(&note));
-        bool is_late = loop_now_ms() - began_ms >= HINT_MS;
-        if (is_late && !has_hinted)
-            output_error("this takes longer than usual. A firewall must let the store's machines "
-                         "reach each other at the ports %u to %u, and %u to %u",
-                         options->port - ETCD_CLIENT_PORT, options->port, options->volume_port,
-                         options->volume_port + job->survey.members->next_slot - 1);
         has_said = true;
-        has_hinted = is_late;
 
-        interrupt_sleep(POLL_MS);
+        uint64_t waited_ms = loop_now_ms() - began_ms;
+        if (waited_ms >= WAIT_MS) {
+            explain_delay(job, responded);
+            break;
+        }
+        if (waited_ms >= HINT_MS && !has_explained) {
+            output_note("This takes longer than usual.");
+            explain_delay(job, responded);
+            has_explained = true;
+        }
     }
 
-    output_error("gave up waiting until %s. 'larder status' and 'journalctl -u " SERVICE_UNIT
-                 "' show the cause. Run the same command again to continue",
-                 what);
+    output_error("gave up waiting until %s. 'larder status' and %s show more. Run the same command "
+                 "again to continue",
+                 what, service_log_name(&job->service));
     return false;
 }
 
@@ -574,10 +634,10 @@ bool job_finish(struct job *job)
         return false;
 
     for (size_t i = 0; i < job->count; i++) {
-        job_set_unfinished(job, "replace", job->paths[i], false);
-        job_set_unfinished(job, "remove", job->paths[i], false);
+        job_set_unfinished(job, UNFINISHED_REPLACE, job->paths[i], false);
+        job_set_unfinished(job, UNFINISHED_REMOVE, job->paths[i], false);
     }
-    conf_edit_set_comment(&job->conf.text, JOB_REPLACES, false);
+    job_set_unfinished(job, UNFINISHED_OLD_MACHINE, NULL, false);
     return job_save(job);
 }
 
@@ -599,8 +659,8 @@ void job_say_state(const struct job *job)
 
     if (members->fixed_replicas && members->replicas < AUTOMATIC_REPLICAS_MAX &&
         members->replicas < job->store.volumes.count)
-        say("The number of replicas is fixed at %u. For more replicas, write 'replicas = "
-            "auto' in the server.conf that has set that number, and restart that service.\n",
+        say("The number of replicas is fixed at %u. For more replicas, run 'larder config set "
+            "replicas auto'.\n",
             members->replicas);
 
     if (!job->store.status.has_availability)
@@ -636,5 +696,5 @@ void job_say_keep(const struct job *job, bool is_machine)
     if (is_machine)
         say("If you have replaced the whole machine, its system disk has the store's secrets.\n");
     if (is_on_disks || is_machine)
-        say("If such a disk leaves your control unerased, run 'larder secrets replace FILE'.\n");
+        say("If such a disk leaves your control unerased, %s.\n", job_advise_new_secrets(job));
 }

@@ -43,7 +43,8 @@ bool job_run_command(const struct job *job, const char *const *words,
 /* Works like that, but returns the exit status, or EXIT_TROUBLE if the command has not exited. */
 int job_run_for_status(const struct job *job, const char *const *words,
                        struct buf *output) MUST_CHECK;
-/* Waits for up to two minutes until `has_happened` returns true. `what` follows "until". */
+/* Waits for up to two minutes until `has_happened` returns true. `what` follows "until". If
+ * that takes long, it says what the store reports, or why the store cannot be asked. */
 bool job_await(struct job *job, bool (*has_happened)(const struct job *job),
                const char *what) MUST_CHECK;
 /* Releases the service's lock, reloads the job, and waits until the store has either refused one of
@@ -57,7 +58,7 @@ bool job_await_failover(struct job *job) MUST_CHECK;
 bool job_await_repair(struct job *job) MUST_CHECK;
 /* Does that if the store needs more replicas to stay available. The verdict shows any failure. */
 void job_await_availability(struct job *job);
-/* Waits for failover, and then removes the comments that mark the job as unfinished. */
+/* Waits for failover, and then removes the marks of the unfinished job. */
 bool job_finish(struct job *job) MUST_CHECK;
 
 /* Says which volume each of the job's directories is, and whether the store has failover. */

@@ -25,19 +25,22 @@ static bool connect_to_store(const struct job *job)
     return local_config_load_store(dir) && arguments_connect(local_config_master(), NULL, NULL);
 }
 
-/* Fetches what the master at `address` knows. `report` stays empty if it does not respond. */
-static void ask_master(const struct job *job, const char *address, struct departure *report)
+/* Fetches what the master at `address` knows. `report` stays empty if it does not respond. Prints
+ * an error and returns false if it runs an old release, because it may well be serving. */
+static bool ask_master(const struct job *job, const char *address, struct departure *report)
 {
     SCOPED_BUF url = BUF_INIT;
     enum status st;
     buf_addf(&url, "%s://%s", job->survey.members->tls ? "https" : "http", address);
 
-    SCOPED_CLIENT *client = client_new(buf_text(&url));
+    bool is_old;
+    SCOPED_CLIENT *client = client_new_unless_old(buf_text(&url), &is_old);
     if (client && (departure_fetch_rest(report, client, &st) || !st))
         (void)!departure_fetch_volumes(report, client);
+    return !is_old;
 }
 
-static void examine_machine(const struct job *job, const struct roster_machine *entry,
+static bool examine_machine(const struct job *job, const struct roster_machine *entry,
                             struct survivor *machine, struct departure *report)
 {
     const struct store_status *status = &report->status;
@@ -45,14 +48,16 @@ static void examine_machine(const struct job *job, const struct roster_machine *
     machine->has_seat = roster_has_seat(job->survey.members->roster, entry->id);
     machine->responds = network_accepts(machine->host, machine->port);
     if (!machine->responds)
-        return;
+        return true;
+    if (!ask_master(job, entry->address, report))
+        return false;
 
     /* The machines in the status come from the roster in that master's index. */
-    ask_master(job, entry->address, report);
     machine->has_index = status->availability.machine_count > 0;
     machine->is_sole = machine->has_index && !status->has_cluster;
     machine->has_leader = status->has_cluster && *status->cluster.leader &&
                           !problems_find(&status->problems, PROBLEM_CODE_NO_QUORUM);
+    return true;
 }
 
 /* A machine that hangs still accepts connections, and so does a wiped one. Only the master can tell
@@ -105,8 +110,11 @@ bool survivors_find(struct survivors *survivors, const struct job *job)
         struct survivor *machine = &survivors->machines[survivors->count++];
         struct departure report = {0};
         machine->is_self = strcmp(entry->id, members->machine) == 0;
-        examine_machine(job, entry, machine, machine->is_self ? &survivors->own : &report);
+        bool is_examined =
+            examine_machine(job, entry, machine, machine->is_self ? &survivors->own : &report);
         departure_free(&report);
+        if (!is_examined)
+            return false;
     }
 
     if (survivors->machines && examine_volumes(survivors, job))

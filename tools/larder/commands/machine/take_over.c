@@ -4,14 +4,15 @@
  *
  * 1. check() refuses if the store can do without a takeover, and announce() names what is missing.
  * 2. stop_others() waits until the operator has stopped any other master that has an index.
- * 3. become_sole_master() runs `larder server --setup-only --sole-master`.
+ * 3. become_sole_master() restarts `larder server` with a request that counts as --sole-master.
  * 4. reconcile() runs `larder verify --repair` without the missing volumes (survivors.h).
  *
  * The job gives nothing up, so that the lost machines can return or be replaced. A repeated run
  * sees from the record and the index which steps are done. Only the machines of step 2 need a
- * comment in server.conf, because they would look lost while they are stopped.
+ * mark (unfinished.h), because they would look lost while they are stopped.
  */
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,6 +22,7 @@
 #include "common/format/network/address.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/commands/machine/restart.h"
 #include "tools/larder/commands/machine/secrets.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/commands/machine/survivors.h"
@@ -28,16 +30,15 @@
 #include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/sole_master.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/processes/child.h"
-#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
-#define AWAITED  "Unfinished: larder take-over needs the disks of " /* A host follows. */
-#define LOG_PATH SERVICE_STATE_DIR "/take-over.log"
+#define LOG_FILE "take-over.log"
 
 enum { POLL_MS = 500, LOG_SHOWN = 4096 };
 
@@ -81,11 +82,9 @@ static bool must_stop(const struct survivor *machine)
 /* Returns whether the machine at this address was stopped only for the takeover. */
 static bool is_awaited(const struct job *job, const char *address)
 {
-    SCOPED_BUF comment = BUF_INIT;
     char host[NETWORK_HOST_SIZE];
     (void)addresses_split(address, host);
-    buf_addf(&comment, AWAITED "%s", host);
-    return conf_edit_count_comments(&job->conf.saved, buf_text(&comment)) > 0;
+    return job_is_unfinished(job, UNFINISHED_TAKE_OVER, host);
 }
 
 /* Returns whether the store is to continue without this volume. */
@@ -136,10 +135,15 @@ static bool check_disks(const struct job *job)
         if (disk_survey_condition(&job->survey, disk) == DISK_WORKS)
             continue;
 
+        SCOPED_BUF how = BUF_INIT;
+        if (job->service.has_unit)
+            buf_addf(&how, "add the line 'without = %s' to %s", disk->path,
+                     buf_text(&job->service.conf_path));
+        else
+            buf_addf(&how, "restart 'larder server' with '--without %s'", disk->path);
         output_error("the disk of %s is missing or has failed, and it may have the last replicas "
-                     "of objects. Mount it. To continue without it, add the line 'without = %s' to "
-                     "%s",
-                     disk->path, disk->path, buf_text(&job->service.conf_path));
+                     "of objects. Mount it. To continue without it, %s",
+                     disk->path, buf_text(&how));
         return false;
     }
     return true;
@@ -171,9 +175,9 @@ static bool check(const struct job *job)
     case SURVIVORS_NEED_START:
         /* Stopping the witness would make its disks look lost, although they may be newer. */
         output_error("no takeover should be needed, because this machine and %s can have a quorum. "
-                     "Run 'systemctl start " SERVICE_UNIT "'. If that fails, and the log has no "
+                     "First %s. If that fails, and the log has no "
                      "remedy, take over on %s instead",
-                     witness->host, witness->host);
+                     witness->host, service_how_to_start(&job->service), witness->host);
         return false;
     case SURVIVORS_NEED_TAKEOVER:
         break;
@@ -229,14 +233,15 @@ static void announce(const struct job *job)
     if (is_sole_master(job))
         say("This machine has the store's only master, but the takeover is unfinished.\n");
     else
-        say("The service will restart, and this machine will have the store's only master.\n");
+        say("The %s will restart, and this machine will have the store's only master.\n",
+            job_name_server(job));
 
     if (count_lost(job))
         say_risks(job);
     for (size_t i = 0; i < survivors->count && !is_sole_master(job); i++)
         if (must_stop(&survivors->machines[i]))
-            say("You will have to stop the service on %s, and then start it again.\n",
-                survivors->machines[i].host);
+            say("You will have to stop the %s on %s, and then start it again.\n",
+                job_name_server(job), survivors->machines[i].host);
 }
 
 /* --- 2. and 3. Taking over --- */
@@ -246,48 +251,59 @@ static bool stop_others(struct job *job)
 {
     const struct survivors *survivors = survivors_of(job);
     const struct survivor *end = survivors->machines + survivors->count;
-    for (const struct survivor *machine = survivors->machines; machine < end; machine++) {
-        SCOPED_BUF comment = BUF_INIT;
-        buf_addf(&comment, AWAITED "%s", machine->host);
+    for (const struct survivor *machine = survivors->machines; machine < end; machine++)
         if (must_stop(machine))
-            conf_edit_set_comment(&job->conf.text, buf_text(&comment), true);
-    }
+            job_set_unfinished(job, UNFINISHED_TAKE_OVER, machine->host, true);
     if (!job_save(job))
         return false;
 
     for (const struct survivor *machine = survivors->machines; machine < end; machine++) {
         if (!must_stop(machine))
             continue;
-        say("Now run 'systemctl stop " SERVICE_UNIT "' on %s.\n", machine->host);
+        say("Now %s on %s.\n", service_how_to_stop(&job->service), machine->host);
         while (network_accepts(machine->host, machine->port))
             interrupt_sleep(POLL_MS);
     }
     return true;
 }
 
-/* Stops the service, makes the changes that are left, and starts it. After a failure, job_run()
- * starts the service. */
+/* systemd completes a restart by itself, so no signal can leave the service stopped. */
+static bool restart(struct job *job)
+{
+    return job->service.has_unit ? service_restart(&job->service) : restart_by_request(job);
+}
+
+static bool request_takeover(struct job *job)
+{
+    SCOPED_BUF log = BUF_INIT;
+    const char *home = find_index_disk(job)->path;
+    buf_addf(&log, "%" PRIu64, job->survey.members->roster->log);
+
+    bool ok = job_request_create(home, JOB_REQUEST_TAKE_OVER, buf_text(&log));
+    if (ok)
+        ok = restart(job);
+    job_request_withdraw(home, JOB_REQUEST_TAKE_OVER);
+    return ok;
+}
+
+/* Restarts the server with the changes that are left. */
 static bool become_sole_master(struct job *job)
 {
     unsigned minimum = find_lowered_minimum(job);
     if (is_sole_master(job) && !minimum)
         return true;
 
-    if (!service_stop(&job->service))
-        return false;
     if (minimum && !sole_master_lower_minimum(find_index_disk(job), minimum))
         return false;
+    bool has_restarted = is_sole_master(job) ? restart(job) : request_takeover(job);
+    if (!has_restarted || !job_reload(job) || !job_require_store(job))
+        return false;
 
-    if (!is_sole_master(job)) {
-        SCOPED_BUF manual_steps = BUF_INIT;
-        struct child setup = {0};
-        service_begin_setup(&job->service, &setup);
-        child_add(&setup, "--sole-master");
-        if (!service_run(&job->service, &setup, NULL, &manual_steps))
-            return false;
-    }
-
-    return service_start(&job->service) && job_reload(job) && job_require_store(job);
+    if (!is_sole_master(job))
+        output_error("this machine has not taken over. Correct the cause that %s shows, and run "
+                     "the command again",
+                     service_log_name(&job->service));
+    return is_sole_master(job);
 }
 
 /* --- 4. Reconciling --- */
@@ -317,24 +333,26 @@ static bool await_remaining_disks(struct job *job)
         const char *address = roster->machines[i].address;
         if (!is_awaited(job, address))
             continue;
-        say("Now run 'systemctl start " SERVICE_UNIT "' on %.*s.\n",
+        say("Now %s on %.*s.\n", service_how_to_start(&job->service),
             (int)address_host_length(address), address);
         has_awaited = true;
     }
 
     if (job_await(job, may_reconcile, "the master can read the remaining disks"))
         return true;
-    if (has_awaited)
-        output_error("if such a machine is lost too, delete the comment that names it in %s",
-                     buf_text(&job->service.conf_path));
+
+    /* The save moves any comments of an earlier release into that file. */
+    if (has_awaited && job_save(job))
+        output_error("if such a machine is lost too, delete the line that names it in %s",
+                     buf_text(&job->service.marks_path));
     return false;
 }
 
 /* Prints the end of what the log has received since `start`, and makes the log durable. */
-static void show_log(off_t start)
+static void show_log(const char *path, off_t start)
 {
     char text[LOG_SHOWN + 1] = "";
-    int fd = open(LOG_PATH, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0)
         return;
 
@@ -359,13 +377,16 @@ static void run_verify(const struct job *job)
 {
     struct child larder = {0}, shell = {0};
     struct stat before = {0};
-    (void)stat(LOG_PATH, &before);
-    say("Reconciling the index with the disks. The output is saved in " LOG_PATH ".\n");
+    SCOPED_BUF log = BUF_INIT;
+    buf_addf(&log, "%s/" LOG_FILE, buf_text(&job->service.state_dir));
+    (void)stat(buf_text(&log), &before);
+    say("Reconciling the index with the disks. The output is saved in %s.\n", buf_text(&log));
 
     child_set_program(&larder, "larder", "larder");
     child_set_path(&shell, "larder verify", "/bin/sh");
     child_add(&shell, "-c");
-    child_add(&shell, "exec \"$0\" \"$@\" >>" LOG_PATH " 2>&1");
+    child_add(&shell, "exec \"$@\" >>\"$0\" 2>&1");
+    child_add(&shell, "%s", buf_text(&log));
     child_add(&shell, "%s", buf_text(&larder.arguments));
     child_free(&larder);
 
@@ -379,7 +400,7 @@ static void run_verify(const struct job *job)
 
     /* The command also fails if objects are unreadable, so only the master shows the result. */
     (void)!service_run(&job->service, &shell, NULL, NULL);
-    show_log(before.st_size);
+    show_log(buf_text(&log), before.st_size);
 }
 
 static bool responds(const struct job *job UNUSED)
@@ -411,19 +432,22 @@ static void say_duties(const struct job *job)
         "policies.\n"
         "- Never start two of the lost machines while they cannot reach this one. They would serve "
         "their\n  old state as a separate store.\n"
-        "- If a machine or a disk was stolen, run 'larder secrets replace FILE'.\n"
+        "- If a machine or a disk was stolen, %s.\n"
         "- Keep the lost disks if you still have them. A lost machine rejoins when you start it, "
-        "and a\n  replacement with 'larder join'. Then follow 'larder status'.\n");
+        "and a\n  replacement %s. Then follow 'larder status'.\n",
+        job_advise_new_secrets(job),
+        job->service.has_unit ? "with 'larder join'" : "as in larder-by-hand(7), 'The jobs'");
     if (job->store.status.offsite.count)
-        say("- The off-site copy now withholds deletions and overwrites until it agrees with the "
-            "store.\n  Run 'larder offsite status' on its machine, which says what to do if the "
-            "two "
-            "differ;\n  see larder-offsite(7), 'Withheld deletions'.\n");
+        say("- If a lost machine made the offsite copy, no backups are made until you set the "
+            "copy\n"
+            "  up again; see larder-offsite(7).\n"
+            "- The offsite copy keeps any objects that the store has lost. After its next night,\n"
+            "  'larder offsite status' on its machine shows how to restore them.\n");
 }
 
 static bool forget_awaited(struct job *job)
 {
-    conf_edit_set_comment(&job->conf.text, AWAITED, false);
+    job_set_unfinished(job, UNFINISHED_TAKE_OVER, NULL, false);
     return job_save(job);
 }
 
@@ -505,14 +529,18 @@ static bool examine(struct job *job)
         return false;
     }
 
+    /* A request to take over ends with this job, so the job cannot leave it for a later start. */
+    if (!job->service.has_unit && !service_start(&job->service))
+        return false;
     if (is_sole_master(job) && !job_start_if_stopped(job))
         return false;
     if (!survivors_find(takeover->survivors, job))
         return false;
 
     if (is_sole_master(job) && !takeover->survivors->own.has_volumes) {
-        output_error("this machine has the store's only master, but that does not respond. Run "
-                     "'systemctl start " SERVICE_UNIT "', and then this command again");
+        output_error("this machine has the store's only master, but that does not respond. First "
+                     "%s, and then run this command again",
+                     service_how_to_start(&job->service));
         return false;
     }
     return true;
@@ -549,9 +577,12 @@ static const char summary[] =
     "that instead, because a takeover undoes the changes that reached only the lost disks.\n\n"
     "The command names the machines that do not respond, and asks. It then restarts the service,\n"
     "and brings the index up to date with the remaining disks. The objects that it drops or\n"
-    "cannot read are listed in " LOG_PATH ". If it is interrupted, run it again.\n\n"
+    "cannot read are listed in " SERVICE_STATE_DIR "/" LOG_FILE
+    ". If it is interrupted, run it again.\n"
+    "Without systemd, run it where 'larder server' runs, as with 'docker exec'. The list is then\n"
+    "in DIR/" SERVICE_JOBS_FOLDER ".\n\n"
     "It gives up no machine, and keeps the number of replicas. A lost machine rejoins when you\n"
-    "start it, and a replacement with 'larder join'. See larder-failover(7).\n"
+    "start it. To replace it instead, see larder-failover(7).\n"
     "Exit status: 0 the job is done, 1 it was refused or is unfinished, 2 usage error.\n\n"
     "Examples:\n"
     "  # Find out which machines are missing, and what would happen.\n"
@@ -563,7 +594,7 @@ int take_over_run(int argc, char **argv)
 {
     struct survivors survivors = {0};
     struct takeover takeover = {.survivors = &survivors};
-    struct job_options o = {.details = &takeover};
+    struct job_options o = {.details = &takeover, .works_without_unit = true};
     const struct option_spec options[] = {
         {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
          "only check, and say what would happen"},
@@ -571,19 +602,20 @@ int take_over_run(int argc, char **argv)
          "do not ask; this is required without a terminal"},
         {"all-disks", 0, OPTION_FLAG, &takeover.all_disks, 0, 0, NULL, NULL,
          "skip no disk, and leave the store read-only if machines are down"},
+        JOB_STORE_OPTION(o),
     };
     const struct option_program program = {"larder take-over", "[OPTION]...", summary, options,
                                            sizeof options / sizeof *options};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
-    if (parsed != OPTIONS_OK)
-        return parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    if (!arguments_check_count(program.name, argc - rest, 0, 0))
-        return EXIT_TROUBLE;
-
-    int status =
-        job_run(take_over, &o, BY_HAND("start 'larder server' once with --sole-master"), NULL, 0);
+    int status = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    if (parsed == OPTIONS_OK && arguments_check_count(program.name, argc - rest, 0, 0))
+        status = job_run(
+            take_over, &o,
+            BY_HAND("stop 'larder server', and run it once with '--setup-only --sole-master'"),
+            NULL, 0);
     survivors_free(&survivors);
+    options_free(&program);
     return status;
 }

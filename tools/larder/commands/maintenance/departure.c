@@ -234,7 +234,7 @@ bool departure_loses_objects(const struct departure *departure, const struct las
 {
     if (!last->is_known)
         output_error("the master has not counted the objects that have no other replica, because "
-                     "it is too old or the store is in trouble. Any such object on a volume that "
+                     "the store is in trouble. Any such object on a volume that "
                      "is down will be lost");
     else if (last->unreadable)
         output_error("%" PRIu64

@@ -96,8 +96,7 @@ static bool acknowledge(struct client *client, const struct key *key, const char
         return true;
 
     if (http == 404) {
-        buf_adds(&why, ": the object has just changed, or a master is too old. Try again when all "
-                       "masters are upgraded");
+        buf_adds(&why, ": the object has just changed. Try again");
     } else if (http == 409) {
         buf_adds(&why, ": ");
         if (!client_reason(client, &why))
@@ -150,9 +149,7 @@ static bool visit_losses(struct lost_task *task)
         if (st)
             break;
 
-        /* An older master reports only `available`. */
-        bool is_unreadable = info.is_unreadable || (info.under_replicated && !info.available);
-        if (is_unreadable && select_key(task, &info.key))
+        if (info.is_unreadable && select_key(task, &info.key))
             handle_loss(task, &info);
     }
 

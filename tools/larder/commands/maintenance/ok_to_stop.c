@@ -209,8 +209,8 @@ static void say_yes(const struct stop_check *check)
     for (size_t i = 0; i < store->volumes.count; i++) {
         const struct listed_volume *volume = &store->volumes.items[i];
         if (volume_readable(volume->now.state) && !volume->read_age_ms)
-            say("The disks of %s were not tested, which needs larder 1.6.0 there and on the "
-                "master.\n",
+            say("The disks of %s were not tested, because that server does not report such "
+                "tests.\n",
                 volume->address);
     }
 

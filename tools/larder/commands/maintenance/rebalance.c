@@ -189,7 +189,7 @@ static enum outcome request_move(struct mover *mover, const struct key *key, boo
     if (client_header(mover->client, HEADER_UNDER_REPLICATED))
         return OUTCOME_LEFT;
 
-    /* An older master reports only the bytes. */
+    /* An earlier attempt may have moved bytes, and the replicas of an empty object have none. */
     bool moved = *bytes || header_number(mover->client, HEADER_MOVED_REPLICAS);
     return moved ? OUTCOME_MOVED : why_not_moved(mover, key);
 }

@@ -314,8 +314,8 @@ static bool report_unavailable(struct repair_task *scrub)
     return true;
 }
 
-/* Starts the scrub on one volume, and returns whether it did. A server that does not support
- * scrubbing is reported, but does not make the scrub incomplete. */
+/* Starts the scrub on one volume, and returns whether it did. A WebDAV volume cannot scrub. It
+ * is reported, but does not make the scrub incomplete. */
 static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
                        const struct inventory_volume *volume)
 {
@@ -324,16 +324,13 @@ static bool start_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
     char why[VOLUME_WHY];
     enum status st = ST_BAD_REQUEST;
 
-    /* Skip the volume if the master is too old to report its kind or state. Also skip a lost
-     * volume, which report_unavailable() has already printed. */
-    if (!*listed->kind_text || !*listed->now.state_text || listed->now.state == VOLUME_LOST)
+    /* Skip a lost volume, which report_unavailable() has already printed. */
+    if (listed->now.state == VOLUME_LOST)
         return false;
 
     if (volume_can_scrub(listed)) {
         st = volume_start_scrub(fetcher, volume->address, why);
-        if (st == ST_NOT_FOUND) {
-            output_error("%s is an older larder-volume, which cannot scrub; it is skipped", name);
-        } else if (st) {
+        if (st) {
             output_error("%s is not scrubbed: %s", name, why);
             scrub->incomplete = true;
         }
@@ -375,10 +372,8 @@ static void poll_scan(struct repair_task *scrub, struct http_fetcher *fetcher,
                          scan->volume->name, report.skipped);
             scrub->incomplete = true;
         }
-    } else if (loop_now_ms() - scan->failing_since_ms >= RESPONSE_TIMEOUT_MS ||
-               st == ST_NOT_FOUND) {
-        output_error("could not get the progress of the scrub on %s: %s", scan->volume->name,
-                     st != ST_NOT_FOUND ? why : "its response is not valid");
+    } else if (loop_now_ms() - scan->failing_since_ms >= RESPONSE_TIMEOUT_MS) {
+        output_error("could not get the progress of the scrub on %s: %s", scan->volume->name, why);
         scan->finished = true;
         scrub->incomplete = true;
     }

@@ -296,7 +296,7 @@ static void finish_text(const struct verify *verify, bool complete)
         buf_adds(&text,
                  "Extra files can bring deleted keys back in a restore or rebuild, so run\n"
                  "'larder scrub --wait'. Any that remain may be an object's only copy. Before you\n"
-                 "remove the files, not the keys, see larder-recovery(7), 'Files in doubt'. Their\n"
+                 "remove the files, not the keys, see larder-recovery(7), 'Extra files'. Their\n"
                  "paths are relative to their disk's directory, such as DIR/volume.\n");
     if (verify->uncertain)
         buf_adds(&text, "For the unknown objects in quarantine, see " UNCERTAIN_HELP ".\n");

@@ -265,8 +265,8 @@ static const char summary[] =
     "label; see larder-files(5), 'Encrypted objects'.\n\n"
     "Exit status: 0 the object is decrypted, 1 it is not, 2 usage error.\n\n"
     "Examples:\n"
-    "  # Decrypt the off-site copy of cat.jpg in the bucket photos.\n"
-    "  larder decrypt my.key /mnt/offsite/photos/cat.jpg -o cat.jpg\n"
+    "  # Decrypt cat.jpg of the bucket photos, which 'larder offsite restore --to' has written.\n"
+    "  larder decrypt my.key /mnt/restored/photos/cat.jpg -o cat.jpg\n"
     "  # Decrypt a file whose path does not show the object's name.\n"
     "  larder decrypt my.key download.bin --name photos/cat.jpg -o cat.jpg";
 

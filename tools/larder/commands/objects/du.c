@@ -164,8 +164,7 @@ static bool are_exact(const struct totals *totals)
     return totals->whole && totals->current && totals->listed && !totals->unsized;
 }
 
-/* Fetches pages for as long as they are of use. A master without totals ignores the parameter, and
- * responds with a listing of one key. Returns the status of the last request. */
+/* Fetches pages for as long as they are of use. Returns the status of the last request. */
 static enum status fetch_totals(const struct du *du, struct client *client, struct sum *total,
                                 struct totals *totals)
 {
@@ -217,9 +216,8 @@ static bool print_sizes(const struct du *du, struct client *client, struct sum *
         ok = output_flush();
         print_caveats(&totals);
     } else if (du->quick) {
-        output_error(
-            "the master has no totals for this prefix: it is still counting the keys, has too many "
-            "buckets or one with a very long name, or is too old. Leave out --quick");
+        output_error("the master has no totals for this prefix: it is still counting the keys, or "
+                     "has too many buckets or one with a very long name. Leave out --quick");
     } else {
         total->keys = total->bytes = 0;
         ok = sum_folders(du, client, total);

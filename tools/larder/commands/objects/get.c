@@ -14,6 +14,7 @@
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/download.h"
+#include "tools/larder/api/known_md5.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/salvage.h"
 #include "tools/larder/api/upload.h"
@@ -26,7 +27,7 @@
 
 struct get {
     struct batch_options options;
-    bool recursive, salvage;
+    bool recursive, salvage, reads_all;
     char *version_text;
     struct version_id version;
     struct buf prefix;
@@ -128,11 +129,16 @@ static int get_one(const struct get *get, const char *text, const char *file)
 
 /* --- Downloading a folder --- */
 
-static bool has_md5(int dir, const char *name, const char *md5)
+static bool has_md5(const struct get *get, int dir, const char *name, const char *md5)
 {
     struct upload file;
-    bool same = upload_open(&file, dir, name, O_NOFOLLOW | O_NONBLOCK) &&
-                upload_digest(&file, NULL) && strcmp(file.md5, md5) == 0;
+    bool same = false;
+    if (upload_open(&file, dir, name, O_NOFOLLOW | O_NONBLOCK)) {
+        same = !get->reads_all && known_md5_matches(&file, md5);
+        if (!same && known_md5_compute(&file))
+            same = strcmp(file.md5, md5) == 0;
+    }
+
     upload_close(&file);
     return same;
 }
@@ -152,7 +158,7 @@ static enum batch_result get_file(struct get *get, struct batch_job *job, int di
         return batch_fail(job, "create a file for",
                           "a directory, link or device with that name already exists");
     } else if ((uint64_t)file.st_size == object->size && *object->md5 &&
-               has_md5(dir, name, object->md5)) {
+               has_md5(get, dir, name, object->md5)) {
         return BATCH_SAME;
     }
 
@@ -246,6 +252,7 @@ static int get_objects(void *arg, char *const *args, int count)
                                     .arg = get};
     int result = batch_run(&plan);
     (void)close(get->dir_fd);
+    known_md5_prune();
     return result;
 }
 
@@ -269,6 +276,7 @@ int get_run(int argc, char **argv)
         BATCH_OPTIONS(get.options),
         {"recursive", 'r', OPTION_FLAG, &get.recursive, 0, 0, NULL, NULL,
          "download all objects under PREFIX/ into DIR"},
+        READ_ALL_OPTION(get.reads_all),
         {"salvage", 0, OPTION_FLAG, &get.salvage, 0, 0, NULL, NULL,
          "write what is left of KEY, and name the rest"},
         VERSION_OPTION(get.version_text, "download this version of KEY"),

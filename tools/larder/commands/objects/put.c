@@ -11,6 +11,8 @@
 #include "common/base/text.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/known_md5.h"
+#include "tools/larder/api/readable_objects.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/upload.h"
 #include "tools/larder/commands/objects/target.h"
@@ -22,12 +24,13 @@
 struct put {
     struct batch_options options;
     char *type;
-    bool with_md5, recursive, syncs, dry_run;
+    bool with_md5, recursive, syncs, dry_run, reads_all;
     const char *target; /* The key or the folder, as it was typed. */
     char *const *paths; /* The files to store, or a single directory. */
     size_t count;
     struct buf prefix;
     struct batch *batch;
+    struct readable_objects stored; /* Only the listing thread of a sync uses this. */
 };
 
 static const char *type_of(const struct put *put, const struct key *key, const char *file)
@@ -240,15 +243,25 @@ static const char *describe_special(mode_t mode)
     return "it is a pipe or a device, which only 'larder put KEY FILE' reads";
 }
 
+/* Gives a file's item the MD5 of its object, if that object is readable and has the file's size. */
+static void add_stored_md5(struct put *put, struct listed_object *item)
+{
+    const struct listed_object *stored = readable_objects_find(&put->stored, &item->key);
+    if (stored && stored->size == item->size && !stored->encrypted_size)
+        memcpy(item->md5, stored->md5, sizeof item->md5);
+}
+
 static bool add_file(void *arg, const struct tree_entry *entry)
 {
-    const struct put *put = arg;
+    struct put *put = arg;
     mode_t mode = entry->stat.st_mode;
     if (entry->error && strcmp(entry->path, "-") == 0)
         return batch_omit(put->batch, BATCH_FAILED, "standard input",
                           "it has no name; use 'larder put PREFIX/NAME'");
     if (entry->error)
         return batch_omit(put->batch, BATCH_FAILED, entry->path, strerror(entry->error));
+    if (S_ISLNK(mode) && known_md5_is_entry(entry->path))
+        return true; /* A sync of the home directory would report thousands of these links. */
     if (!S_ISREG(mode))
         return batch_omit(put->batch, put->recursive ? BATCH_SKIPPED : BATCH_FAILED, entry->path,
                           describe_special(mode));
@@ -257,6 +270,9 @@ static bool add_file(void *arg, const struct tree_entry *entry)
     const char *why = arguments_join(&put->prefix, entry->relative, &object.key);
     if (why)
         return batch_omit(put->batch, BATCH_FAILED, entry->path, why);
+
+    if (put->syncs && !batch_is_counting(put->batch))
+        add_stored_md5(put, &object);
     return batch_add(put->batch, &object, entry->path);
 }
 
@@ -265,7 +281,10 @@ static void list_files(void *arg, struct batch *batch)
     struct put *put = arg;
     put->batch = batch;
     if (put->recursive) {
+        put->stored = (struct readable_objects){
+            .list = {.client = batch_client(batch), .prefix = &put->prefix}};
         tree_walk(put->paths[0], add_file, put);
+        readable_objects_free(&put->stored);
         return;
     }
 
@@ -277,10 +296,22 @@ static void list_files(void *arg, struct batch *batch)
     }
 }
 
+/* Returns BATCH_SAME if the file has this MD5, and BATCH_DONE if it has another. */
+static enum batch_result compare_md5(const struct put *put, struct upload *upload, const char *md5)
+{
+    if (!put->reads_all && known_md5_matches(upload, md5))
+        return BATCH_SAME;
+
+    if (!known_md5_compute(upload))
+        return BATCH_FAILED;
+    return strcmp(upload->md5, md5) == 0 ? BATCH_SAME : BATCH_DONE;
+}
+
 /* Compares a file with its object. Returns BATCH_SAME if they match, and BATCH_DONE if the file has
  * to be stored. If the index has no MD5, a file of the same size matches if it is older than the
  * object. */
-static enum batch_result compare(struct batch_job *job, struct upload *upload)
+static enum batch_result compare(const struct put *put, struct batch_job *job,
+                                 struct upload *upload)
 {
     struct listed_object stored;
     enum object_lookup found;
@@ -299,9 +330,25 @@ static enum batch_result compare(struct batch_job *job, struct upload *upload)
         return BATCH_DONE;
     if (!stored.md5[0])
         return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
-    if (!upload_digest(upload, NULL))
-        return BATCH_FAILED;
-    return strcmp(upload->md5, stored.md5) == 0 ? BATCH_SAME : BATCH_DONE;
+    return compare_md5(put, upload, stored.md5);
+}
+
+/* Returns BATCH_SAME if the store has a readable object with the file's content, and BATCH_DONE if
+ * the file has to be stored. The listing may be hours old, so it never causes an upload. */
+static enum batch_result check_stored(const struct put *put, struct batch_job *job,
+                                      struct upload *upload)
+{
+    const struct listed_object *listed = job->object;
+    enum batch_result result = BATCH_DONE;
+    if (listed->md5[0] && listed->size == (uint64_t)upload->length)
+        result = compare_md5(put, upload, listed->md5);
+    if (result != BATCH_DONE)
+        return result;
+
+    result = compare(put, job, upload);
+    if (result == BATCH_SAME)
+        result = batch_check_readable(job, &listed->key);
+    return result;
 }
 
 /* Called if a PUT was refused because the key already has the same content. Returns BATCH_SAME if
@@ -329,6 +376,8 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
     const struct key *key = &job->object->key;
     enum status st;
     unsigned tries = 0;
+    if (put->syncs && !known_md5_compute(upload))
+        return BATCH_FAILED;
     if (put->with_md5 && !upload_digest(upload, NULL))
         return BATCH_FAILED;
 
@@ -363,10 +412,8 @@ static enum batch_result put_item(void *arg, struct batch_job *job)
     else if (!upload.is_regular)
         result = batch_fail(job, "store", "it is no longer a regular file");
     else if (put->syncs)
-        result = compare(job, &upload);
+        result = check_stored(put, job, &upload);
 
-    if (result == BATCH_SAME)
-        result = batch_check_readable(job, &job->object->key);
     if (result == BATCH_DONE && !put->dry_run)
         result = store(put, job, &upload);
     if (result == BATCH_DONE && put->syncs)
@@ -412,6 +459,7 @@ static int put_many(void *arg, char *const *args, int count)
     if (result != EXIT_OK && put->recursive)
         suggest_directory_first(put);
 
+    known_md5_prune();
     buf_free(&put->prefix);
     return result;
 }
@@ -526,6 +574,7 @@ int sync_run(int argc, char **argv)
     const struct option_spec options[] = {
         BATCH_OPTIONS(put.options),
         {"dry-run", 'n', OPTION_FLAG, &put.dry_run, 0, 0, NULL, NULL, "only print the keys"},
+        READ_ALL_OPTION(put.reads_all),
     };
 
     const struct option_program program = {

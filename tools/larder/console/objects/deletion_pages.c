@@ -17,11 +17,30 @@ void deletion_parent(const struct deletion *deletion, char parent[KEY_CAPACITY +
 }
 
 /* Ends the URL in a form's action, and that form's start tag. */
-static void end_action(struct console_page *page, uint64_t deleted)
+static void end_action(struct console_page *page, uint64_t deleted, uint64_t until_ms)
 {
-    html(&page->out, "&amp;deleted=$i", deleted);
+    html(&page->out, "&amp;deleted=$i&amp;until=$i", deleted, until_ms);
     page_add_back(page);
     html(&page->out, "'>");
+}
+
+/* Works like end_action() for a confirmation, and adds what the user has seen and was told. */
+static void end_confirmed_action(struct console_page *page, const struct deletion *deletion)
+{
+    char summary[SEEN_SUMMARY_SIZE];
+    seen_summarize(&deletion->seen, summary);
+    end_action(page, 0, seen_until_ms(&deletion->seen));
+    page_add_was(&page->out, summary);
+    page_add_digest(&page->out, PAGE_ASKED, deletion_consequence(deletion));
+}
+
+/* Works like end_action() for the next round. If the versioning is unknown, the user was promised
+ * nothing, and the remaining rows may have a known versioning without any change. */
+static void end_continued_action(struct console_page *page, const struct deletion *deletion)
+{
+    end_action(page, deletion->deleted, deletion->until_ms);
+    if (deletion->versioning != BUCKET_UNKNOWN)
+        page_add_digest(&page->out, PAGE_ASKED, deletion_consequence(deletion));
 }
 
 /* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */
@@ -37,16 +56,19 @@ static void end_form(struct console_page *page, const char *parent, const char *
     html(out, "<button class='primary bad'>$t</button></form></section></main>\n", go);
 }
 
-/* Ends the panel with the form that deletes. The key goes into the form's URL, because a browser
- * would alter line breaks and invalid UTF-8 in a field. */
+/* Begins the form that deletes. The key goes into the form's URL, because a browser would alter
+ * line breaks and invalid UTF-8 in a field. */
+static void begin_action(struct console_page *page, const struct deletion *deletion)
+{
+    html(&page->out, "<form class=buttons method=post action='/delete?$t=$u",
+         deletion->folder ? "prefix" : "key", deletion->key);
+}
+
 static void end_with_buttons(struct console_page *page, const struct deletion *deletion,
-                             uint64_t deleted, const char *go, const char *stop)
+                             const char *go, const char *stop)
 {
     char parent[KEY_CAPACITY + 1];
     deletion_parent(deletion, parent);
-    html(&page->out, "<form class=buttons method=post action='/delete?$t=$u",
-         deletion->folder ? "prefix" : "key", deletion->key);
-    end_action(page, deleted);
     end_form(page, parent, go, stop);
 }
 
@@ -59,10 +81,10 @@ static void add_examples(struct buf *out, const struct deletion *deletion)
         if (page_read_key(json_member(json_item(deletion->examples, i), "key"), deletion->key,
                           &key))
             html(out, "<li>$t", key.bytes[above] ? key.bytes + above : key.bytes);
-    html(out, deletion->objects > EXAMPLES ? "<li>…</ul>" : "</ul>");
+    html(out, deletion->seen.objects > EXAMPLES ? "<li>…</ul>" : "</ul>");
 }
 
-static const char *consequence(const struct deletion *deletion)
+const char *deletion_consequence(const struct deletion *deletion)
 {
     if (!page_may_have_versions(deletion->versioning))
         return "This cannot be undone.";
@@ -80,6 +102,7 @@ static const char *consequence(const struct deletion *deletion)
 void page_confirm_delete(struct console_page *page, const struct deletion *deletion)
 {
     struct buf *out = &page->out;
+    const struct seen *seen = &deletion->seen;
     const char *kind = deletion->folder ? "folder" : "object";
     if (*deletion->bucket)
         kind = "bucket";
@@ -88,17 +111,19 @@ void page_confirm_delete(struct console_page *page, const struct deletion *delet
     html(out, "<section id=confirm class=panel><h1>Delete this $t?</h1><p><b>$t</b></p>", kind,
          *deletion->bucket ? deletion->bucket : deletion->key);
 
-    if (deletion->objects) {
+    if (deletion->folder && seen->objects) {
         html(out, "<p>Everything in it will be deleted. It now holds $t$n object$p ($t$b):</p>",
-             deletion->more ? "more than " : "", deletion->objects,
-             deletion->more ? "at least " : "", deletion->bytes);
+             seen->is_partial ? "more than " : "", seen->objects,
+             seen->is_partial ? "at least " : "", seen->bytes);
         add_examples(out, deletion);
     } else if (deletion->folder) {
         html(out, "<p>It holds no objects.</p>");
     }
 
-    html(out, "<p>$t</p>", consequence(deletion));
-    end_with_buttons(page, deletion, 0, "Delete", "Cancel");
+    html(out, "<p>$t</p>", deletion_consequence(deletion));
+    begin_action(page, deletion);
+    end_confirmed_action(page, deletion);
+    end_with_buttons(page, deletion, "Delete", "Cancel");
 }
 
 static void begin_progress(struct console_page *page, const char *what, uint64_t deleted)
@@ -113,24 +138,22 @@ static void begin_progress(struct console_page *page, const char *what, uint64_t
 
 void page_deleting(struct console_page *page, const struct deletion *deletion)
 {
-    begin_progress(page, deletion->key, deletion->objects);
-    end_with_buttons(page, deletion, deletion->objects, "Continue", "Stop");
+    begin_progress(page, deletion->key, deletion->deleted);
+    begin_action(page, deletion);
+    end_continued_action(page, deletion);
+    end_with_buttons(page, deletion, "Continue", "Stop");
 }
 
 /* --- A selection --- */
 
-static void end_selection(struct console_page *page, struct selection rows, uint64_t deleted,
-                          const char *go, const char *stop)
+static void begin_selection_action(struct console_page *page, struct selection rows)
 {
     html(&page->out, "<form class=buttons method=post action='/delete-selected?prefix=$u",
          rows.folder);
-    end_action(page, deleted);
-    selection_add_fields(&page->out, rows);
-    end_form(page, rows.folder, go, stop);
 }
 
 void page_confirm_selection(struct console_page *page, struct selection selection,
-                            enum bucket_versioning versioning)
+                            const struct deletion *deletion)
 {
     struct buf *out = &page->out;
     struct selected row;
@@ -155,12 +178,21 @@ void page_confirm_selection(struct console_page *page, struct selection selectio
     html(out, objects + folders > EXAMPLES ? "<li>…</ul>" : "</ul>");
 
     html(out, "<p>$t$t</p>", folders ? "Everything in a folder will be deleted. " : "",
-         consequence(&(struct deletion){.versioning = versioning}));
-    end_selection(page, selection, 0, "Delete", "Cancel");
+         deletion_consequence(deletion));
+
+    begin_selection_action(page, selection);
+    end_confirmed_action(page, deletion);
+    selection_add_fields(out, selection);
+    end_form(page, selection.folder, "Delete", "Cancel");
 }
 
-void page_deleting_selection(struct console_page *page, struct selection left, uint64_t deleted)
+void page_deleting_selection(struct console_page *page, struct selection left,
+                             const struct deletion *deletion)
 {
-    begin_progress(page, "the selection", deleted);
-    end_selection(page, left, deleted, "Continue", "Stop");
+    begin_progress(page, "the selection", deletion->deleted);
+
+    begin_selection_action(page, left);
+    end_continued_action(page, deletion);
+    selection_add_fields(&page->out, left);
+    end_form(page, left.folder, "Continue", "Stop");
 }

@@ -11,8 +11,6 @@
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
-enum { COUNT_PAGES = 20 }; /* A confirmation counts at most this many pages of keys. */
-
 /* Reads the parameter "back". It becomes part of a Location header, so it is ignored unless it is
  * a percent-encoded query. */
 static void parse_back(struct visit *visit)
@@ -72,22 +70,13 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
     return known;
 }
 
-/* Fetches one page of all the objects below the folder. `start` is percent-encoded. */
-static struct json *list_folder(struct visit *visit, const char *folder, const char *start)
+/* Reads what a confirmation or the previous round has passed on. */
+static void parse_progress(const struct visit *visit, struct deletion *deletion)
 {
-    SCOPED_BUF path = BUF_INIT;
-    key_encode(&path, folder, strlen(folder));
-    url_put_flag(&path, "list");
-    url_put_flag(&path, "sizes");
-    url_put_flag(&path, "start=");
-    buf_adds(&path, start);
-
-    struct json *list = buf_ok(&path) ? store_json(&visit->session, path.data) : NULL;
-    if (!list || json_member(list, "values"))
-        return list;
-    buf_adds(&visit->session.why, ": the master is too old to list folders");
-    json_free(list);
-    return NULL;
+    if (!visit_number(visit, "deleted", &deletion->deleted))
+        deletion->deleted = 0;
+    if (!visit_number(visit, "until", &deletion->until_ms))
+        deletion->until_ms = visit_has(visit, "until") ? 0 : SEEN_ALL;
 }
 
 static void refuse_versioned_bucket(struct visit *visit)
@@ -97,54 +86,142 @@ static void refuse_versioned_bucket(struct visit *visit)
                  "it, run 'larder rm -r --versions BUCKET/'. Then delete the bucket.");
 }
 
-/*
- * Counts the folder's objects, and asks for confirmation. The first page of the listing is kept for
- * the examples.
- */
-static void confirm_folder(struct visit *visit, struct deletion *deletion)
-{
-    struct json *first = list_folder(visit, deletion->key, ""), *list = first;
-    deletion->examples = json_member(first, "values");
-    for (int pages = 1; list; pages++) {
-        const struct json *objects = json_member(list, "values");
-        deletion->objects += json_count(objects);
-        for (size_t i = 0; i < json_count(objects); i++)
-            deletion->bytes += json_unsigned(json_item(objects, i), "size");
+/* --- The question --- */
 
-        deletion->more = *string_member(list, "next");
-        if (!deletion->more || pages == COUNT_PAGES)
-            break;
-        struct json *next = list_folder(visit, deletion->key, string_member(list, "next"));
-        if (list != first)
-            json_free(list);
-        list = next;
+/* Fills in deletion->seen, and any `first_page` of a folder. This function and the next render an
+ * error page and return false on failure. */
+static bool survey(struct visit *visit, struct deletion *deletion, struct json **first_page)
+{
+    struct key key;
+    bool ok;
+    deletion->seen = (struct seen){0};
+    if (deletion->folder)
+        ok = seen_add_folder(&deletion->seen, &visit->session, deletion->key, first_page);
+    else if (visit_parse_object(visit, "", &key))
+        ok = seen_add_object(&deletion->seen, &visit->session, &key);
+    else
+        return false;
+
+    if (!ok)
+        visit_fail(visit, deletion->folder ? "list the folder" : "look up the object");
+    return ok;
+}
+
+static bool survey_selection(struct visit *visit, struct selection rows, struct seen *seen)
+{
+    struct selected row;
+    bool ok = true;
+    *seen = (struct seen){0};
+    while (ok && selection_next(&rows, &row)) {
+        if (row.folder)
+            ok = seen_add_folder(seen, &visit->session, row.key.bytes, NULL);
+        else
+            ok = seen_add_object(seen, &visit->session, &row.key);
     }
 
-    if (!list)
-        visit_fail(visit, "list the folder");
-    else if (*deletion->bucket && deletion->objects &&
-             (deletion->versioning == BUCKET_VERSIONED || deletion->versioning == BUCKET_SUSPENDED))
+    if (!ok)
+        visit_fail(visit, "look up the selected objects");
+    return ok;
+}
+
+static void ask(struct visit *visit, struct deletion *deletion)
+{
+    SCOPED_JSON *first_page = NULL;
+    deletion->versioning = settings_versioning(visit->session.client, deletion->key);
+    if (!survey(visit, deletion, &first_page))
+        return;
+
+    bool keeps_versions =
+        deletion->versioning == BUCKET_VERSIONED || deletion->versioning == BUCKET_SUSPENDED;
+    deletion->examples = json_member(first_page, "values");
+    if (*deletion->bucket && deletion->seen.objects && keeps_versions)
         refuse_versioned_bucket(visit);
     else
         page_confirm_delete(&visit->page, deletion);
-
-    if (list != first)
-        json_free(list);
-    json_free(first);
 }
 
 void route_confirm_delete(struct visit *visit)
 {
     struct deletion deletion;
-    if (!parse_deletion(visit, &deletion))
-        return;
-
-    deletion.versioning = settings_versioning(visit->session.client, visit->key);
-    if (deletion.folder)
-        confirm_folder(visit, &deletion);
-    else
-        page_confirm_delete(&visit->page, &deletion);
+    if (parse_deletion(visit, &deletion))
+        ask(visit, &deletion);
 }
+
+/* Returns the versioning state of the bucket that holds the rows, or BUCKET_UNKNOWN if a search of
+ * the whole store has found them in several buckets. */
+static enum bucket_versioning versioning_of(struct client *client, struct selection rows)
+{
+    struct selected first, row;
+    if (!selection_next(&rows, &first))
+        return BUCKET_UNKNOWN;
+
+    char first_bucket[KEY_BUCKET_MAX + 1], bucket[KEY_BUCKET_MAX + 1];
+    bool has_bucket = settings_bucket_of(first.key.bytes, first_bucket);
+    while (selection_next(&rows, &row))
+        if (settings_bucket_of(row.key.bytes, bucket) != has_bucket ||
+            (has_bucket && strcmp(bucket, first_bucket) != 0))
+            return BUCKET_UNKNOWN;
+    return settings_versioning(client, first.key.bytes);
+}
+
+static void ask_about_selection(struct visit *visit, struct selection rows)
+{
+    struct deletion deletion = {.versioning = versioning_of(visit->session.client, rows)};
+    if (survey_selection(visit, rows, &deletion.seen))
+        page_confirm_selection(&visit->page, rows, &deletion);
+}
+
+/* Returns whether there are objects, and they differ from those that the question covered. */
+static bool has_changed(const struct visit *visit, const struct seen *seen)
+{
+    char summary[SEEN_SUMMARY_SIZE];
+    seen_summarize(seen, summary);
+    return seen->objects && visit_is_stale(visit, summary);
+}
+
+static bool has_other_consequence(const struct visit *visit, const struct deletion *deletion)
+{
+    return visit_differs(visit, PAGE_ASKED, deletion_consequence(deletion));
+}
+
+/* Makes the next page say why it asks again. `problem` must outlive that page's rendering. */
+static void explain_change(struct visit *visit, const struct deletion *deletion,
+                           struct buf *problem)
+{
+    const char *change = "something was added, replaced or removed";
+    if (has_other_consequence(visit, deletion))
+        change = "the bucket's versioning has changed";
+    else if (deletion->deleted)
+        change = "an object was added or replaced";
+
+    if (deletion->deleted)
+        buf_addf(problem,
+                 "The deletion has stopped, because %s after you were asked (objects deleted so "
+                 "far: %" PRIu64 ").",
+                 change, deletion->deleted);
+    else
+        buf_addf(problem, "Nothing was deleted, because %s after you were asked.", change);
+
+    visit->request->status = 409;
+    visit->page.problem = buf_text(problem);
+}
+
+static void ask_again(struct visit *visit, struct deletion *deletion)
+{
+    SCOPED_BUF problem = BUF_INIT;
+    explain_change(visit, deletion, &problem);
+    ask(visit, deletion);
+}
+
+static void ask_again_about_selection(struct visit *visit, struct selection rows,
+                                      const struct deletion *deletion)
+{
+    SCOPED_BUF problem = BUF_INIT;
+    explain_change(visit, deletion, &problem);
+    ask_about_selection(visit, rows);
+}
+
+/* --- Deleting --- */
 
 static void report_failure(struct visit *visit, const char *what, uint64_t deleted)
 {
@@ -153,40 +230,44 @@ static void report_failure(struct visit *visit, const char *what, uint64_t delet
     visit_fail(visit, buf_text(&doing));
 }
 
-/* Deletes one of several objects, which may be gone already, and counts it. This function and the
- * next render an error page and return false on failure. */
-static bool delete_one(struct visit *visit, const char *key, uint64_t *deleted)
+/* Counts the deletion of one of several objects, or renders its failure. */
+static void tally(struct visit *visit, struct deletion *deletion, const char *key,
+                  enum seen_deletion result)
 {
-    SCOPED_BUF path = BUF_INIT;
-    key_encode(&path, key, strlen(key));
-    bool done = false;
-    if (buf_ok(&path))
-        done = store_request(&visit->session, "DELETE", path.data, NULL);
-    bool gone = done || (buf_ok(&path) && visit->session.status == 404);
-
-    *deleted += done;
-    if (!gone)
-        report_failure(visit, key, *deleted);
-    return gone;
+    deletion->deleted += result == SEEN_DELETED;
+    if (result == SEEN_FAILED)
+        report_failure(visit, key, deletion->deleted);
 }
 
-/* Deletes objects of the folder until `until_ms`, and sets deletion->more if some are left. */
-static bool delete_round(struct visit *visit, struct deletion *deletion, uint64_t until_ms)
+/* Deletes objects of the folder until `end_ms`, and sets deletion->more if some are left. It stops
+ * early with SEEN_CHANGED, or with SEEN_FAILED and an error page. */
+static enum seen_deletion delete_round(struct visit *visit, struct deletion *deletion,
+                                       uint64_t end_ms)
 {
-    SCOPED_JSON *list = list_folder(visit, deletion->key, "");
+    SCOPED_JSON *list = seen_list(&visit->session, deletion->key, "");
     const struct json *objects = json_member(list, "values");
-    struct key key;
-    bool ok = list != NULL;
-    size_t i = 0;
-    if (!ok)
-        report_failure(visit, deletion->key, deletion->objects);
+    if (!list) {
+        report_failure(visit, deletion->key, deletion->deleted);
+        return SEEN_FAILED;
+    }
 
     /* Try at least one object, so that every round makes progress. */
-    for (; ok && i < json_count(objects) && (!i || loop_now_ms() < until_ms); i++)
-        if (page_read_key(json_member(json_item(objects, i), "key"), deletion->key, &key))
-            ok = delete_one(visit, key.bytes, &deletion->objects);
+    size_t i = 0;
+    for (; i < json_count(objects) && (!i || loop_now_ms() < end_ms); i++) {
+        struct listed_object object;
+        if (!object_list_parse(json_item(objects, i), &object) ||
+            strncmp(object.key.bytes, deletion->key, strlen(deletion->key)) != 0)
+            continue;
+
+        enum seen_deletion result =
+            seen_delete_listed(&visit->session, &object, deletion->until_ms);
+        tally(visit, deletion, object.key.bytes, result);
+        if (result == SEEN_CHANGED || result == SEEN_FAILED)
+            return result;
+    }
+
     deletion->more = i < json_count(objects) || *string_member(list, "next");
-    return ok;
+    return SEEN_DELETED;
 }
 
 /*
@@ -219,96 +300,120 @@ static bool try_remove_bucket(struct visit *visit, const char *name, bool emptie
     return responds;
 }
 
-static void delete_object(struct visit *visit, const char *parent)
+static void delete_object(struct visit *visit, struct deletion *deletion, const char *parent)
 {
-    if (store_request(&visit->session, "DELETE", visit->path.data, NULL))
+    struct key key;
+    if (!visit_parse_object(visit, "", &key))
+        return;
+
+    enum seen_deletion result = seen_delete(&visit->session, &key, deletion->until_ms);
+    if (result == SEEN_DELETED)
         return_after_deletion(visit, parent);
+    else if (result == SEEN_CHANGED)
+        ask_again(visit, deletion);
     else
         visit_fail(visit, "delete the object");
 }
 
 /* A large folder takes several requests. Each responds with a page that continues the deletion. */
+static void delete_folder(struct visit *visit, struct deletion *deletion, const char *parent)
+{
+    if (*deletion->bucket && try_remove_bucket(visit, deletion->bucket, false))
+        return;
+
+    enum seen_deletion result = delete_round(visit, deletion, loop_now_ms() + ROUND_MS);
+    if (result == SEEN_FAILED)
+        return;
+
+    if (result == SEEN_CHANGED)
+        ask_again(visit, deletion);
+    else if (deletion->more)
+        page_deleting(&visit->page, deletion);
+    else if (*deletion->bucket)
+        (void)try_remove_bucket(visit, deletion->bucket, true);
+    else
+        return_after_deletion(visit, parent);
+}
+
 void route_delete(struct visit *visit)
 {
     struct deletion deletion;
     char parent[KEY_CAPACITY + 1];
     if (!parse_deletion(visit, &deletion))
         return;
-    if (!visit_number(visit, "deleted", &deletion.objects))
-        deletion.objects = 0;
-
-    if (*deletion.bucket && try_remove_bucket(visit, deletion.bucket, false))
-        return;
-    if (deletion.folder && !delete_round(visit, &deletion, loop_now_ms() + ROUND_MS))
+    if (visit_has(visit, "was") && !survey(visit, &deletion, NULL))
         return;
 
+    parse_progress(visit, &deletion);
     deletion_parent(&deletion, parent);
-    if (deletion.more)
-        page_deleting(&visit->page, &deletion);
-    else if (*deletion.bucket)
-        (void)try_remove_bucket(visit, deletion.bucket, true);
+    deletion.versioning = settings_versioning(visit->session.client, deletion.key);
+    if (has_changed(visit, &deletion.seen) || has_other_consequence(visit, &deletion))
+        ask_again(visit, &deletion);
     else if (deletion.folder)
-        return_after_deletion(visit, parent);
+        delete_folder(visit, &deletion, parent);
     else
-        delete_object(visit, parent);
+        delete_object(visit, &deletion, parent);
 }
 
-/*
- * Deletes the selected rows for one round. If time runs out, it renders a page that continues with
- * `left`, which begins at the first unfinished row. `deleted` is the count of earlier rounds.
- */
-static void delete_selection(struct visit *visit, struct selection left, uint64_t deleted)
+static enum seen_deletion delete_row(struct visit *visit, struct deletion *deletion,
+                                     const struct selected *row, uint64_t end_ms)
 {
-    uint64_t until_ms = loop_now_ms() + ROUND_MS;
+    if (row->folder)
+        return delete_round(visit, deletion, end_ms);
+
+    enum seen_deletion result = seen_delete(&visit->session, &row->key, deletion->until_ms);
+    tally(visit, deletion, row->key.bytes, result);
+    return result;
+}
+
+/* Deletes the selected rows for one round. If time runs out, it renders a page that continues with
+ * `left`, which begins at the first unfinished row. */
+static void delete_selection(struct visit *visit, struct selection left, const struct seen *seen)
+{
     struct selected row;
-    struct deletion deletion = {.key = row.key.bytes, .objects = deleted};
+    struct deletion deletion = {.key = row.key.bytes,
+                                .versioning = versioning_of(visit->session.client, left)};
+    parse_progress(visit, &deletion);
+    if (has_changed(visit, seen) || has_other_consequence(visit, &deletion)) {
+        ask_again_about_selection(visit, left, &deletion);
+        return;
+    }
+
+    uint64_t end_ms = loop_now_ms() + ROUND_MS;
     bool first = true;
     for (struct selection rest = left; selection_next(&rest, &row); left = rest, first = false) {
-        bool has_time = first || loop_now_ms() < until_ms;
-        bool ok = true;
-        if (has_time && row.folder)
-            ok = delete_round(visit, &deletion, until_ms);
-        else if (has_time)
-            ok = delete_one(visit, deletion.key, &deletion.objects);
-        if (!ok)
+        if (!first && loop_now_ms() >= end_ms) {
+            page_deleting_selection(&visit->page, left, &deletion);
             return;
+        }
 
-        if (!has_time || deletion.more) {
-            page_deleting_selection(&visit->page, left, deletion.objects);
+        enum seen_deletion result = delete_row(visit, &deletion, &row, end_ms);
+        if (result == SEEN_FAILED)
+            return;
+        if (result == SEEN_CHANGED) {
+            ask_again_about_selection(visit, left, &deletion);
+            return;
+        }
+        if (deletion.more) {
+            page_deleting_selection(&visit->page, left, &deletion);
             return;
         }
     }
     return_after_deletion(visit, visit->key);
 }
 
-/* Returns the versioning state of the bucket that holds the rows, or BUCKET_UNKNOWN if a search of
- * the whole store has found them in several buckets. */
-static enum bucket_versioning versioning_of(struct client *client, struct selection rows)
-{
-    struct selected first, row;
-    if (!selection_next(&rows, &first))
-        return BUCKET_UNKNOWN;
-
-    char first_bucket[KEY_BUCKET_MAX + 1], bucket[KEY_BUCKET_MAX + 1];
-    bool has_bucket = settings_bucket_of(first.key.bytes, first_bucket);
-    while (selection_next(&rows, &row))
-        if (settings_bucket_of(row.key.bytes, bucket) != has_bucket ||
-            (has_bucket && strcmp(bucket, first_bucket) != 0))
-            return BUCKET_UNKNOWN;
-    return settings_versioning(client, first.key.bytes);
-}
-
 void route_delete_selected(struct visit *visit)
 {
     struct selection selection;
-    uint64_t deleted;
+    struct seen seen = {0};
     if (!visit_parse_selection(visit, &selection))
+        return;
+    if (visit_has(visit, "was") && !survey_selection(visit, selection, &seen))
         return;
 
     parse_back(visit);
-    if (visit_number(visit, "deleted", &deleted))
-        delete_selection(visit, selection, deleted);
+    if (!visit_has(visit, "deleted"))
+        ask_about_selection(visit, selection);
     else
-        page_confirm_selection(&visit->page, selection,
-                               versioning_of(visit->session.client, selection));
+        delete_selection(visit, selection, &seen);
 }

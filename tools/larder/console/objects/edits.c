@@ -5,8 +5,11 @@
 #include "common/protocol/headers.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/handlers.h"
+#include "tools/larder/console/html.h"
 #include "tools/larder/console/visit.h"
 #include "tools/larder/files/media_type.h"
+
+#define IF_ABSENT "If-None-Match: *"
 
 /* The master may need long to make a large object durable. */
 enum { UPLOAD_STALL_MS = 300 * 1000 };
@@ -19,6 +22,13 @@ static void refuse_existing(struct visit *visit, const struct permissions *may)
         visit_refuse(visit, 409, "The object exists",
                      "An object with this name already exists, and the master does not overwrite "
                      "objects. Delete it first, or start the master with --overwrite.");
+}
+
+static void refuse_new_bucket(struct visit *visit, const char *bucket)
+{
+    SCOPED_BUF text = BUF_INIT;
+    buf_addf(&text, "There is no bucket named %s, so this upload would create it.", bucket);
+    visit_refuse(visit, 428, "Nothing was uploaded", buf_text(&text));
 }
 
 /* Returns whether the upload may start, and renders the reason if not. If the access key may not
@@ -39,6 +49,19 @@ static bool check_upload(struct visit *visit, struct permissions *may)
         return false;
     }
 
+    char bucket[KEY_BUCKET_MAX + 1];
+    if (visit_has(visit, "existing-bucket") && store_lacks_bucket(session, visit->key, bucket)) {
+        refuse_new_bucket(visit, bucket);
+        return false;
+    }
+
+    if (visit_has(visit, "versioned") &&
+        settings_versioning(session->client, visit->key) != BUCKET_VERSIONED) {
+        visit_refuse(visit, 412, "Nothing was uploaded", "The bucket no longer keeps versions.");
+        html(&visit->page.out, "<span data-unversioned></span>");
+        return false;
+    }
+
     bool replaces = visit_has(visit, "replace") && may->overwrite;
     if (!may->download || replaces)
         return true;
@@ -47,8 +70,27 @@ static bool check_upload(struct visit *visit, struct permissions *may)
     bool found = store_request(session, "HEAD", visit->path.data, NULL);
     if (!found && session->status != 302)
         return true;
+
+    const char *md5 = client_header(session->client, "Content-MD5");
     refuse_existing(visit, may);
+    html(&visit->page.out, "<span data-md5='$t'></span>", md5 ? md5 : "");
     return false;
+}
+
+/* Returns the header that keeps the PUT from replacing anything but what the user has agreed to, or
+ * NULL. It may be written into `header`. */
+static const char *upload_condition(const struct visit *visit, struct buf *header)
+{
+    char typed[MD5_HEX + 1], md5[MD5_HEX + 1];
+    if (!visit_has(visit, "replace") || !visit_parameter(visit, "replace", typed, sizeof typed))
+        return IF_ABSENT;
+    if (!*typed)
+        return NULL;
+    if (md5_parse(typed, md5))
+        return IF_ABSENT;
+
+    buf_addf(header, "If-Match: \"%s\"", md5);
+    return buf_ok(header) ? header->data : IF_ABSENT;
 }
 
 static size_t read_upload(void *arg, char *to, size_t max)
@@ -74,7 +116,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
 {
     struct web_request *request = visit->request;
     struct session *session = &visit->session;
-    SCOPED_BUF type_header = BUF_INIT;
+    SCOPED_BUF type_header = BUF_INIT, condition = BUF_INIT;
 
     const char *headers[4] = {HEADER_EMPTY ": 1"}, **next = headers + 1;
     const char *type = buf_text(&request->content_type);
@@ -84,8 +126,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
         buf_addf(&type_header, "Content-Type: %s", type);
         *next++ = type_header.data;
     }
-    if (!visit_has(visit, "replace"))
-        *next = "If-None-Match: *";
+    *next = upload_condition(visit, &condition);
 
     const struct http_call_spec spec = {.method = "PUT",
                                         .headers = headers,

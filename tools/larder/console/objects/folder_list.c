@@ -182,7 +182,7 @@ static bool read_batch(struct session *session, struct scan *scan,
     if (!list)
         return false;
     if (!json_member(list, "values")) {
-        buf_adds(&session->why, ": the master is too old to list folders. Use 'larder ls'");
+        buf_adds(&session->why, ": the master sent an invalid list");
         return false;
     }
 

@@ -71,9 +71,9 @@ static void add_actions(struct console_page *page, const struct folder *folder, 
         html(out, "<a href='/rename?prefix=$u'>Rename folder</a> ", parent);
     if (offers_zip(folder) && parent[1])
         html(out, "<a href='/zip?prefix=$u'>Download folder</a> ", parent);
-    if (folder->may.list && page_may_have_versions(folder->versioning))
+    if (folder->may.list && page_may_have_versions(folder->versioning) && !folder->hides_versions)
         html(out, "<a href='/deleted?prefix=$u'>Deleted objects</a> ", parent);
-    if (folder->may.list && folder->versioning != BUCKET_ABSENT)
+    if (folder->may.list && folder->versioning != BUCKET_ABSENT && !folder->hides_settings)
         html(out, "<a href='/bucket?prefix=$u'>Bucket settings</a>", parent);
     html(out, "</p></section>\n");
 }

@@ -81,6 +81,23 @@ static bool read_folder(struct visit *visit, struct folder *folder)
     return ok;
 }
 
+/* Finds out which links lead anywhere. A policy that allows listing objects need not allow listing
+ * versions or reading settings, and only the master can evaluate it. */
+static void check_links(struct visit *visit, struct folder *folder)
+{
+    if (!folder->may.list || !folder->may.report.has_policies)
+        return;
+
+    folder->hides_settings = folder->versioning == BUCKET_UNKNOWN;
+    if (!page_may_have_versions(folder->versioning))
+        return;
+
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s?list&versions&delimiter=/&limit=1", buf_text(&visit->path));
+    bool is_listed = buf_ok(&path) && store_request(&visit->session, "GET", path.data, NULL);
+    folder->hides_versions = !is_listed && visit->session.status == 403;
+}
+
 void route_folder(struct visit *visit)
 {
     struct folder folder = {.view.prefix = visit->key};
@@ -96,6 +113,7 @@ void route_folder(struct visit *visit)
     } else if (!folder.may.list || read_folder(visit, &folder)) {
         visit->page.master = *client_masters(visit->session.client);
         folder.versioning = settings_versioning(visit->session.client, visit->key);
+        check_links(visit, &folder);
         page_folder(&visit->page, &folder);
     }
 
@@ -188,9 +206,19 @@ static void create_folder(struct visit *visit, const char *name, const struct bu
         visit_fail(visit, "create the folder");
 }
 
+static void ask_to_create_bucket(struct visit *visit, const char *bucket)
+{
+    SCOPED_BUF text = BUF_INIT;
+    buf_addf(&text, "There is no bucket named %s, so this folder would create it.", bucket);
+    visit_ask(visit, &(struct question){.title = "Create a bucket?",
+                                        .consequence = buf_text(&text),
+                                        .button = "Create bucket and folder",
+                                        .cancel_url = "/buckets"});
+}
+
 void route_create_folder(struct visit *visit)
 {
-    char name[FIELD_SIZE];
+    char name[FIELD_SIZE], bucket[KEY_BUCKET_MAX + 1];
     SCOPED_BUF folder = BUF_INIT;
     if (!parse_parent(visit) || !visit_field(visit, "name", name))
         return;
@@ -198,6 +226,8 @@ void route_create_folder(struct visit *visit)
     const char *problem = join_name(&folder, visit->key, name);
     if (problem)
         refuse_name(visit, name, 400, problem);
+    else if (!visit_is_confirmed(visit) && store_lacks_bucket(&visit->session, visit->key, bucket))
+        ask_to_create_bucket(visit, bucket);
     else
         create_folder(visit, name, &folder);
 }

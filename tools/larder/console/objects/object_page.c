@@ -35,6 +35,8 @@ static void add_actions(struct console_page *page, const struct object_page *obj
         html(out, "<a class='button primary busy' href='/download?key=$u'>Download</a>", key);
     if (is_readable && object->versions.may.write)
         html(out, " <a class=button href='/rename?key=$u'>Rename</a>", key);
+    if (is_readable && is_in_bucket(object) && (object->versions.may.keys || page->has_signed_on))
+        html(out, " <a class=button href='/add-link?key=$u'>Lasting link</a>", key);
     if (object->versions.may.write)
         html(out, " <a class=button href='/delete?key=$u'>Delete</a>", key);
     html(out, "</p>");
@@ -42,8 +44,10 @@ static void add_actions(struct console_page *page, const struct object_page *obj
     if (is_readable && is_in_bucket(object)) {
         html(out,
              "<form id=share method=post action='/share?key=$u'><input type=hidden name=token "
-             "value=$t><label>Share for ",
+             "value=$t>",
              key, page->token);
+        page_add_digest(out, PAGE_WAS_OBJECT, buf_text(&object->etag));
+        html(out, "<label>Share for ");
         page_add_select(out, "seconds", page->has_signed_on ? session_lifetimes : lifetimes,
                         "86400");
         html(out, "</label> <button>Create link</button></form>");
@@ -128,6 +132,14 @@ static void add_tag_row(struct buf *out, uint64_t row, const char *name, const c
          row, name, row + 1, row, value, row + 1);
 }
 
+void page_describe_tags(struct buf *out, const struct object_properties *properties)
+{
+    const struct xml *first = object_properties_first_tag(properties);
+    for (const struct xml *tag = first; tag; tag = tag->next)
+        buf_addf(out, "%s\"%s\" = \"%s\"", tag == first ? "" : ", ",
+                 object_properties_part(tag, "Key"), object_properties_part(tag, "Value"));
+}
+
 static void add_tag_form(struct console_page *page, const struct object_page *object)
 {
     struct buf *out = &page->out;
@@ -139,6 +151,12 @@ static void add_tag_form(struct console_page *page, const struct object_page *ob
          "<form class=card method=post action='/tags?key=$u'><input type=hidden name=token "
          "value=$t>",
          object->versions.key, page->token);
+
+    SCOPED_BUF stored = BUF_INIT;
+    page_describe_tags(&stored, &object->properties);
+    page_add_was(out, buf_text(&stored));
+    page_add_digest(out, PAGE_WAS_OBJECT, buf_text(&object->etag));
+    out->failed |= !buf_ok(&stored);
 
     for (; tag; tag = tag->next)
         add_tag_row(out, rows++, object_properties_part(tag, "Key"),
@@ -201,11 +219,21 @@ void page_share(struct console_page *page, const struct share *share)
     struct buf *out = &page->out;
 
     page_begin(page, "Share");
-    html(out, "<section id=link class=panel><h1>Share this object</h1><p><b>$t</b></p>",
-         share->key->bytes);
+    html(out, "<section id=link class=panel");
+    if (share->link_name.len) /* A lasting link is as secret as a secret key. */
+        html(out, " data-once='/object?key=$u'", share->key->bytes);
+    html(out, "><h1>Share this object</h1><p><b>$t</b></p>", share->key->bytes);
     page_add_copyable(out, "Link", buf_text(&share->url));
 
-    if (share->session_token)
+    if (share->link_name.len)
+        html(
+            out,
+            "<p>Anyone who has the link can download the object until $d. To end that earlier, "
+            "revoke <b>$t</b> in the <a href=/links>list of lasting links</a>. Rotating, disabling "
+            "or removing the access key <b>$t</b> ends it too. Copy the link now, because it is "
+            "not shown again.</p>",
+            share->expires_ms, share->link_name.data, buf_text(&share->creator));
+    else if (share->session_token)
         html(out,
              "<p>Anyone who has the link can download the object until $d. A link cannot last "
              "longer than your session, and stops working if an administrator ends all sessions. "

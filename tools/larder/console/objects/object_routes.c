@@ -9,10 +9,12 @@
 #include "common/base/text.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/stored_headers.h"
+#include "common/format/xml.h"
 #include "common/http/client/http_client.h"
 #include "common/http/conditions.h"
 #include "common/protocol/encrypted_reads.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/object_list.h"
 #include "tools/larder/api/share.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/objects/preview.h"
@@ -106,6 +108,23 @@ static void read_versions(struct visit *visit, struct object_page *object)
         object->versions.list = store_json(&visit->session, path.data);
 }
 
+/* Shows the versions of an object that does not exist, if it has any. */
+static void show_missing(struct visit *visit, struct object_page *object)
+{
+    struct listed_object newest;
+    object->versioning = settings_versioning(visit->session.client, visit->key);
+    read_versions(visit, object);
+
+    const struct json *first = json_item(json_member(object->versions.list, "versions"), 0);
+    visit->request->status = 404;
+    if (first && object_list_parse(first, &newest) && strcmp(newest.key.bytes, visit->key) == 0) {
+        visit->page.problem = "This object was deleted or renamed. These are its versions.";
+        page_versions(&visit->page, &object->versions);
+    } else {
+        page_missing_object(&visit->page, visit->key);
+    }
+}
+
 /* `typed` holds tags that the user could not save, and is otherwise NULL. */
 static void show_object(struct visit *visit, const struct key *key, const struct tag_form *typed)
 {
@@ -125,8 +144,7 @@ static void show_object(struct visit *visit, const struct key *key, const struct
         read_versions(visit, &object);
         page_object(&visit->page, &object);
     } else if (visit->session.status == 404) {
-        visit->request->status = 404;
-        page_missing_object(&visit->page, visit->key);
+        show_missing(visit, &object);
     } else {
         visit_fail(visit, "read the object");
     }
@@ -147,43 +165,114 @@ void route_object(struct visit *visit)
         show_object(visit, &key, NULL);
 }
 
-static bool read_tag_form(struct visit *visit, struct tag_form *form)
+/* Finds out whether the object differs from the one that the form's page has shown. On failure, it
+ * renders an error page and returns false. */
+static bool detect_replacement(struct visit *visit, bool *was_replaced)
+{
+    *was_replaced = false;
+    if (!visit_has(visit, PAGE_WAS_OBJECT))
+        return true;
+    if (!store_request(&visit->session, "HEAD", visit->path.data, NULL)) {
+        visit_fail(visit, "read the object");
+        return false;
+    }
+
+    const char *etag = client_header(visit->session.client, "ETag");
+    *was_replaced = visit_differs(visit, PAGE_WAS_OBJECT, etag ? etag : "");
+    return true;
+}
+
+/* Reads the field for a tag's `part`, which is "Key" or "Value". If the user has not edited the
+ * field, `to` gets the exact text of the `shown` tag, which may be NULL. */
+static bool read_tag_field(struct visit *visit, const char *name, const struct xml *shown,
+                           const char *part, char to[FIELD_SIZE])
+{
+    if (!shown || !visit_is_unedited(visit, name, object_properties_part(shown, part)))
+        return visit_field(visit, name, to);
+
+    (void)snprintf(to, FIELD_SIZE, "%s", object_properties_part(shown, part));
+    return true;
+}
+
+static bool read_tag_form(struct visit *visit, const struct object_properties *present,
+                          struct tag_form *form)
 {
     char name[24], value[24];
+    const struct xml *tag = object_properties_first_tag(present);
     form->count = 0;
-    for (int i = 0; i < TAGS_PER_OBJECT; i++) {
+    for (int i = 0; i < TAGS_PER_OBJECT; i++, tag = tag ? tag->next : NULL) {
         (void)snprintf(name, sizeof name, "name%d", i);
         (void)snprintf(value, sizeof value, "value%d", i);
         char *typed_name = form->rows[form->count].name, *typed = form->rows[form->count].value;
-        if (!visit_field(visit, name, typed_name) || !visit_field(visit, value, typed))
+        if (!read_tag_field(visit, name, tag, "Key", typed_name) ||
+            !read_tag_field(visit, value, tag, "Value", typed))
             return false;
         form->count += *typed_name || *typed;
     }
     return true;
 }
 
-void route_tags(struct visit *visit)
+/* Returns whether the object and its tags are those that the form began with. Otherwise, it renders
+ * a page. */
+static bool check_unchanged(struct visit *visit, const struct key *key,
+                            const struct object_properties *present, const struct tag_form *form)
 {
-    struct key key;
-    struct tag_form form;
+    SCOPED_BUF tags = BUF_INIT, problem = BUF_INIT;
+    bool was_replaced;
+    if (!detect_replacement(visit, &was_replaced))
+        return false;
+
+    page_describe_tags(&tags, present);
+    bool has_other_tags = visit_is_stale(visit, buf_text(&tags));
+    if (!was_replaced && !has_other_tags)
+        return true;
+
+    if (was_replaced)
+        buf_adds(&problem, "Nothing was saved, because the object was replaced after you opened "
+                           "this page. To give the new object your tags, save them again.");
+    if (has_other_tags)
+        visit_add_conflict(&problem, "tags", buf_text(&tags));
+    visit->request->status = 409;
+    visit->page.problem = buf_text(&problem);
+    show_object(visit, key, form);
+    return false;
+}
+
+static void save_tags(struct visit *visit, const struct key *key, const struct tag_form *form)
+{
     SCOPED_BUF tags = BUF_INIT, why = BUF_INIT;
     const char *fault = NULL;
-    if (!visit_parse_object(visit, "?relay", &key) || !read_tag_form(visit, &form))
-        return;
-
-    for (size_t i = 0; i < form.count && !fault; i++)
-        fault = tags_add(&tags, form.rows[i].name, form.rows[i].value, TAGS_PER_OBJECT);
+    for (size_t i = 0; i < form->count && !fault; i++)
+        fault = tags_add(&tags, form->rows[i].name, form->rows[i].value, TAGS_PER_OBJECT);
 
     if (fault) {
         buf_addf(&why, "The tags were not saved: %s.", fault);
         visit->request->status = 400;
         visit->page.problem = buf_text(&why);
-        show_object(visit, &key, &form);
-    } else if (object_properties_set_tags(visit->session.client, &key, &tags, &why)) {
+        show_object(visit, key, form);
+    } else if (object_properties_set_tags(visit->session.client, key, &tags, &why)) {
         visit_return(visit, "/object", "key", visit->key, "tags");
     } else {
         visit_fail_with(visit, "save the tags", &why);
     }
+}
+
+void route_tags(struct visit *visit)
+{
+    struct key key;
+    struct tag_form form;
+    struct object_properties present = {0};
+    if (!visit_parse_object(visit, "?relay", &key))
+        return;
+    if (visit_has(visit, "was"))
+        object_properties_fetch(visit->session.client, &key, (struct version_id){VERSION_NONE, 0},
+                                &present);
+
+    if (present.why.len)
+        visit_fail_with(visit, "read the present tags", &present.why);
+    else if (read_tag_form(visit, &present, &form) && check_unchanged(visit, &key, &present, &form))
+        save_tags(visit, &key, &form);
+    object_properties_free(&present);
 }
 
 void route_share(struct visit *visit)
@@ -191,10 +280,21 @@ void route_share(struct visit *visit)
     const struct user_key *user = visit->session.key;
     struct key key;
     uint64_t seconds;
-    if (!visit_parse_object(visit, "", &key))
+    if (!visit_parse_object(visit, "?relay", &key))
         return;
     if (!visit_number(visit, "seconds", &seconds) || !seconds || seconds > SHARE_SECONDS_MAX) {
         visit_refuse(visit, 400, "Nothing was shared", "A link can last for up to seven days.");
+        return;
+    }
+
+    bool was_replaced;
+    if (!detect_replacement(visit, &was_replaced))
+        return;
+    if (was_replaced) {
+        visit->request->status = 409;
+        visit->page.problem = "Nothing was shared, because the object was replaced after you "
+                              "opened this page. To share the new object, create the link again.";
+        show_object(visit, &key, NULL);
         return;
     }
 

@@ -14,6 +14,8 @@ static void begin_form(struct console_page *page, const struct rename *rename)
 static void end_form(struct console_page *page, const struct rename *rename, const char *tone,
                      const char *go, const char *stop)
 {
+    if (!rename->is_folder)
+        page_add_was(&page->out, rename->etag);
     html(&page->out,
          "<input type=hidden name=token value=$t><p class=buttons><a href='/keys?prefix=$u'>$t</a> "
          "<button class='primary $t'>$t</button></p></form></main>\n",
@@ -35,16 +37,15 @@ void page_rename(struct console_page *page, const struct rename *rename)
 }
 
 void page_confirm_replace(struct console_page *page, const struct rename *rename, const char *etag,
-                          bool keeps_versions)
+                          const char *consequence)
 {
     page_begin(page, "Rename");
     begin_form(page, rename);
     html(&page->out,
          "&amp;name=$u&amp;replace=$u'><h1>Replace this object?</h1>"
          "<p><b>$t</b> already exists. $t</p>",
-         rename->name, etag, rename->to.bytes,
-         keeps_versions ? "Its content is kept as an old version."
-                        : "Replacing it cannot be undone without versioning.");
+         rename->name, etag, rename->to.bytes, consequence);
+    page_add_digest(&page->out, PAGE_ASKED, consequence);
     end_form(page, rename, "bad", "Replace", "Cancel");
 }
 

@@ -4,9 +4,12 @@
 
 #include "tools/larder/console/pages.h"
 
+enum { ETAG_SIZE = 128 };
+
 struct rename {
     const char *from; /* The key, or the prefix of the folder. */
     bool is_folder;
+    char etag[ETAG_SIZE];          /* The object's present ETag. A folder has none. */
     char parent[KEY_CAPACITY + 1]; /* The folder that contains both names. */
     char name[KEY_CAPACITY + 1];   /* The new name within `parent`. */
     struct key to;
@@ -19,7 +22,7 @@ struct rename {
 void page_rename(struct console_page *page, const struct rename *rename);
 /* Asks whether to replace the object that has the new name and this ETag. */
 void page_confirm_replace(struct console_page *page, const struct rename *rename, const char *etag,
-                          bool keeps_versions);
+                          const char *consequence);
 /* Asks whether to add the objects to the folder that has the new name. */
 void page_confirm_merge(struct console_page *page, const struct rename *rename);
 /* Renders a folder's progress, with a form that continues at the key `next`. */

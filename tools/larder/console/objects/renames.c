@@ -20,7 +20,7 @@
 #include "tools/larder/console/visit.h"
 
 /* The master does not respond until a copy is complete, so a copy gets one more second per MB. */
-enum { REQUEST_MS = 300 * 1000, BYTES_PER_MS = 1000, ETAG_SIZE = 128 };
+enum { REQUEST_MS = 300 * 1000, BYTES_PER_MS = 1000 };
 
 /* --- Moving one object --- */
 
@@ -101,20 +101,18 @@ static bool is_name_taken(const struct session *session)
 }
 
 static enum move_result move_object(struct session *session, const char *from, const char *to,
+                                    const struct found_object *source,
                                     const struct found_object *replaced)
 {
-    struct found_object source;
-    if (!find_object(session, from, &source))
-        return MOVE_NOT_COPIED;
-    if (source.is_encrypted)
+    if (source->is_encrypted)
         return MOVE_ENCRYPTED;
-    if (!copy_object(session, from, to, source.size, replaced))
+    if (!copy_object(session, from, to, source->size, replaced))
         return is_name_taken(session) ? MOVE_NAME_TAKEN : MOVE_NOT_COPIED;
 
     /* Compare the MD5s too, because the source may have been replaced and then changed back. */
     const char *md5 = client_header(session->client, "Content-MD5");
-    bool is_same = !*source.md5 || (md5 && strcmp(md5, source.md5) == 0);
-    if (is_same && delete_source(session, from, &source))
+    bool is_same = !*source->md5 || (md5 && strcmp(md5, source->md5) == 0);
+    if (is_same && delete_source(session, from, source))
         return MOVE_DONE;
 
     if (!is_same || session->status == 412) {
@@ -147,25 +145,55 @@ static void refuse_name(struct visit *visit, const struct rename *rename, int st
     page_rename(&visit->page, rename);
 }
 
-/* Returns whether the user has agreed to replace this very object. */
-static bool may_replace(const struct visit *visit, const struct found_object *existing)
+/* Returns whether the user has agreed to replace this very object, with the present consequence.
+ * Otherwise, it renders the question. */
+static bool check_replacement(struct visit *visit, const struct rename *rename,
+                              const struct found_object *existing)
 {
-    char etag[ETAG_SIZE];
-    return visit_parameter(visit, "replace", etag, sizeof etag) && !strcmp(etag, existing->etag);
+    const char *consequence = "Replacing it cannot be undone without versioning.";
+    if (settings_versioning(visit->session.client, rename->to.bytes) == BUCKET_VERSIONED)
+        consequence = "Its content is kept as an old version.";
+
+    if (visit_has(visit, "replace")) {
+        char etag[ETAG_SIZE];
+        if (!visit_parameter(visit, "replace", etag, sizeof etag) ||
+            strcmp(etag, existing->etag) != 0)
+            visit->page.problem = "Nothing was renamed, because the object that has the new name "
+                                  "was replaced after you were asked.";
+        else if (visit_differs(visit, PAGE_ASKED, consequence))
+            visit->page.problem = "Nothing was renamed, because the bucket's versioning has "
+                                  "changed after you were asked.";
+        else
+            return true;
+    }
+
+    visit->request->status = 409;
+    page_confirm_replace(&visit->page, rename, existing->etag, consequence);
+    return false;
 }
 
-static void rename_object(struct visit *visit, const struct rename *rename)
+/* Looks up the object that is to be renamed, and sets rename->etag. On failure, it renders an error
+ * page and returns false. */
+static bool find_source(struct visit *visit, struct rename *rename, struct found_object *source)
+{
+    if (!find_object(&visit->session, rename->from, source)) {
+        report_failure(visit, rename, rename->from, MOVE_NOT_COPIED);
+        return false;
+    }
+
+    memcpy(rename->etag, source->etag, sizeof rename->etag);
+    return true;
+}
+
+static void rename_object(struct visit *visit, const struct rename *rename,
+                          const struct found_object *source)
 {
     struct session *session = &visit->session;
     const char *to = rename->to.bytes;
     struct found_object existing;
     bool exists = find_object(session, to, &existing);
-    if (exists && !may_replace(visit, &existing)) {
-        bool keeps_versions = settings_versioning(session->client, to) == BUCKET_VERSIONED;
-        visit->request->status = 409;
-        page_confirm_replace(&visit->page, rename, existing.etag, keeps_versions);
+    if (exists && !check_replacement(visit, rename, &existing))
         return;
-    }
 
     if (!exists && object_list_find_folder(session->client, to, rename->to.len) == OBJECT_FOUND) {
         refuse_name(visit, rename, 409,
@@ -173,7 +201,8 @@ static void rename_object(struct visit *visit, const struct rename *rename)
         return;
     }
 
-    enum move_result result = move_object(session, rename->from, to, exists ? &existing : NULL);
+    enum move_result result =
+        move_object(session, rename->from, to, source, exists ? &existing : NULL);
     if (result == MOVE_DONE)
         visit_return(visit, "/object", "key", to, "rename");
     else if (result == MOVE_NAME_TAKEN && session->status == 412)
@@ -211,15 +240,18 @@ static bool move_member(struct visit *visit, struct rename *rename,
     struct key to;
     buf_addf(&text, "%s%s", rename->to.bytes, from + strlen(rename->from));
 
-    enum move_result result = MOVE_NAME_TOO_LONG;
-    if (buf_ok(&text) && !key_from_bytes(&to, text.data, text.len))
-        result = move_object(&visit->session, from, to.bytes, NULL);
+    struct found_object source;
+    enum move_result result;
+    if (!buf_ok(&text) || key_from_bytes(&to, text.data, text.len))
+        result = MOVE_NAME_TOO_LONG;
+    else if (!find_object(&visit->session, from, &source))
+        result = MOVE_NOT_COPIED;
+    else
+        result = move_object(&visit->session, from, to.bytes, &source, NULL);
 
     /* If both folders have a marker, drop the old marker. */
-    if (result == MOVE_NAME_TAKEN && object_is_folder_marker(object)) {
-        struct found_object marker;
-        bool is_empty = find_object(&visit->session, from, &marker) && !marker.size;
-        if (is_empty && delete_source(&visit->session, from, &marker))
+    if (result == MOVE_NAME_TAKEN && object_is_folder_marker(object) && !source.size) {
+        if (delete_source(&visit->session, from, &source))
             result = MOVE_DONE;
     }
 
@@ -357,15 +389,31 @@ static const char *join_name(struct rename *rename)
 void route_ask_new_name(struct visit *visit)
 {
     struct rename rename;
-    if (parse_source(visit, &rename))
+    struct found_object source;
+    if (!parse_source(visit, &rename))
+        return;
+
+    if (rename.is_folder || find_source(visit, &rename, &source))
         page_rename(&visit->page, &rename);
 }
 
 void route_rename(struct visit *visit)
 {
     struct rename rename;
-    if (!parse_source(visit, &rename) || !visit_field(visit, "name", rename.name))
+    if (!parse_source(visit, &rename))
         return;
+    if (!visit_is_unedited(visit, "name", rename.name) && !visit_field(visit, "name", rename.name))
+        return;
+
+    struct found_object source = {0};
+    if (!rename.is_folder && !find_source(visit, &rename, &source))
+        return;
+    if (visit_is_stale(visit, rename.etag)) {
+        refuse_name(visit, &rename, 409,
+                    "Nothing was renamed, because the object was replaced after you opened this "
+                    "page. To rename the new object, send the form again.");
+        return;
+    }
 
     const char *problem = join_name(&rename);
     if (problem) {
@@ -379,6 +427,6 @@ void route_rename(struct visit *visit)
     if (rename.is_folder)
         rename_folder(visit, &rename);
     else
-        rename_object(visit, &rename);
+        rename_object(visit, &rename, &source);
     atomic_fetch_sub(&visit->console->downloads, 1);
 }

@@ -1,9 +1,9 @@
 /* This file renders an object's versions, a folder's deleted objects, and its restore. */
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/json.h"
+#include "common/base/loop.h"
 #include "tools/larder/api/restore.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/console/html.h"
@@ -192,11 +192,6 @@ void page_deleted(struct console_page *page, const struct version_page *versions
 
 void page_confirm_restore(struct console_page *page, const char *folder, const char *typed)
 {
-    char now[64] = "";
-    struct tm parts;
-    if (localtime_r(&(time_t){time(NULL)}, &parts))
-        (void)strftime(now, sizeof now, "%Y-%m-%d %H:%M (%Z)", &parts);
-
     page_begin(page, "Restore");
     html(&page->out,
          "<form id=restore class=panel method=post action='/restore-folder?prefix=$u'>"
@@ -205,10 +200,10 @@ void page_confirm_restore(struct console_page *page, const char *folder, const c
          "the content that it had then, and newer objects stay. No data is destroyed.</p>"
          "<label>Point in time (optional)<input name=at value='$t' autocomplete=off "
          "autocapitalize=none><small>Enter a date and time, or an age such as 2h. It is now "
-         "$t.</small></label><p class=buttons><input type=hidden name=token value=$t>"
+         "$d.</small></label><p class=buttons><input type=hidden name=token value=$t>"
          "<a href='/deleted?prefix=$u'>Cancel</a><button class='primary busy'>Restore</button></p>"
          "</form></main>\n",
-         folder, folder, typed, now, page->token, folder);
+         folder, folder, typed, loop_wall_ms(), page->token, folder);
 }
 
 void page_restoring(struct console_page *page, const struct restore *restore,

@@ -53,8 +53,6 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
 
     if (!versions.list) {
         visit_fail(visit, "list the versions");
-    } else if (!json_member(versions.list, "versions")) {
-        visit_refuse(visit, 502, "The master is too old", "It cannot list versions. Upgrade it.");
     } else {
         read_live_folders(visit, &versions);
         render(&visit->page, &versions);

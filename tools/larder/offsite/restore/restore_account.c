@@ -1,7 +1,6 @@
 /* Checks the users' policies before a restore gets its access key. */
 #include "tools/larder/offsite/restore/restore_account.h"
 
-#include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/offsite/restore/restore_rules.h"
@@ -20,26 +19,15 @@ static void add_tag_readers(void *arg, const char *member UNUSED, const struct j
     }
 }
 
-bool offsite_restore_account(struct client *admin, bool without_tags, struct account_text *wanted)
+bool restore_find_tag_readers(struct client *admin, struct buf *names)
 {
-    wanted->permissions = RESTORE_KEY_PERMISSIONS;
-    buf_adds(&wanted->prefixes, RESTORE_KEY_PREFIXES);
-    if (without_tags)
-        return true;
-
-    SCOPED_BUF why = BUF_INIT, names = BUF_INIT;
+    SCOPED_BUF why = BUF_INIT;
     SCOPED_JSON *lists = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
-    if (!lists) {
-        output_error("could not check the users' policies: %s", buf_text(&why));
-        return false;
-    }
-
-    json_each(lists, add_tag_readers, &names);
-    if (!names.len && buf_ok(&names))
+    json_each(lists, add_tag_readers, names);
+    if (lists && buf_ok(names))
         return true;
-    output_error("a restore could expose objects, because the copy has no tags, and these users' "
-                 "policies depend on tags: %s. Make sure that they give no access to an object "
-                 "without tags, and then add --without-tags to this command",
-                 buf_text(&names));
+
+    output_error("could not check the users' policies: %s",
+                 lists ? "out of memory" : buf_text(&why));
     return false;
 }

@@ -13,9 +13,9 @@
 
 /* Most settings follow the objects, because the quota and the encryption rules could refuse the
  * restore's own uploads. The ACL precedes the public access block, which could refuse it. The
- * policy is last, because it opens the bucket. */
+ * policy is last, because it opens the bucket. For versioning, see restore_begin_bucket(). */
 const struct restored_setting restored_settings[] = {
-    {"versioning", "versioning", RESTORE_BEFORE_OBJECTS, .protects = true},
+    {"versioning", "versioning", RESTORE_AFTER_OBJECTS, .protects = true},
     {"object-lock", "object lock", RESTORE_BEFORE_OBJECTS, .protects = true, .is_shown = true},
     {"tagging", "tags", RESTORE_AFTER_OBJECTS, .protects = false},
     {"ownershipControls", "ownership controls", RESTORE_AFTER_OBJECTS, .protects = true},
@@ -254,26 +254,4 @@ void restore_add_missing_protection(struct buf *out, const struct json *saved,
     for (const struct xml *at = old_block ? old_block->first : NULL; at; at = at->next)
         if (!strcmp(at->text, "true") && !xml_has_text(block, at->name, "true"))
             buf_addf(out, "    %s in the public access block\n", at->name);
-}
-
-void restore_add_with_new_protection(struct buf *out, const struct json *saved,
-                                     const struct json *present)
-{
-    SCOPED_BUF gained = BUF_INIT, lost = BUF_INIT;
-    restore_add_missing_protection(&gained, present, saved);
-    restore_add_missing_protection(&lost, saved, present);
-    if (!gained.len || lost.len || !buf_ok(&lost)) {
-        json_add_value(out, saved);
-        return;
-    }
-
-    json_begin(out);
-    json_put_text(out, "bucket", string_member(saved, "bucket"));
-    for (const struct restored_setting *setting = restored_settings; setting->name; setting++) {
-        bool is_replaced = text_is_one_of("policy|publicAccessBlock", setting->name);
-        const char *text = string_member(is_replaced ? present : saved, setting->name);
-        if (*text)
-            json_put_text(out, setting->name, text);
-    }
-    json_close_object(out);
 }

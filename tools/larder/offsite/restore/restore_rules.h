@@ -35,9 +35,5 @@ void restore_policy_without_tags(const char *policy, struct buf *out);
  * `saved` has. */
 void restore_add_missing_protection(struct buf *out, const struct json *saved,
                                     const struct json *present);
-/* Appends the object `saved`. If `present` has gained such a protection and lost none, the object
- * gets the present policy and public access block. */
-void restore_add_with_new_protection(struct buf *out, const struct json *saved,
-                                     const struct json *present);
 
 #endif

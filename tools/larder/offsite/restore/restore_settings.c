@@ -7,11 +7,16 @@
 #include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/format/xml.h"
+#include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/import/minio_policy.h"
 #include "tools/larder/import/policy_translation.h"
 #include "tools/larder/offsite/restore/restore_rules.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
+
+#define VERSIONING_ENABLED                                                                         \
+    "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 /* --- The plan --- */
 
@@ -59,10 +64,35 @@ void restore_show_differences(const struct json *saved, const struct json *prese
             buf_addf(&titles, "%s%s", titles.len ? ", " : "", setting->title);
 
     if (saved && titles.len)
-        say("  The bucket keeps its present settings, although these differ from the copy: %s.\n"
-            "  If the bucket is still empty, you can get the saved settings by deleting it "
-            "first.\n",
+        say("  The bucket keeps its present settings, although these differ from the copy: %s.\n",
             titles.data);
+}
+
+/* A setting that the copy lacks stays, except for the policy, which the closing policy replaces. */
+bool restore_show_replaced(const struct json *saved, const struct json *present)
+{
+    bool has_any = false;
+    for (const struct restored_setting *setting = restored_settings; setting->name; setting++) {
+        const char *wanted = string_member(saved, setting->name);
+        const char *text = string_member(present, setting->name);
+        if (!*text || !strcmp(text, wanted) || (!*wanted && setting->phase != RESTORE_LAST))
+            continue;
+
+        say("  instead of its present %s:\n", setting->title);
+        show_document(text);
+        has_any = true;
+    }
+    return has_any;
+}
+
+bool restore_has_settings(const struct json *saved, const struct json *present)
+{
+    for (const struct restored_setting *setting = restored_settings; setting->name; setting++) {
+        const char *wanted = string_member(saved, setting->name);
+        if (*wanted && strcmp(wanted, string_member(present, setting->name)) != 0)
+            return false;
+    }
+    return true;
 }
 
 /* --- Changes --- */
@@ -79,15 +109,16 @@ static bool put(struct remote *store, const char *bucket, const char *name, cons
                                            .bucket = bucket,
                                            .query = query,
                                            .body = *text ? &body : NULL};
-    return remote_send(store, &request);
+    if (remote_send(store, &request))
+        return true;
+    return interrupt_seen() ? remote_reject(store, "the restore was interrupted") : false;
 }
 
 static void report_omission(const char *bucket, const char *title, const char *why,
                             const char *text)
 {
-    output_error("did not restore the %s of /%s/: %s. Keep this saved document, because the next "
-                 "copy replaces it: %s",
-                 title, bucket, why, text);
+    output_error("did not restore the %s of /%s/: %s. This is the saved document: %s", title,
+                 bucket, why, text);
 }
 
 /*
@@ -116,33 +147,66 @@ static bool apply_phase(struct remote *store, const char *bucket, const struct j
     return true;
 }
 
-bool restore_begin_bucket(struct remote *store, const char *bucket, const struct json *saved)
+static const char *closing_policy(const struct remote *store)
 {
     const char *access_key = store->endpoint.access_key;
-    const char *policy =
-        access_key && *access_key ? RESTORE_CLOSING_POLICY : RESTORE_MARKING_POLICY;
-    uint64_t omitted = 0;
+    return access_key && *access_key ? RESTORE_CLOSING_POLICY : RESTORE_MARKING_POLICY;
+}
 
-    if (!put(store, bucket, "create-with-policy", policy)) {
-        output_error("could not create the bucket /%s/: %s", bucket, store->why);
+bool restore_create_bucket(struct remote *store, const char *bucket)
+{
+    if (put(store, bucket, "create-with-policy", closing_policy(store)))
+        return true;
+    output_error("could not create the bucket /%s/: %s", bucket, store->why);
+    return false;
+}
+
+bool restore_close_bucket(struct client *admin, const struct remote *store, const char *bucket)
+{
+    SCOPED_BUF policy = BUF_INIT, why = BUF_INIT;
+    buf_adds(&policy, closing_policy(store));
+    if (buf_ok(&policy) && bucket_route_change(admin, "PUT", bucket, "policy", &policy, &why))
+        return true;
+    output_error("could not close the empty bucket /%s/%s", bucket, buf_text(&why));
+    return false;
+}
+
+bool restore_reopen_bucket(struct remote *store, const char *bucket, const struct json *present)
+{
+    if (put(store, bucket, "policy", string_member(present, "policy")))
+        return true;
+    output_error("could not open the bucket /%s/ again: %s", bucket, store->why);
+    return false;
+}
+
+/* Even if versioning was suspended, it is enabled until the bucket has its history back. */
+bool restore_begin_bucket(struct remote *store, const char *bucket, const struct json *saved)
+{
+    bool has_versioning = *string_member(saved, "versioning");
+    if (has_versioning && !put(store, bucket, "versioning", VERSIONING_ENABLED)) {
+        output_error("could not restore the versioning of /%s/: %s", bucket, store->why);
         return false;
     }
-    if (!apply_phase(store, bucket, saved, RESTORE_BEFORE_OBJECTS, &omitted))
-        return false;
-    return !omitted;
+
+    uint64_t omitted = 0;
+    return apply_phase(store, bucket, saved, RESTORE_BEFORE_OBJECTS, &omitted);
 }
 
 /* Replaces the closing policy. If the bucket gets a stricter policy than `text`, the reason is
  * appended to `why`. */
-static bool open_bucket(struct remote *store, const char *bucket, const char *text, struct buf *why)
+static bool open_bucket(struct remote *store, const char *bucket, const char *text, bool lacks_tags,
+                        struct buf *why)
 {
     SCOPED_BUF policy = BUF_INIT, denials = BUF_INIT;
-    restore_policy_without_tags(text, &policy);
+    if (lacks_tags)
+        restore_policy_without_tags(text, &policy);
+    else
+        buf_adds(&policy, text);
     if (!buf_ok(&policy))
         return remote_reject(store, status_text(ST_NO_MEMORY));
 
     if (put(store, bucket, "policy", buf_text(&policy))) {
-        if (restore_policy_reads_tags(text))
+        if (lacks_tags && restore_policy_reads_tags(text))
             buf_adds(why, "it depends on tags, so the bucket has a stricter policy. Set the saved "
                           "policy only after you have tagged the objects again");
         return true;
@@ -156,14 +220,14 @@ static bool open_bucket(struct remote *store, const char *bucket, const char *te
 }
 
 bool restore_finish_bucket(struct remote *store, const char *bucket, const struct json *saved,
-                           uint64_t *omitted)
+                           bool lacks_tags, uint64_t *omitted)
 {
     const char *policy = string_member(saved, "policy");
     SCOPED_BUF why = BUF_INIT;
     if (!apply_phase(store, bucket, saved, RESTORE_AFTER_OBJECTS, omitted))
         return false;
 
-    if (!open_bucket(store, bucket, policy, &why)) {
+    if (!open_bucket(store, bucket, policy, lacks_tags, &why)) {
         output_error("could not restore the policy of /%s/: %s", bucket, store->why);
         return false;
     }

@@ -8,20 +8,33 @@
 
 #include "tools/larder/import/remote.h"
 
+struct client;
 struct json;
 
 /* Prints the settings for the plan. Returns whether any of them needs the user's consent. */
 bool restore_show_settings(const struct json *saved);
 /* Prints which saved settings an existing bucket does not have. */
 void restore_show_differences(const struct json *saved, const struct json *present);
+/* Prints which of its present settings an empty bucket loses. Returns whether there are any. */
+bool restore_show_replaced(const struct json *saved, const struct json *present);
+/* Returns whether the bucket has each of the saved settings already. */
+bool restore_has_settings(const struct json *saved, const struct json *present) MUST_CHECK;
 
-/* Creates the bucket closed, unless an earlier run has, and applies what must precede the
- * objects. */
+/* Creates the bucket closed, unless an earlier run has. */
+bool restore_create_bucket(struct remote *store, const char *bucket) MUST_CHECK;
+/* Closes an existing bucket, which only an administrator can do. */
+bool restore_close_bucket(struct client *admin, const struct remote *store,
+                          const char *bucket) MUST_CHECK;
+/* Undoes that. */
+bool restore_reopen_bucket(struct remote *store, const char *bucket,
+                           const struct json *present) MUST_CHECK;
+/* Applies the settings that must precede the objects. */
 bool restore_begin_bucket(struct remote *store, const char *bucket,
                           const struct json *saved) MUST_CHECK;
 /* Applies the other settings, and opens the bucket. If it is safe to leave out a setting that the
- * store refuses, the function prints that setting, and counts it in *omitted. */
+ * store refuses, the function prints that setting, and counts it in *omitted. If the objects lack
+ * their tags, the policy is made independent of tags. */
 bool restore_finish_bucket(struct remote *store, const char *bucket, const struct json *saved,
-                           uint64_t *omitted) MUST_CHECK;
+                           bool lacks_tags, uint64_t *omitted) MUST_CHECK;
 
 #endif

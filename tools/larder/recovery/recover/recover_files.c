@@ -198,12 +198,7 @@ static uint64_t announce(struct job *job)
 
     /* Any other failure ends the recovery, and only the first thread to meet one reports it. */
     bool was_refused = atomic_exchange(&job->recovery->is_refused, true);
-    if (was_refused)
-        return 0;
-    if (http == 400)
-        output_error("the master does not accept recovered files. If it runs release 1.4.0 or "
-                     "earlier, upgrade it, and run this command again");
-    else
+    if (!was_refused)
         (void)client_explain(job->client, st, "announce the files of", &job->info.key);
     return 0;
 }

@@ -101,11 +101,6 @@ static enum status offer(struct record_recovery *records, const struct key *home
         (void)client_reason(records->client, &text);
         say_skipped(home, buf_text(&text));
         return ST_CONDITION;
-    case 400:
-    case 501:
-        output_error("the master does not accept unknown objects. If it runs release 1.5.0 or "
-                     "earlier, upgrade it, and run this command again");
-        return ST_PEER;
     default:
         return client_explain(records->client, st, "bring back", &records->object);
     }

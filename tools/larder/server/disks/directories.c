@@ -69,7 +69,9 @@ static void give_up_index(struct membership *members, const struct disk *disk)
 
 /* --- Directories that have a record --- */
 
-#define REPLACE_IN_SERVICE "For the package's service, run 'larder disk replace %s' instead"
+#define RUN_REPLACE                                                                                \
+    "run 'larder disk replace %s' to refill it from the other disks. For a container, run that "   \
+    "in a temporary container with the same mounts"
 
 /* Checks that the volume and the index are still in the directory. A missing volume, or a sole
  * master's missing index, is given up if `replace` is set, and is an error otherwise. Any other
@@ -83,9 +85,8 @@ static bool check_contents(struct membership *members, struct disk *disk, bool r
 
     bool must_rebuild = lacks_index && role_of(members) == ROLE_SOLE;
     if (lacks_volume && !replace) {
-        output_error("%s/volume is missing or empty. Put it back, or add '--replace %s' to refill "
-                     "it from the other disks. " REPLACE_IN_SERVICE,
-                     disk->path, disk->path, disk->path);
+        output_error("%s/volume is missing or empty. Put it back, or " RUN_REPLACE, disk->path,
+                     disk->path);
         return false;
     }
     if (must_rebuild && !replace) {
@@ -240,10 +241,9 @@ static bool run_without(struct matching *matching, struct disk *disk, struct ins
     bool is_needed = is_indispensable(matching->members, disk);
     if (is_needed || options->setup_only || options->sole_master) {
         output_error("%s is a disk of this store%s, but it %s. If the disk is not mounted, mount "
-                     "it. If you have put in a new disk, add '--replace %s' to refill it from the "
-                     "others. " REPLACE_IN_SERVICE ".%s",
+                     "it. If you have put in a new disk, " RUN_REPLACE ".%s",
                      dir->path, is_needed ? " and holds its only index" : "", dir->missing,
-                     dir->path, dir->path, suggest_without(matching->members, disk));
+                     dir->path, suggest_without(matching->members, disk));
         return false;
     }
 
@@ -322,7 +322,8 @@ static bool check_none_missing(const struct matching *matching)
     if (disk)
         output_error("the store has the disk %s, but it is not among the directories. Add it. If "
                      "the disk is gone, add '--replace DIR' to refill an empty directory in its "
-                     "place, or '--forget %s' to give it up. For the package's service, use "
+                     "place, or '--forget %s' to give it up. Give either once, with 'larder server "
+                     "--setup-only'. For the package's service, use "
                      "'larder disk replace' or 'larder disk remove'.%s",
                      disk->path, disk->path, suggest_without(matching->members, disk));
     return !disk;
@@ -386,7 +387,6 @@ static bool create_record(struct machine *machine)
     }
 
     members->replicas = 1;
-    members->new_failover = options->token ? FAILOVER_UNSET : FAILOVER_ON;
     return new_id(members->store) && new_id(members->machine);
 }
 

@@ -18,6 +18,7 @@
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/disks/probe.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/terminal/output.h"
 
 bool inspection_is_listed(const struct option_list *list, const char *path)
@@ -178,11 +179,12 @@ int inspection_open(const char *path)
     return -1;
 }
 
-/* A new file system has lost+found, and a crash can leave the record's temporary file. */
+/* A new file system has lost+found, and a crash can leave the record's temporary file, and a job
+ * leaves its request. */
 bool inspection_ignores(const char *name)
 {
     return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "lost+found") ||
-           !strcmp(name, RECORD_FILE ".new");
+           !strcmp(name, RECORD_FILE ".new") || job_request_is_on_new_disk(name);
 }
 
 /* Returns whether the directory is empty enough to become a disk. Afterwards, errno is 0 unless the
@@ -336,12 +338,13 @@ static bool check_mounted(const struct inspected *dir)
 
 /* --- Directories without a record --- */
 
-static bool has_had_disk(const struct membership *record, const char *path)
+/* Returns the disk that the record has had at this path, or NULL. */
+static const struct disk *find_former_disk(const struct membership *record, const char *path)
 {
     for (size_t i = 0; record && i < record->disk_count; i++)
         if (record->disks[i].initialized && strcmp(record->disks[i].path, path) == 0)
-            return true;
-    return false;
+            return &record->disks[i];
+    return NULL;
 }
 
 static const char *describe_missing(const struct inspected *dir)
@@ -374,15 +377,31 @@ bool inspection_check_new(const struct inspected *dir)
     return check_mounted(dir);
 }
 
+/* Accepts a job's request to replace the disk `former`, unless that disk is in another directory.
+ */
+static bool accept_request(const struct inspection *inspection, const struct inspected *dir,
+                           const struct disk *former)
+{
+    for (size_t i = 0; i < inspection->count; i++)
+        if (&inspection->dirs[i] != dir && strcmp(inspection->dirs[i].id, former->id) == 0)
+            return false;
+    return dir->fd >= 0 && job_request_accept(dir->path, JOB_REQUEST_REPLACE, former->id);
+}
+
 /*
  * Checks a directory after all records have been read. If the newest record has a disk at its path,
- * but the directory has no record, it is marked as `missing` unless --replace names it.
+ * but the directory has no record, it is marked as `missing` unless --replace names it,
+ * or it has a request to replace that disk.
  */
 static bool check_usable(const struct inspection *inspection, struct inspected *dir)
 {
+    const struct disk *former = find_former_disk(inspection->newest, dir->path);
+    if (former && accept_request(inspection, dir, former))
+        dir->replace = true;
+
     if (dir->id[0])
         return check_mounted(dir);
-    if (dir->replace || !has_had_disk(inspection->newest, dir->path))
+    if (dir->replace || !former)
         return inspection_check_new(dir);
 
     dir->missing = describe_missing(dir);

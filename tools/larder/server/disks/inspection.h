@@ -1,6 +1,7 @@
 /*
  * Examines the directories on the command line: it locks them, reads their membership records, and
- * checks that they all belong to one machine of one store. It changes nothing on disk.
+ * checks that they all belong to one machine of one store. It changes nothing on disk, except
+ * that it deletes void requests (job_request.h).
  */
 #ifndef LARDER_TOOLS_INSPECTION_H
 #define LARDER_TOOLS_INSPECTION_H
@@ -18,7 +19,7 @@ struct inspected {
     char id[IDENTITY_SIZE + 1]; /* The ID in its record, or "" if the directory is empty. */
     int error;                  /* The result of its probe (probe.h). */
     const char *missing; /* Why the disk that the record has at this path is not there, or NULL. */
-    bool replace;        /* --replace names it. */
+    bool replace;        /* --replace names it, or a job has asked for that. */
     bool founds_store;   /* It is to be a disk of a new store, so it may have bucket folders. */
     bool matched;        /* directories.c has assigned it to a disk. */
 };

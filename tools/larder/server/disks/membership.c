@@ -2,12 +2,14 @@
 #include "tools/larder/server/disks/membership.h"
 
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/failover/role.h"
 
@@ -111,6 +113,32 @@ void member_volumes_free(struct member_volumes *list)
     *list = (struct member_volumes){NULL, 0};
 }
 
+/* --- The settings of the store --- */
+
+static bool replace_text(char **text, const char *value)
+{
+    char *copy = value ? strdup(value) : NULL;
+    if (value && !copy)
+        return false;
+    free(*text);
+    *text = copy;
+    return true;
+}
+
+bool own_setting_set_line(struct own_setting *own, const char *line)
+{
+    return replace_text(&own->line, line);
+}
+
+bool own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t time_ms,
+                      const char *value)
+{
+    if (!replace_text(&own->value, value))
+        return false;
+    own->edit = (struct roster_edit){.kind = kind, .time_ms = time_ms};
+    return true;
+}
+
 /* --- Reading a record --- */
 
 static bool read_number(const struct json *object, const char *name, int64_t min, int64_t max,
@@ -141,11 +169,6 @@ static bool read_disk(const struct json *json, struct disk *disk)
 static bool read_failover(const struct json *json, struct membership *m)
 {
     const struct json *roster = json_member(json, "roster"), *seat = json_member(json, "seat");
-    if (json_member(json, "failover"))
-        m->new_failover = read_flag(json, "failover") ? FAILOVER_ON : FAILOVER_OFF;
-    m->has_new_replicas = read_flag(json, "new_replicas");
-    m->has_new_name = json_member(json, "name") != NULL;
-
     m->roster = roster_read(roster);
     m->index_log = (uint64_t)json_int(json_member(json, "index_log"), 0);
     m->index_is_copy = read_flag(json, "index_is_copy");
@@ -156,16 +179,53 @@ static bool read_failover(const struct json *json, struct membership *m)
 
     /* A negative number in the JSON has become larger than INT64_MAX. */
     return (m->roster || !roster) && m->index_log <= INT64_MAX && m->seat.log <= INT64_MAX &&
-           json_copy_text(json, "name", m->new_name, sizeof m->new_name) &&
            json_copy_text(seat, "address", m->seat.address, sizeof m->seat.address) &&
            json_copy_text(seat, "peers", m->seat.peers, sizeof m->seat.peers);
 }
 
-static bool read_erasure(const struct json *json, struct membership *m)
+/* Reads the members in which release 1.7.0 and earlier kept what the roster had yet to receive. */
+static bool read_earlier_edits(const struct json *json, struct membership *m)
 {
-    m->has_new_erasure = read_flag(json, "new_erasure");
-    return json_copy_text(json, "erasure", m->erasure, sizeof m->erasure) &&
-           json_copy_text(json, "given_erasure", m->given_erasure, sizeof m->given_erasure);
+    const struct roster *roster = m->roster;
+    const char *values[SHARED_SETTINGS] = {[SHARED_NAME] = json_text(json_member(json, "name"))};
+    char replicas[16] = "auto";
+    if (m->fixed_replicas)
+        (void)snprintf(replicas, sizeof replicas, "%u", m->replicas);
+
+    if (read_flag(json, "new_replicas"))
+        values[SHARED_REPLICAS] = replicas;
+    if (json_member(json, "failover"))
+        values[SHARED_FAILOVER] = read_flag(json, "failover") ? "true" : "false";
+    if (read_flag(json, "client_keys") && !(roster && roster->options[SHARED_CLIENT_KEYS]))
+        values[SHARED_CLIENT_KEYS] = "true";
+    if (read_flag(json, "new_erasure") || !(roster && roster->options[SHARED_ERASURE]))
+        values[SHARED_ERASURE] = m->erasure[0] ? m->erasure : NULL;
+
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        if (values[i] && !own_setting_edit(&m->shared[i], EDIT_LINE, 0, values[i]))
+            return false;
+    return own_setting_set_line(&m->shared[SHARED_ERASURE],
+                                json_text(json_member(json, "given_erasure")));
+}
+
+static bool read_shared(const struct json *json, struct membership *m)
+{
+    const struct json *shared = json_member(json, "shared");
+    m->has_lines = read_flag(json, "has_lines");
+    if (!json_copy_text(json, "erasure", m->erasure, sizeof m->erasure))
+        return false;
+    if (!shared)
+        return read_earlier_edits(json, m);
+
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        const struct json *item = json_member(shared, roster_option_names[i]);
+        struct roster_edit edit = roster_read_edit(item);
+        const char *value = edit.kind ? json_text(json_member(item, "value")) : NULL;
+        if (!own_setting_edit(&m->shared[i], edit.kind, edit.time_ms, value) ||
+            !own_setting_set_line(&m->shared[i], json_text(json_member(item, "line"))))
+            return false;
+    }
+    return true;
 }
 
 static bool read_record(const struct json *json, struct membership *m)
@@ -189,18 +249,17 @@ static bool read_record(const struct json *json, struct membership *m)
     m->needs_rebuild = read_flag(json, "needs_rebuild");
     m->needs_rebalance = read_flag(json, "needs_rebalance");
     m->needs_encryption = read_flag(json, "needs_encryption");
-    m->client_keys = read_flag(json, "client_keys");
+    m->ignores_root_key = read_flag(json, "ignores_root_key");
     m->takes_over = read_flag(json, "takes_over");
     m->awaits_cluster = read_flag(json, "awaits_cluster");
     m->secrets_have_token = read_flag(json, "secrets_have_token");
 
     bool ok = revision >= 0 && revocations_read(&m->revoked, json) &&
               json_copy_text(json, "secrets_at", m->secrets_at, sizeof m->secrets_at) &&
-              read_failover(json, m) && read_erasure(json, m) &&
-              roster_read_id(json_member(json, "store"), m->store) &&
+              read_failover(json, m) && roster_read_id(json_member(json, "store"), m->store) &&
               roster_read_id(json_member(json, "machine"), m->machine) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
-              read_number(json, "next_slot", 0, SLOT_MAX, &m->next_slot) &&
+              read_shared(json, m) && read_number(json, "next_slot", 0, SLOT_MAX, &m->next_slot) &&
               json_copy_text(json, "host", m->host, sizeof m->host) &&
               member_volumes_parse(&m->volumes, json_member(json, "volumes")) &&
               json_count(disks) >= 1 && json_count(disks) <= DISKS_MAX;
@@ -230,7 +289,7 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
         *why = "there is not enough memory";
     else if (format > FORMAT)
         *why = "a newer release of larder wrote it";
-    else if (format < FIRST_FORMAT || !roster_read_id(json_member(json, "self"), self) ||
+    else if (format < FIRST_FORMAT || (self && !roster_read_id(json_member(json, "self"), self)) ||
              !read_record(json, membership))
         *why = "it is corrupt";
     else
@@ -265,14 +324,8 @@ static int format_of(const struct membership *m)
 
 static void add_failover(const struct membership *m, struct buf *out)
 {
-    if (m->new_failover != FAILOVER_UNSET)
-        json_put_bool(out, "failover", m->new_failover == FAILOVER_ON);
-    if (m->has_new_name)
-        json_put_text(out, "name", m->new_name);
-
     if (!m->roster)
         return;
-    add_flag(out, "new_replicas", m->has_new_replicas);
     json_break(out);
     roster_format(m->roster, "roster", out);
     json_break(out);
@@ -290,13 +343,43 @@ static void add_failover(const struct membership *m, struct buf *out)
     json_close_object(out);
 }
 
-static void add_erasure(const struct membership *m, struct buf *out)
+/* Repeats the settings that release 1.7.0 remembers without a roster, in the members that it reads.
+ * A store then keeps them if an upgrade is rolled back. */
+static void add_earlier_edits(const struct membership *m, struct buf *out)
+{
+    const struct own_setting *shared = m->shared;
+    if (shared[SHARED_FAILOVER].value)
+        json_put_bool(out, "failover", text_is_one_of("true", shared[SHARED_FAILOVER].value));
+    if (shared[SHARED_NAME].value)
+        json_put_text(out, "name", shared[SHARED_NAME].value);
+    if (shared[SHARED_ERASURE].line)
+        json_put_text(out, "given_erasure", shared[SHARED_ERASURE].line);
+    add_flag(out, "client_keys", text_is_one_of("true", shared[SHARED_CLIENT_KEYS].value));
+}
+
+static void add_shared(const struct membership *m, struct buf *out)
 {
     if (m->erasure[0])
         json_put_text(out, "erasure", m->erasure);
-    if (m->given_erasure[0])
-        json_put_text(out, "given_erasure", m->given_erasure);
-    add_flag(out, "new_erasure", m->has_new_erasure);
+    add_earlier_edits(m, out);
+    add_flag(out, "has_lines", m->has_lines);
+
+    json_break(out);
+    json_open_object(out, "shared");
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        const struct own_setting *own = &m->shared[i];
+        if (!own->line && own->edit.kind == EDIT_NONE)
+            continue;
+
+        json_open_object(out, roster_option_names[i]);
+        if (own->line)
+            json_put_text(out, "line", own->line);
+        roster_format_edit(&own->edit, out);
+        if (own->value)
+            json_put_text(out, "value", own->value);
+        json_close_object(out);
+    }
+    json_close_object(out);
 }
 
 void membership_format(const struct membership *membership, const char *self, struct buf *out)
@@ -330,9 +413,9 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "needs_encryption", m->needs_encryption);
     add_flag(out, "takes_over", m->takes_over);
     add_flag(out, "awaits_cluster", m->awaits_cluster);
-    add_flag(out, "client_keys", m->client_keys);
+    add_flag(out, "ignores_root_key", m->ignores_root_key);
 
-    add_erasure(m, out);
+    add_shared(m, out);
     if (m->secrets_at[0])
         json_put_text(out, "secrets_at", m->secrets_at);
     add_flag(out, "secrets_have_token", m->secrets_have_token);
@@ -373,6 +456,10 @@ void membership_free(struct membership *membership)
 {
     if (!membership)
         return;
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        free(membership->shared[i].line);
+        free(membership->shared[i].value);
+    }
     member_volumes_free(&membership->volumes);
     roster_free(membership->roster);
     free(membership);

@@ -83,6 +83,13 @@ struct seat {
     char peers[ROSTER_SEATS * (VOLUME_NAME_MAX + 64)]; /* etcd's --initial-cluster. */
 };
 
+/* What this machine knows about a setting of the store (settings/edit_rule.h). */
+struct own_setting {
+    char *line;              /* The line of the last start, or NULL. */
+    struct roster_edit edit; /* The pending edit. */
+    char *value;             /* Its value, or NULL for the default. */
+};
+
 struct membership {
     char store[IDENTITY_SIZE + 1];
     char machine[IDENTITY_SIZE + 1]; /* Equal in all directories of one machine. */
@@ -120,27 +127,25 @@ struct membership {
     bool takes_over;
     /* --machines has created the store, which accepts no writes until its cluster has formed. */
     bool awaits_cluster;
+    bool ignores_root_key; /* The machine has had its root access key since before it joined. */
 
-    /* The store's --erasure, and the one that the last start was given, or ""
-     * (erasure_option.h). */
-    char erasure[CODE_TEXT], given_erasure[CODE_TEXT];
-
-    /* The operator's choices that the roster has yet to receive. */
-    bool has_new_replicas;
-    bool has_new_erasure;
-    bool client_keys; /* The value of --client-keys while the roster has none. */
-    bool has_new_name;
-    char new_name[DISK_PATH_SIZE];
-    enum roster_failover new_failover;
+    char erasure[CODE_TEXT]; /* The store's --erasure, or "" if it never had one. */
+    struct own_setting shared[SHARED_SETTINGS];
+    bool has_lines; /* The record has the lines, unlike that of release 1.7.0 or earlier. */
 };
 
-/* Parses a record, and copies the ID of the directory that holds it to `self`. Returns NULL, and
- * sets `*why`, if the text is not a valid record or memory runs out. */
+/* Parses a record, and copies the ID of the directory that holds it to `self`, unless that is NULL.
+ * Returns NULL, and sets `*why`, if the text is not a valid record or memory runs out. */
 struct membership *membership_parse(const char *text, size_t len, char self[IDENTITY_SIZE + 1],
                                     const char **why) MUST_CHECK;
 /* Appends the record for the directory whose ID is `self`. */
 void membership_format(const struct membership *membership, const char *self, struct buf *out);
 void membership_free(struct membership *membership); /* Accepts NULL. */
+
+/* These copy the string, which may be NULL. They return false if memory runs out. */
+bool own_setting_set_line(struct own_setting *own, const char *line) MUST_CHECK;
+bool own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t time_ms,
+                      const char *value) MUST_CHECK;
 
 /* Adds a volume, or updates the one with this name, and returns its entry. Returns NULL if the name
  * or the address is invalid, or if memory runs out. */

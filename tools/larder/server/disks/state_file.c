@@ -42,6 +42,17 @@ bool state_file_check(const struct machine *machine)
     return false;
 }
 
+bool state_file_is_lost(const struct machine *machine)
+{
+    const char *path = machine->options->state_file;
+    char copy[PATH_MAX];
+    if (!path || !*path || access(path, F_OK) == 0)
+        return false;
+
+    (void)snprintf(copy, sizeof copy, "%s", path);
+    return access(dirname(copy), W_OK) == 0;
+}
+
 /* Returns 0 or an errno. */
 static int write_marker(const char *path)
 {
@@ -66,6 +77,11 @@ void state_file_create(const struct machine *machine)
 {
     const char *path = machine->options->state_file;
     if (!path || !*path || access(path, F_OK) == 0)
+        return;
+
+    /* A setup lacks the service's variables, so the next start must count as the first one too. */
+    bool creates_store = machine->is_new && !machine->token.store[0];
+    if (machine->options->setup_only && !creates_store)
         return;
 
     int error = write_marker(path);

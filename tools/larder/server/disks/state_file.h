@@ -13,7 +13,10 @@
 
 /* Returns false, after printing an error, if this start would create a second store. */
 bool state_file_check(const struct machine *machine) MUST_CHECK;
-/* Creates the file. A failure is printed, but does not keep the store from running. */
+/* Returns whether the file is missing although it could be created, as after a reinstallation. */
+bool state_file_is_lost(const struct machine *machine) MUST_CHECK;
+/* Creates the file, except in a setup for an existing store. A failure is printed, but does not
+ * keep the store from running. */
 void state_file_create(const struct machine *machine);
 
 #endif

@@ -17,9 +17,10 @@
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
-#include "tools/larder/server/options/shared_options.h"
 #include "tools/larder/server/security/client_conf.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/request.h"
+#include "tools/larder/server/settings/shared.h"
 #include "tools/larder/terminal/output.h"
 
 /* Appends the names of this machine's volumes that are part of the store. A machine that was
@@ -110,6 +111,7 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     memcpy(self.etcd, machine->etcd.version, sizeof self.etcd);
     memcpy(self.no_master, machine->no_master, sizeof self.no_master);
     memcpy(self.set_aside, set_aside, sizeof self.set_aside);
+    memcpy(self.alert_failure, machine->alert_failure, sizeof self.alert_failure);
 
     (void)snprintf(self.no_etcd, sizeof self.no_etcd, "%s",
                    machine->etcd.problem[0] ? machine->etcd.problem : machine->no_etcd);
@@ -128,10 +130,10 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     return roster_put(next, &self);
 }
 
-/* Sends this machine's entry, its options and the planner's decision to the roster in one request.
- * Returns whether the roster has them. `is_accepted` says that this machine's master has just
- * responded, and so has accepted its options. This also sets `is_leader` and `is_follower`. */
-static bool change_roster(struct failover *failover, bool is_accepted)
+/* Sends this machine's entry, its edits and the planner's decision to the roster in one request.
+ * Returns whether the roster has them. `has_responded` says that this machine's master has just
+ * responded. This also sets `is_leader` and `is_follower`. */
+static bool change_roster(struct failover *failover, bool has_responded)
 {
     struct machine *machine = failover->services->machine;
     const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
@@ -142,7 +144,7 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
     SCOPED_STATUS fetched = {0};
     const struct store_status *status = NULL;
-    if (is_accepted && has_plans &&
+    if (has_responded && has_plans &&
         store_status_take(&fetched, master_client_get(machine, ROUTE_STATUS)))
         status = &fetched;
     failover->is_leader = planner_is_leader(machine, status);
@@ -153,7 +155,7 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     bool ok = next &&
               registration_propose(machine, master->wanted || master->child.pid,
                                    failover->set_aside.patterns, next) &&
-              shared_options_propose(machine, is_accepted, next);
+              shared_propose(machine->members, next);
     if (!ok) {
         roster_free(next);
         return false;
@@ -165,9 +167,9 @@ static bool change_roster(struct failover *failover, bool is_accepted)
     if (!roster_client_change(machine, next))
         return false;
 
-    shared_options_note_published(machine, is_accepted);
+    shared_note_published(machine->members);
     if (turns_off)
-        output_error("failover is turned off, because this machine was given --no-failover");
+        output_error("failover is turned off, because that setting was changed on this machine");
     if (planner_may_go_alone(machine, status))
         services_go_alone(failover->services);
     return true;
@@ -216,6 +218,7 @@ bool failover_check(struct failover *failover, const struct observation *seen)
 
     bool is_current = roster_client_refresh(machine);
     returning_give_way(&failover->returning);
+    request_take(machine); /* With a fresh roster, an edit is later than all that it has. */
     bool asks_own_master = master->wanted && !master->restarting;
 
     /* A store of one machine does not even ask etcd for its version. */

@@ -1,7 +1,6 @@
 /*
  * Says what this machine does for the store, and where the store's masters are. Both follow from
- * the roster in the membership record. A store has no roster until it has a cluster secret, or if
- * its first machine runs an older release.
+ * the roster in the membership record. A store has no roster until it has a cluster secret.
  */
 #ifndef LARDER_TOOLS_ROLE_H
 #define LARDER_TOOLS_ROLE_H

@@ -14,7 +14,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
-#include "tools/larder/server/options/shared_options.h"
+#include "tools/larder/server/settings/shared.h"
 #include "tools/larder/terminal/output.h"
 
 enum { ASK_TIMEOUT_MS = 1000, ASK_EVERY_MS = 10000, ASK_IN_TROUBLE_MS = 2000, NOT_FOUND = 404 };
@@ -34,7 +34,7 @@ void roster_client_adopt(struct machine *machine, struct roster *roster)
     index_state_follow_roster(machine, roster);
     if (roster->mode == ROSTER_CLUSTER || roster->failover == FAILOVER_OFF)
         members->awaits_cluster = false;
-    shared_options_follow(machine);
+    shared_follow(machine);
 }
 
 struct roster *roster_client_fetch(struct machine *machine, const char *address, bool *responded)
@@ -227,14 +227,16 @@ static struct roster *create(const struct membership *members)
         return NULL;
 
     memcpy(roster->store, members->store, sizeof roster->store);
-    roster->failover = members->new_failover;
     roster->minio_root = members->minio_root;
     roster->minio_options = members->minio_options;
     roster->minio_openid = members->minio_openid;
     roster->minio_openid_full = members->minio_openid_full;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
-    return roster;
+    if (shared_propose(members, roster))
+        return roster;
+    roster_free(roster);
+    return NULL;
 }
 
 /* With `by_operator`, the new `log` is the time in seconds. The machines raise `log` by one at a

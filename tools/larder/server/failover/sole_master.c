@@ -150,9 +150,9 @@ static void warn(const struct membership *members, enum index_kind kind)
     if (kind == INDEX_MARKED)
         say("Its index may lack the latest writes, so the store is read-only for now. Once it "
             "runs:\n"
-            "  1. Reconcile the index: larder verify --repair --without LOST-VOLUME,...\n"
+            "  1. Let 'larder take-over' reconcile the index, unless that command is running.\n"
             "  2. Repeat recent revocations of access keys, and recent deletions.\n"
-            "Writes that reached only the lost disks are gone. See larder-by-hand(7), 'Take "
+            "Writes that reached only the lost disks are gone. See larder-failover(7), 'Take "
             "over'.\n");
 
     say("Never start the other machines where they cannot reach this one. Two of them would\n"
@@ -160,7 +160,7 @@ static void warn(const struct membership *members, enum index_kind kind)
 }
 
 /* Returns whether another machine's master responds, and leaves its address in `machine->master`.
- * The master of an older release has no roster, so it is asked for its volumes. */
+ * If this machine has no roster yet, it asks the token's master for its volumes. */
 static bool finds_other_master(struct machine *machine)
 {
     if (machine->members->roster || !machine->members->joined)
@@ -188,11 +188,13 @@ bool sole_master_begin(struct machine *machine)
 {
     struct membership *members = machine->members;
     if (finds_other_master(machine)) {
-        output_error("--sole-master: the master at %s responds, and has an index. Leave the option "
-                     "out, or stop 'larder server' there first",
+        output_error("--sole-master: the master at %s responds, and has an index. To take over "
+                     "anyway, stop 'larder server' there first",
                      machine->master);
         return false;
     }
+    if (machine->has_met_old_release)
+        return false;
     if (role_of(members) == ROLE_SOLE) {
         output_error("--sole-master has no effect, because this machine has the only master");
         return true;

@@ -90,7 +90,8 @@ bool founding_derive_secrets(struct machine *machine)
     }
 
     if (derives_ca(machine) && !certificates_derive_ca(&token->ca, &token->ca_key)) {
-        output_error("OpenSSL could not create a CA. Give your own certificate with --tls-cert");
+        output_error("OpenSSL could not create a CA. Give 'larder server' your own certificate "
+                     "with --tls-cert");
         return false;
     }
     return true;
@@ -528,8 +529,6 @@ static enum founding_end search_store(struct search *search)
     if (end != FOUNDING_DECIDED)
         return end;
 
-    if (search->roster && machine->options->failover == OPTION_UNSET)
-        members->new_failover = FAILOVER_UNSET; /* The store has made its choice. */
     bool ok;
     if (search->roster)
         ok = founding_make_token(machine, search->roster);
@@ -551,4 +550,11 @@ enum founding_end founding_decide(struct machine *machine)
     enum founding_end end = search_store(search);
     free(search);
     return end;
+}
+
+bool founding_is_cofounder(const struct machine *machine)
+{
+    const struct roster *roster = machine->members->roster;
+    return machine->is_new && roster && roster->awaits_cluster && !roster->remembers_options &&
+           roster->count < machine->options->peers.count;
 }

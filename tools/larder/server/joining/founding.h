@@ -30,6 +30,8 @@ enum founding_end {
 
 /* Waits without a deadline, and writes nothing. The record must have the settings already. */
 enum founding_end founding_decide(struct machine *machine) MUST_CHECK;
+/* Returns whether this is a machine that joins while --machines is still creating the store. */
+bool founding_is_cofounder(const struct machine *machine) MUST_CHECK;
 /* Sets `machine->token` for the store that has this roster, which it takes over. */
 bool founding_make_token(struct machine *machine, struct roster *roster) MUST_CHECK;
 /* Asks each peer once, and sets `machine->token` for the first store that lists this machine. It

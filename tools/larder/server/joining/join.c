@@ -21,6 +21,7 @@
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/terminal/output.h"
 
+enum { PROBE_MS = 1000 };
 enum { WAIT_S = 30, LOOPBACK_WAIT_S = 2, RETRY_NS = 250 * 1000 * 1000, REJECTIONS_MAX = 4 };
 
 /* --- Loading the token --- */
@@ -228,6 +229,49 @@ bool join_load_token(struct machine *machine)
     return adopt_volumes(machine, NULL);
 }
 
+/* --- The releases of the other machines --- */
+
+static void probe_master(struct machine *machine, const char *address)
+{
+    (void)!master_client_send(machine, address, "GET", ROUTE_HEALTH, NULL, PROBE_MS);
+}
+
+/* The first machine has not loaded its secrets yet, so it trusts the CA in its stored token. */
+static bool open_for_probes(struct machine *machine)
+{
+    if (machine->token.store[0])
+        return master_client_open_without_secret(machine, &machine->token.ca);
+
+    struct token stored = {0};
+    stored_token_read(machine->members, &stored);
+    bool is_open = master_client_open_without_secret(machine, &stored.ca);
+    token_free(&stored);
+    return is_open;
+}
+
+bool join_check_releases(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+
+    /* A new machine has just asked the others for their roster. */
+    if (machine->is_new || (!members->roster && !members->joined))
+        return !machine->has_met_old_release;
+
+    bool was_open = machine->fetcher != NULL;
+    if (!was_open && !open_for_probes(machine))
+        return false;
+
+    if (!members->roster)
+        probe_master(machine, machine->token.master);
+    for (size_t i = 0; members->roster && i < members->roster->count; i++)
+        if (role_other_master(members, i))
+            probe_master(machine, role_other_master(members, i));
+
+    if (!was_open)
+        master_client_close(machine);
+    return !machine->has_met_old_release;
+}
+
 /* --- The first contact --- */
 
 /* Returns false if an empty directory would take the address of one of the store's volumes, because
@@ -309,6 +353,9 @@ static bool await_master(struct machine *machine, struct volume_list *volumes)
         unsigned port = addresses_split(machine->master, host);
         bool is_loopback = network_is_loopback(host);
         bool responded = volume_list_read(volumes, master_client_get(machine, ROUTE_VOLUMES));
+        if (machine->has_met_old_release)
+            return false;
+
         bool is_down = !responded && !network_accepts(host, port);
         rejections = responded || is_down ? 0 : rejections + 1;
 
@@ -336,6 +383,9 @@ bool join_contact_master(struct machine *machine)
     char host[NETWORK_HOST_SIZE];
     SCOPED_VOLUME_LIST volumes = {0};
     bool ok = await_master(machine, &volumes);
+    if (machine->has_met_old_release)
+        return false;
+
     unsigned port = addresses_split(machine->master, host);
     bool is_down = !ok && !network_accepts(host, port);
 

@@ -17,6 +17,7 @@
 #include "common/http/http_tls.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
+#include "tools/larder/api/old_release.h"
 #include "tools/larder/terminal/output.h"
 
 /* A POST may wait for the master to claim a volume's disks, which takes up to three seconds. */
@@ -57,19 +58,11 @@ static bool load_from_memory(const struct buf *content, bool (*load)(const char 
     return ok;
 }
 
-bool master_client_open(struct machine *machine)
+bool master_client_open_without_secret(struct machine *machine, const struct buf *ca)
 {
-    const struct token *token = &machine->token;
     if (url_scheme_is_tls() != machine->members->tls) /* The announcer may be reading it. */
         url_scheme_set(machine->members->tls);
-
-    /* Load the token's secret unless the process has one. An earlier start of this process may have
-     * loaded the secret of another store, so a new client replaces it, unless --secret is set. */
-    bool needs_secret =
-        !secret_is_set() || (!machine->fetcher && !machine->members->settings[SETTING_SECRET][0]);
-    if (token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup))
-        return false;
-    if (token->ca.len && !load_from_memory(&token->ca, load_ca))
+    if (ca->len && !load_from_memory(ca, load_ca))
         return false;
 
     if (!machine->fetcher)
@@ -77,6 +70,19 @@ bool master_client_open(struct machine *machine)
     if (!machine->fetcher)
         output_error("out of memory");
     return machine->fetcher != NULL;
+}
+
+bool master_client_open(struct machine *machine)
+{
+    const struct token *token = &machine->token;
+
+    /* Load the token's secret unless the process has one. An earlier start of this process may have
+     * loaded the secret of another store, so a new client replaces it, unless --secret is set. */
+    bool needs_secret =
+        !secret_is_set() || (!machine->fetcher && !machine->members->settings[SETTING_SECRET][0]);
+    if (token->secret.len && needs_secret && !load_from_memory(&token->secret, secret_setup))
+        return false;
+    return master_client_open_without_secret(machine, &token->ca);
 }
 
 bool master_client_load_certificate(const struct buf *pem)
@@ -101,7 +107,15 @@ static int send_once(struct machine *machine, const char *address, const char *p
 
     if (http_fetch(machine->fetcher, &spec) != ST_OK)
         return 0;
-    return http_fetch_status(machine->fetcher);
+
+    char why[OLD_RELEASE_WHY];
+    if (!old_release_responded(machine->fetcher, why))
+        return http_fetch_status(machine->fetcher);
+
+    if (!machine->has_met_old_release)
+        output_error("cannot use the master at %s: %s", address, why);
+    machine->has_met_old_release = true;
+    return 0;
 }
 
 int master_client_send(struct machine *machine, const char *address, const char *method,
@@ -168,6 +182,8 @@ const char *master_client_why(const struct machine *machine)
     size_t len;
     if (*http_fetch_why(machine->fetcher))
         return http_fetch_why(machine->fetcher);
+    if (old_release_responded(machine->fetcher, text))
+        return text;
 
     const char *body = http_fetch_body(machine->fetcher, &len);
     (void)snprintf(text, sizeof text, "it responded with %d: %.*s",

@@ -1,6 +1,10 @@
 /*
  * Sends the requests of `larder server` to the store's master. Unlike api/client.h, this client
- * prints nothing and never waits long, because the supervisor polls a master that may be down.
+ * reports no failed request and never waits long, because the supervisor polls a master that may be
+ * down.
+ *
+ * The response of a master with an old release (api/old_release.h) counts as none. The first such
+ * response prints the upgrade step, and sets `machine->has_met_old_release`.
  */
 #ifndef LARDER_TOOLS_MASTER_CLIENT_H
 #define LARDER_TOOLS_MASTER_CLIENT_H
@@ -17,6 +21,8 @@ enum { MASTER_GET_MS = 2000 }; /* The usual timeout of a GET. */
 /* Prepares the client with the cluster secret and the CA certificates in the machine's token. Call
  * it again if the certificates change. On failure, it prints an error and returns false. */
 bool master_client_open(struct machine *machine) MUST_CHECK;
+/* Prepares the client for requests that need no cluster secret. `ca` may be empty. */
+bool master_client_open_without_secret(struct machine *machine, const struct buf *ca) MUST_CHECK;
 /* Gives the process a certificate and its private key, until the next master_client_open(). */
 bool master_client_load_certificate(const struct buf *pem) MUST_CHECK;
 void master_client_close(struct machine *machine);

@@ -96,6 +96,12 @@ bool given_add(struct given **list, const struct option_spec *option, const char
     return false;
 }
 
+bool given_note(void *list, const struct option_spec *option, const char *value, const char *file,
+                unsigned line)
+{
+    return given_add((struct given **)list, option, value, file, line);
+}
+
 bool given_set(struct given **list, const char *name, const char *value)
 {
     return given_add(list, &(struct option_spec){name, .kind = OPTION_TEXT}, value, NULL, 0);

@@ -20,7 +20,10 @@ struct given {
  * error. */
 bool given_add(struct given **list, const struct option_spec *option, const char *value,
                const char *file, unsigned line) MUST_CHECK;
-/* Works like that for a value that is plain text, and comes from no file. */
+/* Works like that as the `note` of a trace, whose `arg` is the address of the list. */
+bool given_note(void *list, const struct option_spec *option, const char *value, const char *file,
+                unsigned line) MUST_CHECK;
+/* Works like given_add() for a value that is plain text, and comes from no file. */
 bool given_set(struct given **list, const char *name, const char *value) MUST_CHECK;
 /* These return the entry or its value, or NULL if the option was not given. */
 const struct given *given_find(const struct given *list, const char *name);

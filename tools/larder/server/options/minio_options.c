@@ -85,15 +85,6 @@ static const char *why_ignored(const struct machine *machine, const char *text)
     return NULL;
 }
 
-/* Returns whether the roster has a different value for the option. A variable must not replace that
- * value, because it may come from an explicit option on another machine. */
-static bool contradicts_store(const struct roster *roster, enum roster_option option,
-                              const char *value)
-{
-    const char *stored = roster && roster->remembers_options ? roster->options[option] : NULL;
-    return stored && strcmp(stored, value) != 0;
-}
-
 /*
  * Adds one variable to `machine->variables`, or warns that it is ignored. Returns false only if
  * memory runs out.
@@ -114,8 +105,6 @@ static bool apply(struct machine *machine, const struct mapping *mapping)
     const char *why = why_ignored(machine, text);
     if (!why)
         add_items(mapping, text, &value);
-    if (!why && contradicts_store(machine->members->roster, mapping->option, buf_text(&value)))
-        why = "the store's machines already share a different value";
     if (why)
         output_error("%s is ignored, because %s; use %s", setting->variable, why,
                      mapping->replacement);

@@ -1,6 +1,6 @@
 /*
  * Lets MinIO's variables for CORS, the domain and the server's URL stand in for shared options
- * (shared_options.h) that this start was not given.
+ * (settings/shared.h) that this start was not given.
  *
  * Releases before 1.2.0 ignored these variables, and an upgrade must not change what a store
  * allows. They therefore apply only if the record has had `minio_options` since the store's

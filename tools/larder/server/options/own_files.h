@@ -5,8 +5,9 @@
 
 #include "tools/larder/server/machine.h"
 
-/* Sets `master_lines`, `volume_lines` and `has_master_pipe`. It fails only for a mistake in a line
- * that `larder server` acts on itself, and leaves other mistakes to the servers. */
+/* Sets `master_lines`, `volume_lines` and `has_master_pipe`. It fails only if --master-config
+ * cannot be read, or for a mistake in a line that `larder server` acts on itself. It leaves other
+ * mistakes to the servers. */
 bool own_files_read(struct machine *machine) MUST_CHECK;
 
 #endif

@@ -43,15 +43,36 @@ static struct sso_options find_sources(const struct machine *machine)
     return sso;
 }
 
-/* Normalizes and checks the options. An error message begins with `context`. */
+/* Normalizes the options, and checks them and their files. */
+static bool check_alone(struct oidc_options *oidc, struct buf *why)
+{
+    bool ok = oidc_options_check(oidc, why) && oidc_extra_parse(oidc, why) &&
+              oidc_options_check_files(oidc, why);
+    oidc_extra_free(oidc);
+    return ok;
+}
+
+bool sso_options_check_lines(const struct buf *text, const char *path)
+{
+    struct oidc_options oidc = {0};
+    const struct option_spec specs[] = {OIDC_OPTION_SPECS(oidc)};
+    const struct option_program program = {
+        .name = "larder", .options = specs, .count = sizeof specs / sizeof *specs};
+    SCOPED_BUF why = BUF_INIT;
+
+    bool ok = options_config_subset(&program, buf_text(text), text->len, path) &&
+              check_alone(&oidc, &why);
+    if (why.len)
+        output_error("%s", buf_text(&why));
+    options_free(&program);
+    return ok;
+}
+
+/* Also checks that the store has access keys. An error message begins with `context`. */
 static bool check(const struct machine *machine, struct oidc_options *oidc, const char *context)
 {
     SCOPED_BUF why = BUF_INIT;
-    bool ok = oidc_options_check(oidc, &why) && oidc_extra_parse(oidc, &why) &&
-              oidc_options_check_files(oidc, &why);
-    oidc_extra_free(oidc);
-
-    if (ok) {
+    if (check_alone(oidc, &why)) {
         bool has_access_keys = machine->members->secured || machine->token.store[0];
         if (!oidc->issuer || has_access_keys ||
             (secrets_home(machine) && security_is_requested(machine)))
@@ -79,7 +100,7 @@ bool sso_options_choose(struct machine *machine)
         if (!in_config && !sso->oidc.issuer && sso->oidc.extra_issuers.count)
             output_error("--oidc-extra-issuer is ignored, because single sign-on is off. Give the "
                          "first issuer in --oidc-issuer");
-        /* Pass nothing without an issuer, so that a master of an earlier release still starts. */
+        /* Pass nothing without an issuer. */
         if (!in_config && !sso->oidc.issuer)
             *sso = (struct sso_options){0};
         return true;

@@ -26,6 +26,8 @@ struct sso_options {
 struct option_spec sso_options_find(struct oidc_options *oidc, const char *name);
 /* Chooses and checks the options, and sets `machine->sso`. Call it after security_decide(). */
 bool sso_options_choose(struct machine *machine) MUST_CHECK;
+/* Only checks the options in the text of a configuration file, and prints any error. */
+bool sso_options_check_lines(const struct buf *text, const char *path) MUST_CHECK;
 /* Writes or deletes DIR/minio-client-secret. */
 bool sso_options_prepare(const struct machine *machine) MUST_CHECK;
 /* Appends the value that `machine->sso` has for an option, if that is neither empty nor off. */

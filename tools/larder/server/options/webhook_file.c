@@ -149,18 +149,22 @@ static bool has_own_file(const struct server_options *options)
     return options->webhooks && *options->webhooks;
 }
 
-/* Checks the operator's file. A pipe is refused, because it would be empty by the time that the
- * master reads it. */
-static bool check_own_file(struct webhook_targets *targets, const char *path)
+/* A pipe is refused, because it would be empty by the time that the master reads it. */
+bool webhook_file_check(const char *path)
 {
-    SCOPED_BUF why = BUF_INIT;
     struct stat info;
-    bool is_pipe = !stat(path, &info) && S_ISFIFO(info.st_mode);
-    if (!is_pipe && webhook_targets_read(targets, path, &why))
-        return true;
-    output_error("--webhooks: %s",
-                 is_pipe ? "a pipe can be read only once; give a file" : buf_text(&why));
-    return false;
+    if (!stat(path, &info) && S_ISFIFO(info.st_mode)) {
+        output_error("--webhooks: a pipe can be read only once; give a file");
+        return false;
+    }
+
+    SCOPED_BUF why = BUF_INIT;
+    struct webhook_targets *targets = calloc(1, sizeof *targets);
+    bool ok = targets && webhook_targets_read(targets, path, &why);
+    if (!ok)
+        output_error("--webhooks: %s", targets ? buf_text(&why) : "out of memory");
+    free(targets);
+    return ok;
 }
 
 bool webhook_file_choose(struct server_options *options)
@@ -181,10 +185,8 @@ bool webhook_file_choose(struct server_options *options)
         buf_addf(&options->minio_webhooks, "%s %s \"%s\"\n", targets->list[i].name,
                  targets->list[i].url, targets->list[i].token);
 
-    if (ok && has_own_file(options))
-        ok = check_own_file(targets, options->webhooks);
     free(targets);
-    return ok;
+    return ok && (!has_own_file(options) || webhook_file_check(options->webhooks));
 }
 
 bool webhook_file_prepare(struct machine *machine)

@@ -46,7 +46,7 @@ void child_set_program(struct child *child, const char *label, const char *progr
 
 void child_add(struct child *child, const char *format, ...)
 {
-    static char argument[ARGUMENT_MAX];
+    char argument[ARGUMENT_MAX];
     va_list args;
     va_start(args, format);
     int len = vsnprintf(argument, sizeof argument, format, args);
@@ -73,6 +73,34 @@ static bool split_arguments(const struct child *child, char *argv[ARGUMENTS_MAX 
 
 /* --- Starting --- */
 
+/* Forks with all signals blocked in the child, until accept_signals(). */
+static pid_t fork_without_signals(void)
+{
+    sigset_t all, before;
+    (void)sigfillset(&all);
+    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+
+    pid_t pid = fork();
+    if (pid != 0)
+        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return pid;
+}
+
+/* Drops the parent's handlers, and unblocks all signals. A handler would otherwise swallow a signal
+ * that was sent to the child before its program has started. */
+static bool accept_signals(void)
+{
+    for (int number = 1; number < NSIG; number++) {
+        struct sigaction action;
+        if (!sigaction(number, NULL, &action) && action.sa_handler != SIG_IGN)
+            (void)signal(number, SIG_DFL);
+    }
+
+    sigset_t none;
+    (void)sigemptyset(&none);
+    return !sigprocmask(SIG_SETMASK, &none, NULL);
+}
+
 /*
  * Runs in the new process. The child gets a session of its own, so that Ctrl-C reaches only the
  * parent, which then stops its children in the right order.
@@ -83,12 +111,11 @@ static bool split_arguments(const struct child *child, char *argv[ARGUMENTS_MAX 
 static void execute(char **argv, const struct child *child, int output, pid_t parent)
 {
     static const char failure[] = "the program could not be executed\n";
-    sigset_t none;
-    (void)sigemptyset(&none);
     (void)unsetenv("NOTIFY_SOCKET"); /* Only the parent reports to the service manager. */
     (void)umask(umask(0) | S_IRWXO); /* Other users must not read the index. */
 
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    int input = child->input ? child->input : null;
     int results = child->hides_output ? null : output;
     if (child->results)
         results = child->results;
@@ -96,10 +123,10 @@ static void execute(char **argv, const struct child *child, int output, pid_t pa
     /* The parent may have died before prctl() took effect, which getppid() shows. */
     bool ok = setsid() >= 0 && !prctl(PR_SET_PDEATHSIG, SIGKILL) && getppid() == parent;
     if (ok)
-        ok = null >= 0 && dup2(null, STDIN_FILENO) >= 0 && dup2(results, STDOUT_FILENO) >= 0 &&
+        ok = null >= 0 && dup2(input, STDIN_FILENO) >= 0 && dup2(results, STDOUT_FILENO) >= 0 &&
              dup2(output, STDERR_FILENO) >= 0;
     if (ok)
-        ok = !sigprocmask(SIG_SETMASK, &none, NULL);
+        ok = accept_signals();
     if (ok)
         (void)execvp(argv[0], argv);
 
@@ -132,7 +159,7 @@ bool child_start(struct child *child)
     pid_t parent = getpid();
     pid_t pid = -1;
     if (fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0)
-        pid = fork();
+        pid = fork_without_signals();
     if (pid == 0)
         execute(argv, child, ends[1], parent);
 

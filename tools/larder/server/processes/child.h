@@ -21,6 +21,7 @@ struct child {
     struct buf arguments; /* The program and its arguments, each followed by a NUL. */
     bool hides_output;    /* Standard output is discarded, and only standard error is copied. */
     int results;          /* Unless it is 0, this descriptor receives standard output instead. */
+    int input;            /* Unless it is 0, this descriptor is standard input. */
     const char *noise;    /* Lines that contain this text are not copied. It may be NULL. */
     pid_t pid;            /* 0 unless the child is running. */
     int output;           /* The pipe, which is valid only while the child is running. */

@@ -132,8 +132,8 @@ static void restart_if_due(struct process *process)
 
     bool lacks_file = process->needs[0] && access(process->needs, F_OK);
     if (lacks_file && !process->lacks_file)
-        output_error("[%s] is not restarted until %s is back (%s). Mount the disk again, or stop "
-                     "the store and start it with --replace",
+        output_error("[%s] is not restarted until %s is back (%s). Mount the disk again, or mount "
+                     "a new disk and run 'larder disk replace DIR'",
                      process->child.label, process->needs, strerror(errno));
     process->lacks_file = lacks_file;
 

@@ -1,7 +1,7 @@
 /*
  * Runs the processes of `larder server`, and handles the signals. These are the master, the volume
- * servers, the console, etcd and a job. A process that exits is started again, after a delay that
- * grows if it keeps failing. child.h handles a single run.
+ * servers, the console, etcd, the backup and a job. A process that exits is started again, after a
+ * delay that grows if it keeps failing. child.h handles a single run.
  */
 #ifndef LARDER_TOOLS_PROCESSES_H
 #define LARDER_TOOLS_PROCESSES_H
@@ -18,6 +18,7 @@
  * volume server of disk N is at PROCESS_VOLUMES + N. */
 enum {
     PROCESS_JOB,
+    PROCESS_BACKUP,
     PROCESS_CONSOLE,
     PROCESS_MASTER,
     PROCESS_VOLUMES,

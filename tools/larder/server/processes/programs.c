@@ -31,14 +31,11 @@ static void add_settings(const struct machine *machine, enum recipient to, unsig
 
         SCOPED_BUF scratch = BUF_INIT;
         struct setting_value value = setting_resolve(machine, setting, to, &scratch);
-        if (value.text && !value.is_omitted)
-            child_add(child, "--%s=%s", setting_own_name(setting), value.text);
+        if (value.argument)
+            child_add(child, "--%s=%s", setting_own_name(setting), value.argument);
         child->arguments.failed |= !buf_ok(&scratch);
-
-        /* The mc of release 1.4.0 finds the master by these two arguments, in this order. */
-        if (!strcmp(setting->name, "listen"))
-            child_add(child, "--port=%u", port);
     }
+    child_add(child, "--port=%u", port);
 }
 
 /* New disks would also register themselves, but the store is ready sooner if the master knows them

@@ -11,32 +11,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tools/larder/server/processes/child.h"
 #include "tools/larder/terminal/output.h"
 
 #define PREFIX "/dev/shm/larder-sockets."
 
-enum { PROBE_TIMEOUT_MS = 10000, ATTEMPTS = 3 };
-
-/* Returns whether the program accepts --socket-dir. Releases up to 1.3.0 refuse the option, and
- * quote it, before they come to --version. */
-static bool knows_option(const char *program)
-{
-    struct child child = {0};
-    child_set_program(&child, program, program);
-    if (!buf_ok(&child.arguments) || access(child.arguments.data, X_OK)) {
-        child_free(&child);
-        return false; /* This is reported when the program is needed. */
-    }
-
-    child_add(&child, "--socket-dir=/");
-    child_add(&child, "--version");
-    const char *output = child_read_output(&child, PROBE_TIMEOUT_MS);
-    bool knows = *output && !strstr(output, "socket-dir");
-
-    child_free(&child);
-    return knows;
-}
+enum { ATTEMPTS = 3 };
 
 /* Returns a locked descriptor, or -1 if the directory is in use, is gone, or is another user's. */
 static int lock_directory(const char *path)
@@ -84,10 +63,9 @@ static void remove_abandoned(void)
 void socket_dir_create(struct socket_dir *dir)
 {
     remove_abandoned();
-    bool is_usable = knows_option("larder-volume") && knows_option("larder-master");
 
     /* Another supervisor may take the new directory for an abandoned one before it is locked. */
-    for (int i = 0; is_usable && i < ATTEMPTS; i++) {
+    for (int i = 0; i < ATTEMPTS; i++) {
         (void)stpcpy(dir->path, PREFIX "XXXXXX");
         if (!mkdtemp(dir->path))
             continue;
@@ -96,10 +74,9 @@ void socket_dir_create(struct socket_dir *dir)
             return;
     }
 
-    if (is_usable)
-        output_error("cannot create a directory in /dev/shm: %s. The servers of this machine use "
-                     "TCP instead of Unix sockets, which takes more CPU time",
-                     strerror(errno));
+    output_error("cannot create a directory in /dev/shm: %s. The servers of this machine use "
+                 "TCP instead of Unix sockets, which takes more CPU time",
+                 strerror(errno));
     dir->path[0] = '\0';
 }
 

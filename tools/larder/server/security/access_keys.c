@@ -64,17 +64,25 @@ static void forget_secret(const struct machine *machine)
         (void)!files_write(home, PREVIOUS_SECRET, &machine->token.secret, FILE_PRIVATE);
 }
 
-void access_keys_add_options(const struct machine *machine, struct child *child)
+void access_keys_find_previous_secret(const struct machine *machine, struct buf *path)
 {
     const struct disk *home = secrets_home(machine);
+    if (machine->options->previous_secret)
+        buf_adds(path, machine->options->previous_secret);
+    else if (files_exist(home, PREVIOUS_SECRET))
+        buf_addf(path, "%s/" PREVIOUS_SECRET, home->path);
+}
+
+void access_keys_add_options(const struct machine *machine, struct child *child)
+{
+    SCOPED_BUF previous = BUF_INIT;
     if (!machine->members->secured)
         return;
 
     child_add(child, "--credentials-role=%s", is_imported(machine) ? "import" : "mirror");
-    if (machine->options->previous_secret)
-        child_add(child, "--previous-secret=%s", machine->options->previous_secret);
-    else if (files_exist(home, PREVIOUS_SECRET))
-        child_add(child, "--previous-secret=%s/" PREVIOUS_SECRET, home->path);
+    access_keys_find_previous_secret(machine, &previous);
+    if (previous.len)
+        child_add(child, "--previous-secret=%s", buf_text(&previous));
 }
 
 /* --- The file --- */

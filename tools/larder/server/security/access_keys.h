@@ -34,6 +34,8 @@ struct access_keys {
 bool access_keys_keep_secret(const struct machine *machine, const struct buf *last) MUST_CHECK;
 /* Reads that old secret into an empty buffer, which stays empty if there is none. */
 void access_keys_read_previous_secret(const struct machine *machine, struct buf *secret);
+/* Appends the path of that secret's file, if there is one. */
+void access_keys_find_previous_secret(const struct machine *machine, struct buf *path);
 /* Adds the master's options for access keys. */
 void access_keys_add_options(const struct machine *machine, struct child *child);
 /* Sends the file's changes to the store, and the store's to the mirror. Call it every second or so.

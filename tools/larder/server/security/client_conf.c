@@ -11,6 +11,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/processes/backup_job.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/server/settings/value.h"
 
@@ -83,6 +84,7 @@ void client_conf_write(const struct machine *machine)
         add_file(machine, disk, "tls-ca", machine->paths.ca, &text);
         add_file(machine, disk, "secret", machine->paths.secret, &text);
         add_accounts(machine, &text);
+        buf_addf(&text, "offsite = \"%s/" BACKUP_JOB_FOLDER "\"\n", secrets_home(machine)->path);
 
         (void)!files_write(disk, "client.conf", &text, FILE_PUBLIC);
     }

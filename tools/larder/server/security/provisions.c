@@ -89,8 +89,7 @@ static void add_statement(struct buf *out, const char *actions, const char *buck
              objects);
 }
 
-/* Appends the bucket policy for a permission. It has a fixed first line and all statements on one
- * line, because the mc in the images of release 1.4.0 can change only this layout. */
+/* Appends the bucket policy for a permission. */
 static void add_policy(struct buf *out, const char *bucket, const struct permission *permission)
 {
     buf_adds(out, "{\"Version\":\"2012-10-17\", \"Statement\":[\n");
@@ -109,8 +108,8 @@ static void add_policy(struct buf *out, const char *bucket, const struct permiss
     buf_adds(out, "\n]}");
 }
 
-/* Creates a bucket together with its policy. The master changes nothing if the bucket exists (409),
- * or if it is too old for this request (501). An ordinary CreateBucket then makes sure that the
+/* Creates a bucket together with its policy. The master changes nothing if the bucket exists (409).
+ * An ordinary CreateBucket then makes sure that the
  * bucket exists and stays. */
 static bool create_open(struct client *client, const char *name,
                         const struct permission *permission, bool is_retry, struct buf *why)
@@ -121,16 +120,16 @@ static bool create_open(struct client *client, const char *name,
     int http = client_status(client);
     if (ok)
         return true;
-    if (http != 409 && http != 501)
+    if (http != 409)
         return false;
 
     if (!buckets_make(client, name, why))
         return false;
 
-    if (http == 501 || is_retry)
+    if (is_retry)
         output_error("warning: the bucket %s exists, but its permission is not applied, because "
-                     "%s. To open the bucket, set its policy yourself",
-                     name, http == 501 ? "a master is too old" : "an earlier attempt has failed");
+                     "an earlier attempt has failed. To open the bucket, set its policy yourself",
+                     name);
     return true;
 }
 
@@ -170,6 +169,12 @@ static bool parse_buckets(const char *origin, const char *list, struct buf *buck
     if (!buf_ok(buckets))
         output_error("out of memory");
     return buf_ok(buckets);
+}
+
+bool provisions_check_buckets(const char *list)
+{
+    SCOPED_BUF buckets = BUF_INIT;
+    return !list || parse_buckets("--buckets", list, &buckets);
 }
 
 bool provisions_choose(struct machine *machine)

@@ -30,6 +30,8 @@ struct provisions {
 /* Checks the options, the variables and the bucket folders (bucket_folders.h). It writes
  * nothing. */
 bool provisions_choose(struct machine *machine) MUST_CHECK;
+/* Only checks a value of --buckets, which may be NULL. */
+bool provisions_check_buckets(const char *list) MUST_CHECK;
 /* Writes DIR/pending, or takes the buckets from it if this start was given none. It then
  * removes the bucket folders, so call it before anything else creates a folder. */
 bool provisions_prepare(struct machine *machine) MUST_CHECK;

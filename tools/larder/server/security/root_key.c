@@ -26,6 +26,7 @@
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/joining/founding.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/server/security/secrets_dir.h"
@@ -92,6 +93,11 @@ static bool read_file(const char *path, const char *origin, const char *what, st
         output_error("%s must name a file that contains the %s, but that file cannot be used: %s",
                      origin, what, why);
     return !why;
+}
+
+bool root_key_read_password(const char *path, struct buf *password)
+{
+    return read_file(path, PASSWORD_FILE, "secret key", password);
 }
 
 /* `secret_origin` names the source of the secret key, and `has_secret` says whether it is set. */
@@ -223,9 +229,13 @@ bool root_key_choose(struct machine *machine)
                      has_own ? "larder's own variables or options set the root access key"
                              : "the store was not created with them. Use LARDER_ROOT_USER and "
                                "LARDER_ROOT_PASSWORD, or their _FILE variants");
-    if (!has_own && !(has_minio && members->minio_root))
+    if (!has_own && !(has_minio && members->minio_root)) {
+        members->ignores_root_key &= options->setup_only;
         return true;
+    }
 
+    members->ignores_root_key |= machine->is_new && members->joined && !members->takes_over &&
+                                 !founding_is_cofounder(machine);
     members->secured = true;
     if (!read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key))
         return false;
@@ -418,6 +428,17 @@ static bool has_operator_changed_key(const struct machine *machine)
            !buf_equal(&last, &now);
 }
 
+/* Records a digest of the key for the next start. If that fails, the old file is deleted, because
+ * an outdated digest could make a revoked key valid again, and a missing one cannot. */
+static void remember_key(const struct machine *machine)
+{
+    const struct disk *home = secrets_home(machine);
+    SCOPED_BUF digest = BUF_INIT;
+    add_digest(&digest, &machine->root_key);
+    if (!buf_ok(&digest) || !files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))
+        (void)unlinkat(home->fd, LAST_KEY_FILE, 0);
+}
+
 bool root_key_is_new(const struct machine *machine)
 {
     return machine->root_key.name && (!files_exist(secrets_home(machine), LAST_KEY_FILE) ||
@@ -442,7 +463,16 @@ static bool is_superseded(const struct machine *machine, const struct buf *conte
 bool root_key_write(struct machine *machine)
 {
     struct root_key *key = &machine->root_key;
-    if (!key->name || machine->members->settings[SETTING_CREDENTIALS][0])
+    struct membership *members = machine->members;
+    if (!key->name)
+        return true;
+
+    /* A new machine's digest may be left over from another store. */
+    if (members->ignores_root_key && !machine->is_new && has_operator_changed_key(machine))
+        members->ignores_root_key = false;
+    if (members->ignores_root_key)
+        remember_key(machine);
+    if (members->ignores_root_key || members->settings[SETTING_CREDENTIALS][0])
         return true;
 
     struct edited_file file;
@@ -499,17 +529,6 @@ bool root_key_find(const struct buf *accounts, const char *name, struct buf *use
 
 /* --- The store --- */
 
-/* Records a digest of the key for the next start. If that fails, the old file is deleted, because
- * an outdated digest could make a revoked key valid again, and a missing one cannot. */
-static void remember_key(const struct machine *machine)
-{
-    const struct disk *home = secrets_home(machine);
-    SCOPED_BUF digest = BUF_INIT;
-    add_digest(&digest, &machine->root_key);
-    if (!buf_ok(&digest) || !files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))
-        (void)unlinkat(home->fd, LAST_KEY_FILE, 0);
-}
-
 /* Edits the store's `accounts`, and replaces them with what the store has afterwards. */
 static bool send_edit(struct machine *machine, const char *mark, struct buf *accounts,
                       struct root_key_outcome *outcome, struct buf *why)
@@ -519,6 +538,28 @@ static bool send_edit(struct machine *machine, const char *mark, struct buf *acc
     if (!outcome->has_changed)
         return true;
     return access_keys_merge(machine, accounts, why);
+}
+
+/* Compares the key with which the machine has joined to the store's `accounts`. If they differ, the
+ * machine continues as if it had been given none. */
+static bool compare_with_store(struct machine *machine, struct buf *accounts, struct buf *why)
+{
+    struct root_key *key = &machine->root_key;
+    struct root_key_outcome outcome = {0};
+    if (!edit_accounts(key, ACCOUNT_ROOT_MARK, accounts, &outcome, why))
+        return false;
+
+    key->is_settled = true;
+    machine->members->ignores_root_key = outcome.has_changed;
+    if (!outcome.has_changed)
+        return true;
+
+    output_error("warning: %s and %s are ignored, because this machine has joined a store that "
+                 "does not have that root access key. Remove them, or change them to give the "
+                 "store a new one",
+                 key->origin, key->secret_origin);
+    key->name = NULL;
+    return true;
 }
 
 /* The store applies an edit only to the accounts that nobody has changed since they were fetched,
@@ -534,6 +575,9 @@ bool root_key_store(struct machine *machine, struct buf *why)
     SCOPED_BUF accounts = BUF_INIT;
     struct root_key_outcome again = {0};
     bool ok = access_keys_merge(machine, &accounts, why);
+    if (ok && machine->members->ignores_root_key)
+        return compare_with_store(machine, &accounts, why);
+
     uint64_t revision = revision_line_number(buf_text(&accounts));
     if (ok)
         ok = send_edit(machine, ACCOUNT_ROOT_MARK, &accounts, &key->outcome, why);

@@ -8,6 +8,9 @@
  * it. It applies again only if the operator changes the machine's root key back to it, and never
  * in this way if the store's secrets were replaced after a leak.
  *
+ * A machine that joins with a token does not change the store's root key. Its own key applies only
+ * once the operator has changed that.
+ *
  * No message contains the name, because it often equals the secret key.
  */
 #ifndef LARDER_TOOLS_ROOT_KEY_H
@@ -55,5 +58,7 @@ bool root_key_is_new(const struct machine *machine) MUST_CHECK;
  * replaces the content of `user` and `secret`. If there is none, it only returns false. */
 bool root_key_find(const struct buf *accounts, const char *name, struct buf *user,
                    struct buf *secret) MUST_CHECK;
+/* Appends the password in a file, as --root-password-file reads it, or prints why it cannot. */
+bool root_key_read_password(const char *path, struct buf *password) MUST_CHECK;
 
 #endif

@@ -20,6 +20,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/master_client.h"
+#include "tools/larder/server/processes/backup_job.h"
 #include "tools/larder/server/security/certificates.h"
 #include "tools/larder/server/security/client_conf.h"
 #include "tools/larder/server/security/replacement.h"
@@ -658,6 +659,7 @@ bool security_prepare(struct machine *machine)
         directories_save(machine);
         security_refresh(machine);
         client_conf_write(machine);
+        backup_job_follow_secrets(machine);
         secrets_dir_finish(machine);
     }
     return ok;

@@ -3,6 +3,7 @@
 #include "tools/larder/server/settings/in_force.h"
 
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/base/json_writer.h"
@@ -11,6 +12,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/report.h"
+#include "tools/larder/server/settings/shared.h"
 #include "tools/larder/server/settings/unset.h"
 #include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
@@ -20,6 +22,9 @@
 static const char *describe_value(const struct machine *machine, const struct setting_spec *setting,
                                   const char *value, struct buf *text)
 {
+    if (setting->is_secret)
+        return SETTING_HIDDEN;
+
     if (text_is_one_of("fallback|s3-url|oidc-issuer", setting->name)) {
         value = options_redact(value);
         buf_addf(text, "%.*s%s", (int)strcspn(value, "?"), value, strchr(value, '?') ? "?***" : "");
@@ -48,6 +53,27 @@ static void describe_place(const struct setting_value *value, struct setting_row
     }
 }
 
+/* Describes the latest edit of a setting of the store, if that is known, and returns its kind. */
+static enum edit_kind describe_edit(const struct membership *members, const char *name,
+                                    struct buf *text)
+{
+    static const char *const words[] = {[EDIT_LINE] = "the configuration",
+                                        [EDIT_DELETION] = "a deleted line",
+                                        [EDIT_COMMAND] = "'larder config'"};
+    enum roster_option option = shared_find(name);
+    if (option == SHARED_SETTINGS)
+        return EDIT_NONE;
+
+    struct edit_verdict verdict = shared_decide(members, option);
+    time_t seconds = (time_t)(verdict.latest.time_ms / 1000);
+    char date[32];
+    struct tm parts;
+    if (seconds && gmtime_r(&seconds, &parts) && strftime(date, sizeof date, "%F %T", &parts))
+        buf_addf(text, "%s on %s at %s UTC", words[verdict.latest.kind],
+                 verdict.is_own ? members->host : members->roster->edits[option].host, date);
+    return verdict.latest.kind;
+}
+
 static void warn_at_start(const struct setting_row *row, const struct setting_row *before)
 {
     setting_warn(row);
@@ -62,23 +88,27 @@ static void add_row(const struct machine *machine, const struct setting_spec *se
                     const char *name, const struct setting_value *value, const struct json *earlier,
                     struct buf *out)
 {
-    SCOPED_BUF shown = BUF_INIT, place = BUF_INIT;
+    SCOPED_BUF shown = BUF_INIT, place = BUF_INIT, edit = BUF_INIT;
     struct setting_row row = {
         .name = name, .origin = value->origin, .place = "", .file = "", .obstacle = ""};
     row.value = row.standard = setting_default(setting);
     if (value->text && *value->text)
         row.value = describe_value(machine, setting, value->text, &shown);
-    describe_place(value, &row, &place);
-    if (!*row.place && row.origin != FROM_DEFAULT)
+    if (value->origin != FROM_STORE || value->is_overridden)
+        describe_place(value, &row, &place);
+    enum edit_kind kind = describe_edit(machine->members, name, &edit);
+    row.edit = buf_text(&edit);
+    if (setting_belongs_to_store(setting) || (setting->memory && row.origin != FROM_DEFAULT))
         row.obstacle = unset_find_obstacle(machine, setting);
 
     struct setting_row before = setting_row_read(json_find(earlier, "name", name));
-    setting_follow(&row, &before);
+    if (kind != EDIT_COMMAND)
+        setting_follow(&row, &before);
     if (!machine->report.len)
         warn_at_start(&row, &before);
 
     setting_row_write(&row, out);
-    out->failed |= !buf_ok(&shown) || !buf_ok(&place);
+    out->failed |= !buf_ok(&shown) || !buf_ok(&place) || !buf_ok(&edit);
 }
 
 /* Adds the row for the recipient `to`. If a setting has both recipients, one of them gets a row,
@@ -107,8 +137,20 @@ static void format(const struct machine *machine, const struct buf *previous, st
 {
     SCOPED_JSON *parsed = json_parse_names(buf_text(previous), previous->len, NULL);
     const struct json *earlier = json_member(parsed, "settings");
+    const struct member_volumes *volumes = &machine->members->volumes;
     json_begin(out);
     json_put_text(out, "home", directories_home(machine)->path);
+
+    size_t disks = 0;
+    for (size_t i = 0; i < volumes->count; i++)
+        disks += !volumes->items[i].lost && !volumes->items[i].removed;
+    json_put_uint(out, "disks", disks);
+
+    json_open_object(out, "edited_ms");
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        json_put_uint(out, roster_option_names[i],
+                      shared_decide(machine->members, i).latest.time_ms);
+    json_close_object(out);
 
     json_open_array(out, "settings");
     for (const struct setting_spec *setting = settings_table(); setting->name; setting++) {
@@ -120,6 +162,16 @@ static void format(const struct machine *machine, const struct buf *previous, st
     }
     json_close_array(out);
     json_close_object(out);
+}
+
+void in_force_read_last(const struct machine *machine, struct buf *text)
+{
+    const struct membership *members = machine->members;
+    const struct disk *home = directories_home(machine);
+    bool is_found = home && files_read(home, REPORT_FILE, text);
+    for (size_t i = 0; i < members->disk_count && !is_found; i++)
+        is_found = directories_uses(&members->disks[i]) &&
+                   files_read(&members->disks[i], REPORT_FILE, text);
 }
 
 /* The report is built again only if the record's revision has changed, because a setting can change
@@ -137,9 +189,8 @@ void in_force_report(struct machine *machine)
     machine->reported_revision = members->revision;
 
     /* The previous report is in memory or, after a start, on one of the disks. */
-    bool has_previous = machine->report.len || files_read(home, REPORT_FILE, &stored);
-    for (const struct disk *disk = members->disks; disk < end && !has_previous; disk++)
-        has_previous = directories_uses(disk) && files_read(disk, REPORT_FILE, &stored);
+    if (!machine->report.len)
+        in_force_read_last(machine, &stored);
 
     format(machine, machine->report.len ? &machine->report : &stored, &text);
     bool has_changed = !buf_equal(&text, &machine->report);

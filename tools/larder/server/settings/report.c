@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -37,6 +38,7 @@ void setting_row_write(const struct setting_row *row, struct buf *out)
     put_optional(out, "default", row->standard);
     put_optional(out, "place", row->place);
     put_optional(out, "file", row->file);
+    put_optional(out, "edit", row->edit);
     put_optional(out, "obstacle", row->obstacle);
     if (row->file_version)
         json_put_uint(out, "stamp", row->file_version);
@@ -52,6 +54,7 @@ struct setting_row setting_row_read(const struct json *json)
                               .place = string_member(json, "place"),
                               .file = string_member(json, "file"),
                               .file_version = json_unsigned(json, "stamp"),
+                              .edit = string_member(json, "edit"),
                               .obstacle = string_member(json, "obstacle")};
 
     for (enum setting_origin origin = FROM_FILE; origin <= FROM_STORE; origin++)
@@ -81,6 +84,10 @@ void setting_follow(struct setting_row *row, const struct setting_row *before)
 void setting_warn(const struct setting_row *row)
 {
     SCOPED_BUF advice = BUF_INIT;
+    if (row->origin == FROM_STORE && *row->place)
+        output_error("warning: this machine's value for '%s' (%s) is ignored, because the store "
+                     "has '%s'%s%s. Remove it there, or apply it with 'larder config set'",
+                     row->name, row->place, row->value, *row->edit ? " from " : "", row->edit);
     if (!setting_is_left_over(row))
         return;
 
@@ -143,27 +150,22 @@ int settings_report_open(struct settings_report *report, const char *dir)
     return settings_report_reload(report);
 }
 
+struct setting_row settings_report_row(const struct settings_report *report, const char *name)
+{
+    return setting_row_read(json_find(report->rows, "name", name));
+}
+
+unsigned settings_report_replicas(const struct settings_report *report)
+{
+    return (unsigned)strtoul(settings_report_row(report, "replicas").value, NULL, 10);
+}
+
 void settings_report_warn(const struct settings_report *report)
 {
     for (size_t i = 0; i < json_count(report->rows); i++) {
         struct setting_row row = setting_row_read(json_item(report->rows, i));
         setting_warn(&row);
     }
-}
-
-size_t settings_report_say_overridden(const struct settings_report *report)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < json_count(report->rows); i++) {
-        struct setting_row row = setting_row_read(json_item(report->rows, i));
-        if (row.origin != FROM_STORE || !*row.place)
-            continue;
-
-        say("The restart may also replace the store's '%s = %s' with this machine's value (%s).\n",
-            row.name, row.value, row.place);
-        count++;
-    }
-    return count;
 }
 
 void settings_report_close(struct settings_report *report)

@@ -1,6 +1,6 @@
 /*
  * The *report* lists the settings in force. The supervisor keeps it in each directory, and
- * `larder config` and `larder status` read it. No setting depends on it. The format is described in
+ * `larder config` and `larder status` read it. The format is described in
  * larder-files(5), 'Report of the settings'.
  */
 #ifndef LARDER_TOOLS_SETTINGS_REPORT_H
@@ -27,10 +27,11 @@ struct setting_row {
     const char *name, *value, *standard; /* `standard` describes the default. */
     enum setting_origin origin;
     /* The FILE:LINE, the variable or "command line" that gives the setting. If the origin is the
-     * store, the store's value overrides that. */
+     * store, a later edit has overridden that. */
     const char *place;
     const char *file;      /* The file that has the line, or that had it before it was deleted. */
     uint64_t file_version; /* given_file_version() of a file that has the line. */
+    const char *edit;      /* How, where and when the store's value was last edited. */
     const char *obstacle;  /* Why `larder config unset` cannot drop the value, and what to do. */
 };
 
@@ -43,7 +44,7 @@ const char *setting_origin_name(enum setting_origin origin);
 bool setting_is_left_over(const struct setting_row *row) MUST_CHECK;
 /* Marks the setting as left over if `before`, its row in the previous report, shows that. */
 void setting_follow(struct setting_row *row, const struct setting_row *before);
-/* Prints a warning if the setting is left over. */
+/* Prints a warning if the setting is left over, or if its line is overridden. */
 void setting_warn(const struct setting_row *row);
 
 /* A report as a command sees it. */
@@ -60,11 +61,12 @@ int settings_report_open(struct settings_report *report, const char *dir) MUST_C
 int settings_report_reload(struct settings_report *report) MUST_CHECK;
 /* Changes to the report in the machine's home directory (directories_home()), if that works. */
 void settings_report_find_home(struct settings_report *report);
-/* Prints a warning for each setting that is left over. */
+/* Returns a setting's row. Its strings are empty if the report lacks it. */
+struct setting_row settings_report_row(const struct settings_report *report, const char *name);
+/* Returns the number of replicas, or 0. */
+unsigned settings_report_replicas(const struct settings_report *report);
+/* Calls setting_warn() for each setting. */
 void settings_report_warn(const struct settings_report *report);
-/* Names each setting for which a restart may replace the store's value with this machine's own.
- * Returns their number. */
-size_t settings_report_say_overridden(const struct settings_report *report);
 void settings_report_close(struct settings_report *report);
 
 /* The supervisor marks its home directory until it closes it, to show that it is running. */

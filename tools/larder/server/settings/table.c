@@ -76,8 +76,7 @@ static const struct setting_spec rows[] = {
      HELP("run a master on every machine once there are three; --no-failover turns that off",
           "on for a new store"),
      MEMBER(failover), .memory = BY_STORE, .reset = "true",
-     .effect = "With three or more machines, each will run a master and serve clients.",
-     .rule = RULE_FAILOVER},
+     .effect = "With three or more machines, each will run a master and serve clients."},
     {"sole-master", OPTION_FLAG, NULL,
      "continue from this machine's index after the other machines are lost", MEMBER(sole_master),
      .scope = SCOPE_ACTION},
@@ -188,9 +187,7 @@ static const struct setting_spec rows[] = {
           "--no-client-keys",
           "on"),
      .variable = "LARDER_CLIENT_KEYS", .to = TO_MASTER, .memory = BY_STORE, .reset = "true",
-     .effect = "S3 clients can then store encrypted objects, after which release 1.4.0 refuses the "
-               "store.",
-     .rule = RULE_CLIENT_KEYS},
+     .effect = "S3 clients can then store encrypted objects.", .rule = RULE_CLIENT_KEYS},
     {"wake-hours", OPTION_TEXT, "FROM-TO",
      HELP("let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
           "these hours of local time, such as 2-6",
@@ -228,6 +225,8 @@ static const struct setting_spec rows[] = {
      .memory = BY_CLUSTER,
      .effect = "Multipart uploads that have been open for longer will be deleted."},
     {"access-log-size", OPTION_SIZE, IN_FILES("512MiB"), .to = TO_MASTER},
+    {"alert", OPTION_TEXT, "URL", IN_FILES("none"), .memory = BY_STORE, .is_secret = true,
+     .effect = "The store will no longer send a message when it has a problem."},
     {"audit-days", OPTION_UNSIGNED, "DAYS", IN_FILES("30"), RANGE(0, 3650), .to = TO_MASTER},
     {"cache", OPTION_SIZE, IN_FILES("128MiB"), .to = TO_MASTER},
     {"cors", OPTION_LIST, IN_FILES("none"), .variable = "MINIO_API_CORS_ALLOW_ORIGIN",
@@ -242,6 +241,8 @@ static const struct setting_spec rows[] = {
     {"erasure-pause", OPTION_DURATION, IN_FILES("10s"), RANGE(0, DAY_MS), .to = TO_MASTER},
     {"fallback", OPTION_TEXT, IN_FILES("none"), .to = TO_MASTER},
     {"grace", OPTION_DURATION, IN_FILES("3s"), RANGE(0, DAY_MS), .to = TO_MASTER},
+    {"heartbeat", OPTION_TEXT, "URL", IN_FILES("none"), .memory = BY_STORE, .is_secret = true,
+     .effect = "The service that expects the heartbeat will report that the store is down."},
     {"lifecycle-day", OPTION_DURATION, IN_FILES("1d"), RANGE(1, DAY_MS), .to = TO_MASTER,
      .memory = BY_CLUSTER, .is_harmless = true, .effect = "Lifecycle rules will count real days."},
     {"log-retain", OPTION_SIZE, IN_FILES("256MiB"), .to = TO_MASTER},
@@ -249,12 +250,12 @@ static const struct setting_spec rows[] = {
     {"master-reserve", OPTION_SIZE, IN_FILES("16MiB"), .to = TO_MASTER},
     {"max-connections", OPTION_UNSIGNED, IN_FILES("4096"), RANGE(1, 1000000), .to = TO_BOTH},
     {"max-value", OPTION_SIZE, IN_FILES("no limit"), .to = TO_MASTER, .memory = BY_CLUSTER,
-     .effect = "Clients can then store objects of any size."},
+     .neutral = "0", .effect = "Clients can then store objects of any size."},
     {"max-watchers", OPTION_UNSIGNED, IN_FILES("256"), RANGE(0, 100000), .to = TO_MASTER},
     {"md5sum", OPTION_FLAG, IN_FILES("on"), .to = TO_MASTER, .memory = BY_CLUSTER,
      .is_harmless = true, .effect = "The store will record the MD5 of each new object."},
     {"min-replicas", OPTION_UNSIGNED, IN_FILES("a majority"), RANGE(0, 16), .to = TO_MASTER,
-     .memory = BY_CLUSTER,
+     .memory = BY_CLUSTER, .neutral = "0",
      .effect = "A write may then succeed with fewer replicas than now, or need more."},
     {"orphan-after", OPTION_DURATION, IN_FILES("1h"), RANGE(1, UINT32_MAX), .to = TO_MASTER},
     {"pool-threads", OPTION_UNSIGNED, IN_FILES("32"), RANGE(1, 1024), .to = TO_VOLUMES},
@@ -369,7 +370,7 @@ static const char *find_later_harm(const char *name, const char *value)
 /*
  * Adds an option to the list of given options. It refuses a line that is meant for only one start.
  * It also refuses a URL in `fallback` that has a user or a query, because the master gets that
- * value as an argument.
+ * value as an argument, and any line for a setting that is a secret.
  */
 static bool note_given(void *list, const struct option_spec *option, const char *value,
                        const char *file, unsigned line)
@@ -380,6 +381,15 @@ static bool note_given(void *list, const struct option_spec *option, const char 
                      "%s. Delete the line. Use 'larder disk', or give --%s on the command line, "
                      "once",
                      file, line, option->name, harm, option->name);
+        return false;
+    }
+
+    const struct setting_spec *setting = settings_find(option->name);
+    if (setting && setting->is_secret) {
+        output_error(
+            "%s:%u: %s cannot be set in a configuration file, because its URL is a secret. Delete "
+            "the line, and run 'larder config set %s -' once the store is running",
+            file, line, option->name, option->name);
         return false;
     }
 

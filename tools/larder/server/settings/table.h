@@ -15,6 +15,9 @@ struct server_options;
 
 enum { SETTING_SPECS_MAX = 128 };
 
+/* The report has this instead of a secret. */
+#define SETTING_HIDDEN "(hidden)"
+
 /* The servers that get a setting as an argument. Each also reads a file, which is called its *own
  * file*: that of --master-config or --volume-config. An argument overrides a line in that file. */
 enum recipient { TO_NONE, TO_MASTER, TO_VOLUMES, TO_BOTH = TO_MASTER | TO_VOLUMES };
@@ -22,9 +25,10 @@ enum recipient { TO_NONE, TO_MASTER, TO_VOLUMES, TO_BOTH = TO_MASTER | TO_VOLUME
 /* What remembers a setting, so that a later start need not repeat it. */
 enum setting_memory {
     BY_NOTHING,
-    BY_DISKS,  /* This machine's membership record does. */
-    BY_STORE,  /* The roster does, or the record while there is no roster. */
-    BY_CLUSTER /* The roster does, once a second machine has run a master. */
+    BY_DISKS, /* This machine's membership record does. */
+    /* These two belong to the store, and follow their latest edit (edit_rule.h). */
+    BY_STORE,  /* Deleting the line keeps the value. */
+    BY_CLUSTER /* Deleting the last line restores the default. */
 };
 
 enum setting_scope {
@@ -41,7 +45,6 @@ enum setting_rule {
     RULE_ACCESS_LOG_DIR,
     RULE_CLIENT_KEYS,
     RULE_DIRS,
-    RULE_FAILOVER,
     RULE_MINIO_OPENID,
     RULE_REPLICAS,
     RULE_ROOT_NAME,
@@ -66,7 +69,9 @@ struct setting_spec {
     const char *preset;   /* The value if no source has one. It overrides the own file. */
     const char *omitted;  /* A value that is not passed on, so that the own file applies. */
 
-    const char *reset;  /* `larder config unset` acts like this value, or otherwise like none. */
+    const char *reset; /* `larder config unset` acts like this value, or otherwise like none. */
+    /* The argument that means the default, if that is neither `standard` nor an empty text. */
+    const char *neutral;
     const char *effect; /* What that command says about the consequences. */
 
     unsigned member; /* The offset of the parser's target in struct server_options. */
@@ -75,9 +80,10 @@ struct setting_spec {
     enum setting_scope scope;
     enum setting_rule rule;
     char letter;
-    bool is_path;        /* The disks remember the value as an absolute path. */
-    bool is_harmless;    /* Unsetting it needs no confirmation. */
-    bool links_machines; /* It cannot be unset in a store of several machines. */
+    bool is_path : 1;        /* The disks remember the value as an absolute path. */
+    bool is_secret : 1;      /* The value is stored encrypted (encrypted.h), and is never shown. */
+    bool is_harmless : 1;    /* Unsetting it needs no confirmation. */
+    bool links_machines : 1; /* It cannot be unset in a store of several machines. */
 };
 
 /* Returns the first row. The table ends with a row whose name is NULL. */

@@ -5,11 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/shared.h"
 #include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
@@ -29,8 +31,19 @@ const char *unset_find_obstacle(const struct machine *machine, const struct sett
     if (text_is_one_of("tls-key|tls-ca", setting->name))
         return "it belongs to tls-cert. Unset tls-cert, or give this setting an empty value in the "
                "configuration";
-    if (role_of(members) == ROLE_VOLUMES && setting_belongs_to_store(setting))
-        return "this machine runs no master. Run 'larder config unset' on a machine that does";
+
+    /* The sole master of release 1.7.0 would put its own value back. */
+    const struct roster *roster = members->roster;
+    const struct roster_machine *founder = roster ? roster_find(roster, roster->founder) : NULL;
+    bool is_heard = role_of(members) != ROLE_VOLUMES || roster_is_clustered(roster) ||
+                    (founder && founder->names_lines);
+    if (setting_belongs_to_store(setting) && !is_heard)
+        return "this machine runs no master, and the master runs an earlier release. Run the "
+               "command on the master's machine";
+
+    if (setting->is_secret && roster && !shared_is_upgraded(roster))
+        return "a machine of the store runs an earlier release, which sends no alerts. Upgrade all "
+               "machines first";
     return "";
 }
 
@@ -53,8 +66,6 @@ static void forget(struct machine *machine, const char *name)
             members->settings[i][0] = 0;
     }
 
-    if (strcmp(name, "erasure") == 0) /* This makes "off" a change (erasure_option.h). */
-        members->given_erasure[0] = 0;
     if (strcmp(name, "tls") == 0)
         members->tls = members->tls_declined = false;
 }
@@ -71,6 +82,12 @@ void unset_begin(struct machine *machine)
      */
     const char *name = machine->unset;
     const struct setting_spec *setting = settings_find(name);
+    if (setting && setting_belongs_to_store(setting)) { /* Release 1.7.0 has left the request. */
+        enum roster_option option = shared_find(name);
+        uint64_t latest_ms = shared_decide(machine->members, option).latest.time_ms;
+        (void)!shared_command(machine, option, NULL, edit_rule_date(loop_wall_ms(), latest_ms));
+        return;
+    }
     if (!setting || setting_choice(machine, name) || *unset_find_obstacle(machine, setting))
         return;
 
@@ -83,7 +100,6 @@ void unset_begin(struct machine *machine)
         "this machine starts without the remembered '%s', as 'larder config unset' has asked",
         name);
     forget(machine, name);
-    machine->dropped = setting;
 }
 
 static bool delete_request(struct machine *machine)
@@ -98,13 +114,7 @@ static bool delete_request(struct machine *machine)
 
 void unset_finish(struct machine *machine)
 {
-    if (!machine->unset[0] || machine->unsaved_ms)
-        return;
-
-    const struct setting_spec *setting = settings_find(machine->unset);
-    bool awaits_roster = setting && setting_belongs_to_store(setting) && machine->members->roster &&
-                         machine->has_new_options;
-    if (!awaits_roster)
+    if (machine->unset[0] && !machine->unsaved_ms)
         (void)delete_request(machine);
 }
 

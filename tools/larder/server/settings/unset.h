@@ -1,10 +1,11 @@
 /*
- * Drops a remembered setting for `larder config unset`.
+ * Drops a setting that this machine's disks remember, for `larder config unset`. For the settings
+ * of the store, see request.h.
  *
  * The command creates UNSET_REQUEST in the home directory. That is a symbolic link whose text is
  * the setting's name, because creating a link is atomic and follows no other link. The machine then
- * starts again as if it had been given the default. It deletes the request when the record and the
- * roster have the change, so a start after a crash continues the job.
+ * starts again as if it had been given the default. It deletes the request when the record has
+ * the change, so a start after a crash continues the job.
  */
 #ifndef LARDER_TOOLS_UNSET_H
 #define LARDER_TOOLS_UNSET_H
@@ -16,7 +17,7 @@
 
 /* Returns whether the directory has a request, and copies its name, or otherwise "". */
 bool unset_read_request(int dir, char name[SETTING_NAME_SIZE]) MUST_CHECK;
-/* Returns why this machine cannot drop the remembered setting and what to do, or otherwise "". */
+/* Returns why this machine cannot change the remembered setting and what to do, or otherwise "". */
 const char *unset_find_obstacle(const struct machine *machine, const struct setting_spec *setting);
 
 /* Returns whether a new request is waiting, so that the machine must start again. */

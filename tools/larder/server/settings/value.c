@@ -3,14 +3,13 @@
 
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/own_address.h"
 #include "tools/larder/server/options/given.h"
-#include "tools/larder/server/options/shared_options.h"
-
-#define HIDDEN "(hidden)"
+#include "tools/larder/server/settings/shared.h"
 
 /* A call of setting_resolve(), and its result so far. */
 struct query {
@@ -69,7 +68,7 @@ static struct setting_value choose(const struct machine *machine,
     if (variable && !own_line)
         return from_variable(setting->variable, buf_text(&variable->value));
 
-    return (struct setting_value){.text = machine->dropped == setting ? setting->reset : NULL};
+    return (struct setting_value){.text = NULL};
 }
 
 const char *setting_choice(const struct machine *machine, const char *name)
@@ -81,27 +80,7 @@ const char *setting_choice(const struct machine *machine, const char *name)
 
 const char *setting_shared_value(const struct machine *machine, enum roster_option option)
 {
-    const struct membership *members = machine->members;
-    const struct roster *roster = members->roster;
-    const struct setting_spec *setting = settings_find(roster_option_names[option]);
-    const char *shared = roster ? roster->options[option] : NULL;
-    if (option == SHARED_ERASURE)
-        return members->erasure[0] ? members->erasure : NULL;
-    if (option == SHARED_NAME)
-        return members->has_new_name ? members->new_name : shared;
-
-    /* A choice applies until the roster has received it. */
-    const char *choice = choose(machine, setting).text;
-    if (machine->has_new_options && (choice || machine->dropped == setting))
-        return choice;
-    if (option == SHARED_CLIENT_KEYS && !shared)
-        return members->client_keys ? "true" : choice;
-
-    /* While the store has had only one master, leaving out a BY_CLUSTER option resets it. */
-    if (!roster)
-        return choice;
-    bool has_had_one_master = role_of(members) == ROLE_SOLE && !roster->remembers_options;
-    return setting->memory == BY_CLUSTER && has_had_one_master ? choice : shared;
+    return shared_decide(machine->members, option).latest.value;
 }
 
 static bool is_default(const struct setting_spec *setting, const char *text)
@@ -110,35 +89,54 @@ static bool is_default(const struct setting_spec *setting, const char *text)
            strcmp(setting_in_words(setting, text), setting_default(setting)) == 0;
 }
 
-/* Replaces the choice with the store's value, which may be NULL. The origin becomes the store only
- * if that value differs from the choice, or from the default if there is no choice. */
-static void follow_store(struct query *query, const char *stored)
+static void set_number(struct query *query, unsigned number)
 {
-    struct setting_value *value = &query->value;
-    const char *text = stored ? stored : "";
-    bool is_given = value->origin != FROM_DEFAULT;
-    if (is_given ? strcmp(value->text, text) != 0 : !is_default(query->setting, text))
-        value->origin = FROM_STORE;
-    value->text = stored;
+    buf_add_number(query->scratch, number);
+    query->value.text = buf_text(query->scratch);
 }
 
+/* Returns whether the value in force is `text`, which is a line or the word for the default. */
+static bool has_value(const struct query *query, const char *stored, const char *text)
+{
+    const struct membership *members = query->machine->members;
+    uint64_t number;
+    if (query->setting->rule != RULE_REPLICAS)
+        return text ? strcmp(text, stored) == 0 : is_default(query->setting, stored);
+    if (decimal_parse(text, &number))
+        return members->fixed_replicas && number == members->replicas;
+    return !members->fixed_replicas;
+}
+
+/* Replaces the choice with the store's value. The origin becomes the store if that value differs
+ * from the choice, or from the default if there is no choice, or if a command has repeated it. */
 static void recall_shared(struct query *query, enum roster_option option)
 {
     const struct membership *members = query->machine->members;
-    if (option == SHARED_ERASURE) /* The record has the choice in its usual spelling. */
-        query->value.text = members->given_erasure;
+    struct setting_value *value = &query->value;
+    struct edit edit = shared_decide(members, option).latest;
+    const char *stored = edit.value ? edit.value : "";
+    if (option == SHARED_FAILOVER && !edit.value)
+        stored = edit.value = "false";
 
-    /* A machine without a master cannot put its choice into force. */
-    if (members->roster && role_of(members) == ROLE_VOLUMES)
-        follow_store(query, members->roster->options[option]);
-    else
-        follow_store(query, setting_shared_value(query->machine, option));
+    /* The record has the code in its usual spelling. */
+    const char *line = value->text;
+    if (line && option == SHARED_ERASURE)
+        line = members->shared[option].line;
+    bool follows_line = line && has_value(query, stored, line);
+    value->is_overridden = line && !follows_line;
+    if (line ? !follows_line || edit.kind == EDIT_COMMAND : !has_value(query, stored, NULL))
+        value->origin = FROM_STORE;
+    value->text = edit.value;
+    if (option != SHARED_MIN_REPLICAS)
+        return;
 
-    /* The roster never gets this value, so the store's own returns afterwards. */
-    if (option == SHARED_MIN_REPLICAS && query->machine->lowered_minimum) {
-        buf_add_number(query->scratch, query->machine->lowered_minimum);
-        query->value.text = buf_text(query->scratch);
-        query->value.origin = FROM_DISK;
+    /* Edits on two machines may conflict, and the master would then refuse to start. */
+    uint64_t minimum;
+    if (query->machine->lowered_minimum) {
+        set_number(query, query->machine->lowered_minimum);
+        value->origin = FROM_DISK; /* The roster never gets this value. */
+    } else if (decimal_parse(stored, &minimum) && minimum > members->replicas) {
+        set_number(query, members->replicas);
     }
 }
 
@@ -183,8 +181,8 @@ static void recall_recorded(struct query *query, enum setting setting)
 
 static void recall(struct query *query)
 {
-    enum roster_option option = shared_options_find(query->setting->name);
-    if (option != ROSTER_OPTIONS)
+    enum roster_option option = shared_find(query->setting->name);
+    if (option != SHARED_SETTINGS)
         recall_shared(query, option);
     for (enum setting setting = 0; setting < SETTINGS; setting++)
         if (strcmp(setting_names[setting], query->setting->name) == 0)
@@ -192,12 +190,6 @@ static void recall(struct query *query)
 }
 
 /* --- 3. The settings with a rule of their own --- */
-
-static void set_number(struct query *query, unsigned number)
-{
-    buf_add_number(query->scratch, number);
-    query->value.text = buf_text(query->scratch);
-}
 
 static void resolve_dir(struct query *query)
 {
@@ -211,26 +203,6 @@ static void resolve_dir(struct query *query)
     for (size_t i = 0; i < members->disk_count; i++)
         buf_addf(query->scratch, "%s%s", i ? "," : "", members->disks[i].path);
     query->value.text = buf_text(query->scratch);
-}
-
-static void resolve_replicas(struct query *query)
-{
-    const struct membership *members = query->machine->members;
-
-    /* As in the options, 0 stands for "auto". The origin is the store if the two differ. */
-    unsigned fixed = members->fixed_replicas ? members->replicas : 0;
-    if (fixed != query->machine->options->replicas)
-        query->value.origin = FROM_STORE;
-    set_number(query, members->replicas);
-}
-
-static void resolve_failover(struct query *query)
-{
-    const struct membership *members = query->machine->members;
-    bool is_published = members->roster && members->new_failover == FAILOVER_UNSET;
-    enum roster_failover failover =
-        is_published ? members->roster->failover : members->new_failover;
-    follow_store(query, failover == FAILOVER_ON ? "true" : "false");
 }
 
 static void resolve_volume_port(struct query *query)
@@ -252,9 +224,9 @@ static void resolve_root_key(struct query *query)
     const struct root_key *key = &query->machine->root_key;
     bool is_name = query->setting->rule == RULE_ROOT_NAME;
     if (!query->value.line && key->name)
-        query->value = from_variable(is_name ? key->origin : key->secret_origin, HIDDEN);
+        query->value = from_variable(is_name ? key->origin : key->secret_origin, SETTING_HIDDEN);
     else if (is_name || !query->value.line)
-        query->value.text = key->name ? HIDDEN : "none";
+        query->value.text = key->name ? SETTING_HIDDEN : "none";
 }
 
 static void resolve_webhooks(struct query *query)
@@ -350,14 +322,11 @@ static void apply_own_rule(struct query *query)
     case RULE_DIRS:
         resolve_dir(query);
         break;
-    case RULE_FAILOVER:
-        resolve_failover(query);
-        break;
     case RULE_MINIO_OPENID:
         resolve_minio_openid(query);
         break;
     case RULE_REPLICAS:
-        resolve_replicas(query);
+        set_number(query, query->machine->members->replicas);
         break;
     case RULE_ROOT_NAME:
     case RULE_ROOT_SECRET:
@@ -383,6 +352,15 @@ static void apply_own_rule(struct query *query)
 
 /* --- 4. The recipient's own file --- */
 
+static const char *spell_default(const struct setting_spec *setting)
+{
+    if (setting->neutral)
+        return setting->neutral;
+    if (setting->rule == RULE_CLIENT_KEYS)
+        return "false";
+    return setting->kind == OPTION_TEXT || setting->kind == OPTION_LIST ? "" : setting->standard;
+}
+
 /*
  * Decides between the value so far and a line in the recipient's own file. An argument overrides
  * that line, so the line applies only if the recipient gets no argument.
@@ -403,10 +381,11 @@ static void weigh_own_line(struct query *query, const struct given *own_line)
         return;
     }
 
-    /* Without a master, this machine's file does not change what the store's masters have. */
-    if (setting_belongs_to_store(query->setting) &&
-        role_of(query->machine->members) == ROLE_VOLUMES)
+    /* The store has overridden the line with the default, which the master must then be told. */
+    if (setting_belongs_to_store(query->setting)) {
+        value->argument = spell_default(query->setting);
         return;
+    }
 
     *value = from_line(own_line);
     value->is_omitted = value->is_own_line = true;
@@ -435,6 +414,8 @@ struct setting_value setting_resolve(const struct machine *machine,
     const struct given *own_line = find_own_line(machine, setting, to);
     if (own_line)
         weigh_own_line(&query, own_line);
+    if (value->text && !value->is_omitted)
+        value->argument = value->text;
     return *value;
 }
 

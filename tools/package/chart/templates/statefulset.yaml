@@ -122,12 +122,13 @@ spec:
             - {name: api, containerPort: 3000}
             - {name: volume, containerPort: 3001}
             - {name: console, containerPort: 3080}
-          # An empty pod fails this probe while it waits for the others.
+          # An empty pod fails this probe while it waits for the others, and any pod fails it while it
+          # rebuilds the index. A restart would begin that again, so the threshold amounts to 30 days.
           startupProbe:
             httpGet: {path: /admin/health, port: api, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 2
-            failureThreshold: 1800
+            failureThreshold: 1296000
           livenessProbe:
             httpGet: {path: /admin/health, port: api, scheme: {{ $scheme }}}
             periodSeconds: 10

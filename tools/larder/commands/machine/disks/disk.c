@@ -12,10 +12,11 @@ static const struct {
     const char *by_hand;
 } actions[] = {
     {"add", disk_add, BY_HAND("restart 'larder server' with the further directory")},
-    {"replace", disk_replace, BY_HAND("restart 'larder server' once with '--replace DIR'")},
+    {"replace", disk_replace,
+     BY_HAND("stop 'larder server', and run it once with '--setup-only --replace DIR'")},
     {"remove|rm", disk_remove,
-     BY_HAND("run 'larder drain --wait DIR', and restart 'larder server' once with '--forget DIR' "
-             "in place of DIR")},
+     BY_HAND("run 'larder drain --wait DIR', stop 'larder server', and run it once with "
+             "'--setup-only --forget DIR' in place of DIR")},
 };
 
 static const char summary[] =
@@ -29,6 +30,8 @@ static const char summary[] =
     "           If the store refuses a disk that has returned, it renames the old volume,\n"
     "           fills an empty one beside it, and runs 'larder recover'.\n"
     "  remove   Move the objects off the disk if it still works, and give it up.\n\n"
+    "'replace' also works without systemd, as in a container. If 'larder server' cannot start\n"
+    "there, run the command in a temporary container with the same mounts.\n\n"
     "Without failover, the first disk has the only index. The store is unavailable while it\n"
     "moves the index off that disk, or rebuilds the index if that disk is lost.\n"
     "If objects would be lost, the command asks on a terminal, and otherwise refuses.\n"
@@ -42,7 +45,7 @@ static const char summary[] =
     "  # Find out what removing a disk would do.\n"
     "  larder disk remove --dry-run /mnt/disk2/larder";
 
-static int run(const struct job_options *options, char *const *args, int count)
+static int run(struct job_options *options, char *const *args, int count)
 {
     for (size_t i = 0; count && i < sizeof actions / sizeof *actions; i++) {
         if (!text_is_one_of(actions[i].words, args[0]))
@@ -54,6 +57,8 @@ static int run(const struct job_options *options, char *const *args, int count)
         }
         if (!arguments_check_count("larder disk", count - 1, 1, DISKS_MAX))
             return EXIT_TROUBLE;
+
+        options->works_without_unit = actions[i].work == disk_replace;
         return job_run(actions[i].work, options, actions[i].by_hand, args + 1, (size_t)count - 1);
     }
 
@@ -71,13 +76,16 @@ int disk_run(int argc, char **argv)
          "continue without asking, unless objects would be lost"},
         {"replicas", 0, OPTION_UNSIGNED, &o.replicas, 1, PLACEMENT_BEST_MAX, NULL, "N",
          "with 'remove', keep only N replicas of each object from now on (default: unchanged)"},
+        JOB_STORE_OPTION(o),
     };
     const struct option_program program = {"larder disk", "add|replace|remove [OPTION]... DIR...",
                                            summary, options, sizeof options / sizeof *options};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
-    if (parsed != OPTIONS_OK)
-        return parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
-    return run(&o, argv + rest, argc - rest);
+    int status = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
+    if (parsed == OPTIONS_OK)
+        status = run(&o, argv + rest, argc - rest);
+    options_free(&program);
+    return status;
 }

@@ -55,7 +55,7 @@ static bool plan(struct job *job, unsigned *added)
 
     for (size_t i = 0; i < job->count; i++) {
         const char *path = job->paths[i];
-        if (!is_new(job, i) && job_is_unfinished(job, "remove", path)) {
+        if (!is_new(job, i) && job_is_unfinished(job, UNFINISHED_REMOVE, path)) {
             output_error("%s is being removed. Run 'larder disk remove %s' to finish that first",
                          path, path);
             return false;
@@ -65,7 +65,7 @@ static bool plan(struct job *job, unsigned *added)
 
         if (!disk_survey_find_dir(&job->survey, path))
             conf_edit_add(&job->conf.text, "dir", path);
-        job_set_unfinished(job, "remove", path, false);
+        job_set_unfinished(job, UNFINISHED_REMOVE, path, false);
 
         if (!new_directory_check(&job->service, &job->survey, path, job->options.allow_shared) ||
             !disk_survey_add(&job->survey, path))

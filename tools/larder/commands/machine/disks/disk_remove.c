@@ -9,6 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/larder/commands/machine/config_set.h"
+#include "tools/larder/commands/machine/config_store.h"
 #include "tools/larder/commands/machine/disks/disk.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/failover/role.h"
@@ -224,7 +226,7 @@ static bool plan(struct job *job, struct removal *removal)
     if (moves_index(job))
         say("The store will then be unavailable while it moves its index to another disk.\n");
     else
-        job_say_rebuild();
+        job_say_rebuild(job);
     /* Either can take long, which nobody expects while the store works. */
     if (removal->drains)
         return job_confirm_outage(job);
@@ -233,13 +235,26 @@ static bool plan(struct job *job, struct removal *removal)
 
 /* --- Changes --- */
 
-/* Puts the value of --replicas, if it was given, into the text of server.conf. */
-static void set_replicas(struct job *job)
+/* Asks the service to keep the number of replicas in --replicas, as `larder config set` does. */
+static bool request_replicas(const struct job *job)
 {
-    char number[16];
+    char name[] = "replicas", number[16];
+    struct new_settings settings = {0};
+    struct settings_report report;
     (void)snprintf(number, sizeof number, "%u", job->options.replicas);
-    if (job->options.replicas)
-        conf_edit_set(&job->conf.text, "replicas", number);
+    config_set_open_report(job, &report);
+    if (!report.rows)
+        output_error("cannot apply --replicas, because the service has not reported its settings. "
+                     "Restart it, and run the command again");
+
+    bool ok = report.rows && new_settings_parse(&settings, (char *[]){name, number}, 2) &&
+              new_settings_check(&settings) && config_store_check(&report, &settings);
+    if (ok)
+        ok = config_store_request(&report, &settings);
+
+    new_settings_free(&settings);
+    settings_report_close(&report);
+    return ok;
 }
 
 static bool has_new_replicas(const struct job *job)
@@ -281,8 +296,7 @@ static bool has_moved_all(const struct job *job, const struct removal *removal)
 static bool move_objects(struct job *job, const struct removal *removal)
 {
     if (job->options.replicas && job->options.replicas != job->store.status.replicas) {
-        set_replicas(job);
-        if (!job_restart_or_undo(job) ||
+        if (!request_replicas(job) ||
             !job_await(job, has_new_replicas, "the store keeps the new number of replicas"))
             return false;
     }
@@ -323,15 +337,13 @@ static bool drain(struct job *job, struct removal *removal)
 static void add_replicas_advice(const struct job *job, struct buf *advice)
 {
     const struct membership *members = job->survey.members;
-    buf_adds(advice, "That does not undo --replicas. To do so, ");
+    buf_adds(advice, "That does not undo --replicas. To do so, run 'larder config set replicas ");
     if (!members->fixed_replicas)
-        buf_adds(advice, "write 'replicas = auto'");
+        buf_adds(advice, "auto'.\n");
     else if (members->replicas != job->options.replicas)
-        buf_addf(advice, "write 'replicas = %u'", members->replicas);
+        buf_addf(advice, "%u'.\n", members->replicas);
     else
-        buf_adds(advice, "set 'replicas' to its earlier value, or to 'auto',");
-    buf_addf(advice, " in %s, and run 'systemctl restart " SERVICE_UNIT "'.\n",
-             buf_text(&job->service.conf_path));
+        buf_adds(advice, "N' with the earlier number, or with 'auto'.\n");
 }
 
 /* An interrupted job leaves its drains running, so its last message says how to stop them. */
@@ -354,10 +366,14 @@ static bool drain_with_advice(struct job *job, struct removal *removal)
 /* Moves the directories to the option `forget`, and restarts the service, which gives them up. */
 static bool forget(struct job *job)
 {
+    const struct membership *members = job->survey.members;
+    bool has_replicas = members->fixed_replicas && members->replicas == job->options.replicas;
+    if (job->options.replicas && !has_replicas && !request_replicas(job))
+        return false;
+
     job_unlist(job, "dir");
     job_unlist(job, "without");
     job_unlist(job, "forget");
-    set_replicas(job);
     for (size_t i = 0; i < job->count; i++) {
         conf_edit_add(&job->conf.text, "forget", job->paths[i]);
         job_set_unfinished(job, "remove", job->paths[i], true);

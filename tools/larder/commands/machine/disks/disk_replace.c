@@ -9,6 +9,7 @@
 #include "tools/larder/commands/machine/disks/volume_swap.h"
 #include "tools/larder/commands/machine/joining/join.h"
 #include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/output.h"
 
@@ -56,8 +57,11 @@ static bool refuse_working(struct job *job, const struct disk *disk)
     if (!last.is_known || last.readable || last.unreadable)
         output_error("objects depend on that disk. If it is still the old disk, mount the new disk "
                      "at another path, add it with "
-                     "'larder disk add', and then run 'larder disk remove %s'",
-                     disk->path);
+                     "'larder disk add', and then run 'larder disk remove %s'%s",
+                     disk->path,
+                     job->service.has_unit
+                         ? ""
+                         : ". Without systemd, see larder-by-hand(7), 'The jobs', for those two");
     else
         output_error(
             "the store can do without that disk if the other disks are intact, which 'larder scrub "
@@ -95,6 +99,18 @@ static bool check_refused(struct job *job, const char *path)
     return true;
 }
 
+/* The service loses its line `without`, but a job cannot change any other server's options. */
+static bool check_not_left_out(const struct job *job, const char *path)
+{
+    bool is_left_out = !job->service.has_unit && job->service.is_active &&
+                       inspection_is_listed(&job->conf.options.without, path);
+    if (is_left_out)
+        output_error("'larder server' would ignore the new disk, because --without names %s. Start "
+                     "it without that option, and run this command again",
+                     path);
+    return !is_left_out;
+}
+
 static bool check_directories(struct job *job, bool *has_refused)
 {
     for (size_t i = 0; i < job->count; i++) {
@@ -102,11 +118,11 @@ static bool check_directories(struct job *job, bool *has_refused)
         const struct disk *disk = disk_survey_find_disk(&job->survey, path);
         if (!disk)
             return job_refuse_unknown(job, path);
-        if (!job_check_listed(job, disk))
+        if (!job_check_listed(job, disk) || !check_not_left_out(job, path))
             return false;
 
         enum disk_condition condition = disk_survey_condition(&job->survey, disk);
-        if (condition == DISK_WORKS && !job_is_unfinished(job, "replace", path)) {
+        if (condition == DISK_WORKS && !job_is_unfinished(job, UNFINISHED_REPLACE, path)) {
             if (!check_refused(job, path))
                 return false;
             *has_refused = true;
@@ -133,7 +149,7 @@ static bool plan(struct job *job, bool rebuilds)
 
     if (!rebuilds)
         return job_announce_restart(job);
-    job_say_rebuild();
+    job_say_rebuild(job);
     return true;
 }
 
@@ -168,14 +184,6 @@ static bool replace_lost_disks(struct job *job)
     return volume_swap_apply(job);
 }
 
-static bool has_lost_disks(const struct job *job)
-{
-    for (size_t i = 0; i < job->survey.members->disk_count; i++)
-        if (volume_swap_is_due(job, &job->survey.members->disks[i]))
-            return true;
-    return false;
-}
-
 bool disk_replace(struct job *job)
 {
     if (!job->survey.members)
@@ -187,7 +195,7 @@ bool disk_replace(struct job *job)
         return false;
 
     bool ok = true;
-    if (has_lost_disks(job))
+    if (volume_swap_is_any_due(job))
         ok = replace_lost_disks(job);
     else if (has_refused)
         ok = volume_swap_set_aside(job);

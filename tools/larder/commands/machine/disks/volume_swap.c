@@ -1,4 +1,4 @@
-/* Replaces volumes with `larder server --setup-only --replace`; see volume_swap.h. */
+/* Replaces volumes with requests to `larder server`; see volume_swap.h. */
 #include "tools/larder/commands/machine/disks/volume_swap.h"
 
 #include <errno.h>
@@ -7,11 +7,10 @@
 
 #include "tools/larder/commands/machine/disks/disk_refusal.h"
 #include "tools/larder/commands/machine/disks/refill.h"
+#include "tools/larder/commands/machine/restart.h"
 #include "tools/larder/commands/machine/store_steps.h"
-#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/network/addresses.h"
-#include "tools/larder/server/processes/child.h"
-#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -26,7 +25,7 @@ bool volume_swap_is_due(const struct job *job, const struct disk *disk)
 
 bool volume_swap_has_set_aside(const struct job *job, const char *path)
 {
-    return job_is_unfinished(job, "replace", path) && disk_refusal_count_set_aside(path);
+    return job_is_unfinished(job, UNFINISHED_REPLACE, path) && disk_refusal_count_set_aside(path);
 }
 
 /* --- Refused volumes --- */
@@ -109,7 +108,7 @@ static bool plan_setting_aside(struct job *job, const struct refused *refused)
 static bool rename_volumes(struct job *job, const struct refused *refused)
 {
     for (size_t i = 0; i < refused->count; i++)
-        job_set_unfinished(job, "replace", refused->disks[i]->path, true);
+        job_set_unfinished(job, UNFINISHED_REPLACE, refused->disks[i]->path, true);
     if (!job_save(job) || !service_stop(&job->service))
         return false;
 
@@ -144,6 +143,12 @@ bool volume_swap_set_aside(struct job *job)
         return true;
 
     say("The store refuses the volume%s in:%s\n", refused.count == 1 ? "" : "s", buf_text(&why));
+    if (!job->service.has_unit) {
+        output_error(
+            "only a stopped server can give up such a volume; see larder-by-hand(7), 'Refill a "
+            "refused disk'");
+        return false;
+    }
     if (!plan_setting_aside(job, &refused))
         return false;
     if (job->options.dry_run)
@@ -154,9 +159,9 @@ bool volume_swap_set_aside(struct job *job)
     return volume_swap_apply(job);
 }
 
-/* --- The setup --- */
+/* --- The requests --- */
 
-/* Saves the marks in server.conf, and creates the directories of the disks that are due. */
+/* Saves the marks and server.conf, and creates the directories of the disks that are due. */
 static bool prepare_disks(struct job *job)
 {
     const struct membership *members = job->survey.members;
@@ -166,7 +171,7 @@ static bool prepare_disks(struct job *job)
         if (!volume_swap_is_due(job, disk))
             continue;
 
-        job_set_unfinished(job, "replace", disk->path, true);
+        job_set_unfinished(job, UNFINISHED_REPLACE, disk->path, true);
         bool is_gone = disk_survey_condition(&job->survey, disk) == DISK_GONE;
         if (is_gone && !new_directory_create(&job->service, disk->path))
             return false;
@@ -174,42 +179,66 @@ static bool prepare_disks(struct job *job)
     return job_save(job);
 }
 
-/* The setup needs every disk, so the other missing disks are excused with --without. */
-static bool run_setup(const struct job *job)
+static bool create_requests(const struct job *job)
 {
     const struct membership *members = job->survey.members;
-    struct child setup = {0};
-    SCOPED_BUF banner = BUF_INIT;
-
-    service_begin_setup(&job->service, &setup);
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        if (volume_swap_is_due(job, disk))
-            child_add(&setup, "--replace=%s", disk->path);
-        else if (disk_survey_condition(&job->survey, disk) != DISK_WORKS &&
-                 !inspection_is_listed(&job->conf.options.without, disk->path))
-            child_add(&setup, "--without=%s", disk->path);
+        if (volume_swap_is_due(job, disk) &&
+            !job_request_create(disk->path, JOB_REQUEST_REPLACE, disk->id))
+            return false;
     }
-    return service_run(&job->service, &setup, NULL, &banner);
+    return true;
+}
+
+static void say_start(const struct job *job)
+{
+    say("The new disk is prepared, but the job is unfinished, so the exit status is 1.\n"
+        "Within %d minutes, %s 'larder server' as usual. Then run this command again where\n"
+        "the server runs, as with 'docker exec', to wait until the disk is filled.\n",
+        JOB_REQUEST_MINUTES, job->service.is_active ? "restart" : "start");
+}
+
+bool volume_swap_is_any_due(const struct job *job)
+{
+    for (size_t i = 0; i < job->survey.members->disk_count; i++)
+        if (volume_swap_is_due(job, &job->survey.members->disks[i]))
+            return true;
+    return false;
+}
+
+static bool restart(struct job *job)
+{
+    if (!job->service.has_unit)
+        return restart_by_request(job);
+    return service_stop(&job->service) && service_start(&job->service);
 }
 
 bool volume_swap_apply(struct job *job)
 {
-    SCOPED_BUF before = BUF_INIT;
-    uint64_t revision = job->survey.members->revision;
-    buf_adds(&before, buf_text(&job->conf.saved));
-
-    if (!prepare_disks(job) || !service_stop(&job->service))
+    job_prepare_undo(job);
+    if (!prepare_disks(job))
         return false;
-    if (run_setup(job))
-        return true;
 
-    /* The setup has failed. Undo the edit of server.conf, unless the record has changed too. */
+    bool ok = create_requests(job);
+    if (ok && restart_needs_operator(job)) {
+        say_start(job);
+        return false;
+    }
+
+    if (ok)
+        ok = restart(job);
+    for (size_t i = 0; i < job->count; i++)
+        job_request_withdraw(job->paths[i], JOB_REQUEST_REPLACE);
+
     if (!job_reload(job) || !job_require_store(job))
         return false;
-    if (job->survey.members->revision == revision)
-        job_undo(job, &before);
-    (void)!job_start_if_stopped(job);
+    if (!volume_swap_is_any_due(job))
+        return ok;
+
+    job_undo(job);
+    if (job->service.has_unit)
+        (void)!job_start_if_stopped(job);
     output_error("the disk was not replaced. Correct the cause above, and run the command again");
     return false;
 }
@@ -230,7 +259,7 @@ static bool start(struct job *job)
 static bool has_old_disks(const struct job *job)
 {
     for (size_t i = 0; i < job->count; i++)
-        if (job_is_unfinished(job, "replace", job->paths[i]) &&
+        if (job_is_unfinished(job, UNFINISHED_REPLACE, job->paths[i]) &&
             !volume_swap_has_set_aside(job, job->paths[i]))
             return true;
     return false;
@@ -238,7 +267,7 @@ static bool has_old_disks(const struct job *job)
 
 static bool replaces_machine(const struct job *job)
 {
-    return conf_edit_count_comments(&job->conf.saved, JOB_REPLACES) > 0;
+    return job_is_unfinished(job, UNFINISHED_OLD_MACHINE, NULL);
 }
 
 bool volume_swap_start(struct job *job)
@@ -252,14 +281,12 @@ bool volume_swap_start(struct job *job)
 
 /* --- The old machine --- */
 
-/* Returns whether a comment in server.conf names the volume's host as the one that is replaced. */
+/* Returns whether the volume's host is marked as the one that is replaced. */
 static bool is_on_old_machine(const struct job *job, const struct listed_volume *volume)
 {
-    SCOPED_BUF comment = BUF_INIT;
     char host[NETWORK_HOST_SIZE];
     (void)addresses_split(volume->address, host);
-    buf_addf(&comment, JOB_REPLACES "%s", host);
-    return *host && conf_edit_count_comments(&job->conf.saved, buf_text(&comment));
+    return job_is_unfinished(job, UNFINISHED_OLD_MACHINE, host);
 }
 
 /*
@@ -316,7 +343,9 @@ struct recovery {
 /* Returns whether the check is complete, even if it has found that the old files must be kept. */
 static bool run_recover(const struct job *job, struct recovery *recovery)
 {
-    const char *words[DISKS_MAX + 3] = {"recover", "--scratch=" SERVICE_STATE_DIR};
+    SCOPED_BUF scratch = BUF_INIT;
+    buf_addf(&scratch, "--scratch=%s", buf_text(&job->service.state_dir));
+    const char *words[DISKS_MAX + 3] = {"recover", buf_text(&scratch)};
     for (size_t i = 0; i < recovery->disk_count; i++)
         words[2 + i] = recovery->disks[i];
 
@@ -363,7 +392,7 @@ bool volume_swap_finish(struct job *job)
         if (volume_swap_has_set_aside(job, job->paths[i]))
             recovery.disks[recovery.disk_count++] = job->paths[i];
 
-    /* The end of the job removes the comments on which these depend. */
+    /* The end of the job removes the marks on which these depend. */
     bool gives_up_disks = has_old_disks(job), is_machine = replaces_machine(job);
     bool is_filled = fill_disks(job, &recovery);
     if (is_filled) {

@@ -94,14 +94,16 @@ static bool find_masters(struct contact *contact)
 }
 
 /* Repeats the search for a while, because a sole master restarts whenever a machine has joined. It
- * stops early if the last master has rejected the connection. */
+ * stops early if the last master has rejected the connection, and fails if a master runs an old
+ * release. */
 static bool await_masters(struct contact *contact)
 {
     uint64_t until_ms = loop_now_ms() + PATIENCE_MS;
     while (!find_masters(contact) && loop_now_ms() < until_ms &&
+           !contact->machine.has_met_old_release &&
            !http_fault_is_rejection(http_fetch_fault(contact->machine.fetcher)))
         interrupt_sleep(RETRY_MS);
-    return contact->masters.len > 0;
+    return contact->masters.len > 0 && !contact->machine.has_met_old_release;
 }
 
 /* Builds a token for a machine whose server.conf names the store's machines and its cluster secret,
@@ -165,7 +167,7 @@ enum resolution { RESOLVES_HERE, RESOLVES_ELSEWHERE, RESOLUTION_UNKNOWN };
 
 /* Asks every master whether the host name leads to this machine. A single master that resolves it
  * differently, or not at all, makes the result RESOLVES_ELSEWHERE. Otherwise the result is
- * RESOLUTION_UNKNOWN if a master does not respond or is too old for the question. */
+ * RESOLUTION_UNKNOWN if a master does not respond. */
 static enum resolution ask_masters(struct contact *contact, const char *name)
 {
     SCOPED_BUF path = BUF_INIT;
@@ -297,7 +299,10 @@ static bool identify_without_master(struct contact *contact, const struct job *j
 bool contact_identify(struct contact *contact, struct job *job)
 {
     char name[NETWORK_HOST_SIZE];
-    if (!await_masters(contact))
+    bool has_master = await_masters(contact);
+    if (contact->machine.has_met_old_release)
+        return false;
+    if (!has_master)
         return identify_without_master(contact, job);
 
     if (!job_examine_store(job, buf_text(&contact->masters))) {

@@ -8,6 +8,7 @@
 
 #include "common/base/files/file_advice.h"
 #include "tools/larder/commands/machine/disks/volume_swap.h"
+#include "tools/larder/commands/machine/secrets.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -24,6 +25,12 @@ static bool plan_for_member(struct job *job, const struct token *token)
 {
     if (!join_check_member(job, token))
         return false;
+
+    /* An outdated token cannot help a machine that has missed a replacement of the secrets. */
+    bool is_set_up = join_is_set_up(job, token);
+    bool runs_with_secrets = job->service.is_active && job->survey.members->secured;
+    if (is_set_up && runs_with_secrets && !secrets_check_not_isolated(job))
+        return false;
     say("These directories already belong to the store, so the service will run with them.\n");
 
     /* The other machines cannot work with this one until it restarts, so there is nothing to
@@ -34,7 +41,6 @@ static bool plan_for_member(struct job *job, const struct token *token)
     }
 
     /* A real run learns of a refused volume after the start. */
-    bool is_set_up = join_is_set_up(job, token);
     if (is_set_up && job->options.dry_run)
         return volume_swap_set_aside(job);
     if (is_set_up)
@@ -47,7 +53,7 @@ static bool plan_for_member(struct job *job, const struct token *token)
 static bool is_replacing(const struct job *job)
 {
     for (size_t i = 0; i < job->count; i++)
-        if (job_is_unfinished(job, "replace", job->paths[i]))
+        if (job_is_unfinished(job, UNFINISHED_REPLACE, job->paths[i]))
             return true;
     return false;
 }

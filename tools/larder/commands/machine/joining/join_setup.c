@@ -148,14 +148,13 @@ static void edit_conf(struct job *job, const struct contact *contact)
 
     /*
      * If this machine replaces another, mark the replacement as unfinished, and note the old host.
-     * Otherwise remove those comments.
+     * Otherwise remove those marks.
      */
     for (size_t i = 0; i < job->count; i++)
-        job_set_unfinished(job, "replace", job->paths[i], contact->old_host[0]);
-    SCOPED_BUF comment = BUF_INIT;
-    buf_addf(&comment, JOB_REPLACES "%s", contact->old_host);
-    conf_edit_set_comment(text, JOB_REPLACES, false);
-    conf_edit_set_comment(text, buf_text(&comment), network_is_valid_host(contact->old_host));
+        job_set_unfinished(job, UNFINISHED_REPLACE, job->paths[i], contact->old_host[0]);
+    job_set_unfinished(job, UNFINISHED_OLD_MACHINE, NULL, false);
+    if (network_is_valid_host(contact->old_host))
+        job_set_unfinished(job, UNFINISHED_OLD_MACHINE, contact->old_host, true);
 }
 
 static bool run_setup(struct job *job, const struct buf *token)
@@ -167,7 +166,7 @@ static bool run_setup(struct job *job, const struct buf *token)
     for (size_t i = 0; i < job->count; i++) {
         const struct disk *disk = disk_survey_find_disk(&job->survey, job->paths[i]);
         bool is_empty = !disk || (disk->initialized && volume_swap_is_due(job, disk));
-        if (is_empty && job_is_unfinished(job, "replace", job->paths[i]))
+        if (is_empty && job_is_unfinished(job, UNFINISHED_REPLACE, job->paths[i]))
             child_add(&setup, "--replace=%s", job->paths[i]);
     }
 
@@ -194,9 +193,9 @@ static bool install_secret(struct job *job, const struct token *token)
 
 bool join_set_up(struct job *job, const struct contact *contact, const struct buf *token)
 {
-    SCOPED_BUF old_conf = BUF_INIT, old_token = BUF_INIT;
+    SCOPED_BUF old_token = BUF_INIT;
     bool is_member = job->survey.members != NULL;
-    buf_adds(&old_conf, buf_text(&job->conf.saved));
+    job_prepare_undo(job);
     edit_conf(job, contact);
 
     if (!server_conf_read_token(&job->service, &old_token) || !service_stop(&job->service))
@@ -220,7 +219,7 @@ bool join_set_up(struct job *job, const struct contact *contact, const struct bu
 
     /* The setup has failed. Undo the changes, unless the disks already have a record. */
     if (job_reload(job) && !job->survey.members) {
-        job_undo(job, &old_conf);
+        job_undo(job);
         (void)!server_conf_write_token(&job->service, &old_token);
     }
     output_error("this machine has not joined. Correct the cause above, and run the command again");

@@ -1,0 +1,44 @@
+/* Recognizes the entries of lasting links, and ties their secret keys to those of their creators.
+ * A link's secret key is a random identity, followed by an HMAC of the creator's secret key under
+ * that identity. */
+#include "common/access/accounts/link_entry.h"
+
+#include <string.h>
+
+#include "common/base/buf.h"
+#include "common/base/files/durable.h"
+#include "common/base/hashes/crypto.h"
+#include "common/base/text.h"
+
+const char *link_entry_name(const char *entry_name)
+{
+    return text_after_prefix(entry_name, LINK_ENTRY);
+}
+
+static bool digest_identity(const char *identity, const char *creator_secret,
+                            char hex[SHA256_HEX + 1])
+{
+    unsigned char digest[SHA256_SIZE];
+    if (!crypto_hmac(CRYPTO_SHA256, identity, IDENTITY_SIZE, creator_secret, strlen(creator_secret),
+                     digest))
+        return false;
+
+    crypto_hex(digest, hex);
+    return true;
+}
+
+void link_secret_add(struct buf *out, const char *creator_secret)
+{
+    char identity[IDENTITY_SIZE + 1], hex[SHA256_HEX + 1];
+    if (durable_new_identity(identity) || !digest_identity(identity, creator_secret, hex))
+        out->failed = true;
+    else
+        buf_addf(out, "%s%s", identity, hex);
+}
+
+bool link_secret_matches(const char *secret, const char *creator_secret)
+{
+    char hex[SHA256_HEX + 1];
+    return strlen(secret) == IDENTITY_SIZE + SHA256_HEX &&
+           digest_identity(secret, creator_secret, hex) && !strcmp(secret + IDENTITY_SIZE, hex);
+}

@@ -1,0 +1,34 @@
+/*
+ * A *lasting link* is a URL of `larder share` that can be listed and revoked. It is signed by a
+ * service account of its own, whose parent is the link's *creator*, and whose policy allows only
+ * reading one object or version. master/accounts/links.h adds, lists and removes these accounts.
+ *
+ * They differ from other service accounts in these ways:
+ *
+ * 1. The secret key ends with a digest that involves the creator's secret key. A link therefore
+ *    stops working when its creator is rotated, by whatever means.
+ * 2. Only the stored table has them. No credentials file, export or backup can contain or supply
+ *    one, so none can bring a revoked link back, and the table need not remember removed links.
+ * 3. They have their own limits, and do not count against the table's.
+ */
+#ifndef LARDER_COMMON_LINK_ENTRY_H
+#define LARDER_COMMON_LINK_ENTRY_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+struct buf;
+
+/* The access key of a link starts with this. No request can add another access key with a '#'. */
+#define LINK_ENTRY "shared-link#"
+
+/* Returns the name of the link that an entry holds, or NULL if it holds something else. */
+const char *link_entry_name(const char *entry_name);
+
+/* Appends a random secret key for a link. On failure, marks `out` as failed. */
+void link_secret_add(struct buf *out, const char *creator_secret);
+/* Returns whether link_secret_add() has made `secret` from this secret key of the creator. */
+bool link_secret_matches(const char *secret, const char *creator_secret) MUST_CHECK;
+
+#endif

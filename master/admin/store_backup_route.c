@@ -1,0 +1,174 @@
+/*
+ * Handles GET ROUTE_STORE_BACKUP (common/protocol/store_backup.h). The response has no secret in
+ * the clear, so the access key of an offsite copy may fetch it.
+ *
+ * Argon2 needs 64 MiB and a tenth of a second. So that requests cannot exhaust the master, it
+ * serves one at a time, on the thread pool, and reuses its last result while nothing has changed.
+ */
+#include <stdatomic.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/pool.h"
+#include "common/http/server/http_request.h"
+#include "common/http/server/http_text.h"
+#include "common/protocol/store_backup.h"
+#include "master/accounts/exports.h"
+#include "master/admin/admin.h"
+#include "master/context.h"
+#include "master/index/index.h"
+#include "master/index/lineage.h"
+#include "master/shards/route.h"
+
+/* A result is reused only for this long, because it contains its time. */
+enum { REUSE_MS = 60 * 1000 };
+
+struct saving {
+    struct index *index;
+    struct http_request *req;
+    struct pool_job job;
+    struct buf export, password;
+    struct buf response;
+    enum status st;
+};
+
+static atomic_flag is_saving = ATOMIC_FLAG_INIT;
+
+/* The last encryption. It belongs to the request that has set `is_saving`. */
+static struct {
+    struct buf input, encrypted;
+    uint64_t until_ms;
+} last;
+
+/* --- On the thread pool --- */
+
+/* Makes `last.encrypted` the encrypted form of the content. */
+static bool encrypt_content(const struct backup_content *content, const char *password)
+{
+    SCOPED_BUF input = BUF_INIT;
+    buf_addf(&input, "%s\n%s\n%s", password, content->store, content->export);
+    for (size_t i = 0; i < SHARED_SETTINGS; i++)
+        buf_addf(&input, "\n%s", content->settings.values[i]);
+    if (!buf_ok(&input))
+        return false;
+    if (loop_now_ms() < last.until_ms && buf_equal(&input, &last.input))
+        return true;
+
+    last.until_ms = 0;
+    buf_free(&last.input);
+    buf_free(&last.encrypted);
+    if (!store_backup_encrypt(content, password, &last.encrypted))
+        return false;
+
+    buf_assign(&last.input, &input);
+    last.until_ms = loop_now_ms() + REUSE_MS;
+    return true;
+}
+
+static enum status write_response(struct saving *saving, const struct backup_settings *settings)
+{
+    struct lineage lineage;
+    enum status st = lineage_read(saving->index, &lineage);
+    if (st)
+        return st;
+
+    const char *password = buf_text(&saving->password);
+    struct store_backup backup = {
+        .settings = *settings, .keys = store_backup_judge_password(password), .encrypted = ""};
+    if (backup.keys == BACKUP_KEYS_ENCRYPTED) {
+        const struct backup_content content = {.store = lineage.store,
+                                               .time_ms = loop_wall_ms(),
+                                               .settings = *settings,
+                                               .export = buf_text(&saving->export)};
+        if (!encrypt_content(&content, password))
+            return ST_NO_MEMORY;
+        backup.encrypted = buf_text(&last.encrypted);
+    }
+
+    store_backup_write(&saving->response, &backup);
+    return ST_OK;
+}
+
+/* Sets *roster to NULL if the store has none, because `larder server` does not run it, or because
+ * it has no cluster secret. */
+static enum status read_roster(struct index *index, struct roster **roster)
+{
+    SCOPED_BUF text = BUF_INIT;
+    enum status st = index_get_roster(index, &text);
+    *roster = st ? NULL : roster_parse(buf_text(&text), text.len);
+    if (st)
+        return st == ST_NOT_FOUND ? ST_OK : st;
+    return *roster ? ST_OK : ST_CORRUPT;
+}
+
+static void save(void *arg)
+{
+    struct saving *saving = arg;
+    struct roster *roster;
+    saving->st = read_roster(saving->index, &roster);
+    if (saving->st)
+        return;
+
+    struct wire_memory memory = {0};
+    const struct backup_settings settings = store_backup_settings(roster, &memory);
+    saving->st = memory.failed ? ST_NO_MEMORY : write_response(saving, &settings);
+    wire_memory_free(&memory);
+    roster_free(roster);
+}
+
+/* --- On the event loop --- */
+
+static void finish(struct saving *saving, enum status st, const char *why)
+{
+    struct http_request *req = saving->req;
+    atomic_flag_clear(&is_saving);
+    if (st) {
+        http_reply_status(req, st, why);
+    } else {
+        log_event(LOG_INFO, "master", "request=%s peer=%s event=store-backed-up",
+                  http_request_id(req), http_request_peer(req));
+        http_reply_header(req, "Cache-Control", "no-store");
+        http_text_reply(req, 200, HTTP_TEXT_JSON, &saving->response);
+    }
+
+    buf_free(&saving->export);
+    buf_free(&saving->password);
+    buf_free(&saving->response);
+    free(saving);
+}
+
+static void saved(void *arg)
+{
+    struct saving *saving = arg;
+    finish(saving, saving->st, NULL);
+}
+
+void store_backup_start(struct worker *worker, struct http_request *req)
+{
+    /* The first shard's ID is the one by which a copy knows the store. */
+    if (route_to_first(worker, req))
+        return;
+
+    struct saving *saving = malloc(sizeof *saving);
+    if (!saving) {
+        http_reply_status(req, ST_NO_MEMORY, NULL);
+        return;
+    }
+    if (atomic_flag_test_and_set(&is_saving)) {
+        http_reply_status(req, ST_BUSY, "another backup is in progress; try again");
+        free(saving);
+        return;
+    }
+
+    *saving =
+        (struct saving){.index = worker->master->index,
+                        .req = req,
+                        .job = {.run = save, .done = saved, .arg = saving, .loop = worker->loop}};
+    const char *why = accounts_export(worker->master, &saving->export, &saving->password);
+    if (why)
+        finish(saving, ST_LAGGING, why);
+    else if (!buf_ok(&saving->export) || !buf_ok(&saving->password))
+        finish(saving, ST_NO_MEMORY, NULL);
+    else if (!pool_submit(worker->master->pool, &saving->job))
+        finish(saving, ST_BUSY, NULL);
+}

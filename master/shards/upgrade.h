@@ -1,0 +1,21 @@
+/*
+ * Finds out whether every server of the store runs this release. Check that before you use a new
+ * feature that the previous release would silently get wrong.
+ */
+#ifndef LARDER_MASTER_UPGRADE_H
+#define LARDER_MASTER_UPGRADE_H
+
+#include "common/base/attr.h"
+#include "common/base/status.h"
+
+struct buf;
+struct master;
+
+/*
+ * Returns ST_OK if all masters and volume servers run this release. Returns ST_CONFLICT if a
+ * running server has an earlier release, or ST_UNAVAILABLE if one may have, because it does not
+ * respond. It then appends to `why` which server that is, and what to do. Any thread may call this.
+ */
+enum status upgrade_check(struct master *master, struct buf *why) MUST_CHECK;
+
+#endif

@@ -1,0 +1,31 @@
+/*
+ * Notices that an rclone process has stalled. rclone's own deadlines do not cover a deadlock, and
+ * its statistics stand still during a long listing. So its progress is measured by the bytes that
+ * it reads and writes, on sockets too.
+ */
+#ifndef LARDER_TOOLS_RCLONE_PROCESS_H
+#define LARDER_TOOLS_RCLONE_PROCESS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "common/base/attr.h"
+
+enum {
+    RCLONE_GRACE_MS = 3000, /* After SIGTERM, rclone has this long to abort multipart uploads. */
+    RCLONE_EXIT_NO_DIRECTORY = 3 /* rclone's exit status for a missing directory or bucket. */
+};
+
+struct rclone_activity {
+    uint64_t period_ms; /* 0 if there is no limit. */
+    uint64_t checked_ms, bytes;
+};
+
+/* Starts the first period, which lasts as long as RCLONE_TIMEOUT says. */
+struct rclone_activity rclone_activity_begin(void);
+/* Prints an error and returns true if a whole period has passed without progress. Otherwise, it
+ * starts the next period once the current one is over. */
+bool rclone_has_stalled(struct rclone_activity *progress, pid_t pid) MUST_CHECK;
+
+#endif

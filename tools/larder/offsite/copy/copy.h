@@ -1,0 +1,54 @@
+/*
+ * Opens the *copy* in TARGET, which only ever gains files until they are pruned. It has one file
+ * for each content (tag.h), and *lists* with everything else that the store knows (catalog.h).
+ * larder-files(5) describes the format. A function that returns false has printed why.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_COPY_COPY_H
+#define LARDER_TOOLS_OFFSITE_COPY_COPY_H
+
+#include "common/base/hashes/md5.h"
+#include "tools/larder/offsite/copy/catalog.h"
+#include "tools/larder/offsite/copy/file_table.h"
+#include "tools/larder/offsite/copy/list_file.h"
+#include "tools/larder/offsite/medium/medium.h"
+
+struct copy {
+    struct medium *medium;
+    struct catalog catalog;
+    struct file_table files; /* It is empty until copy_list_files(). */
+    /* The job sets this after copy_open(). Its marker is then read again just before each new list
+     * and each deletion, because `setup` may give TARGET to another job at any time. */
+    const struct offsite_target *guarded;
+};
+
+/* Fills a zeroed struct, and reads the catalog. Call copy_close() in any case. */
+bool copy_open(struct copy *copy, const struct offsite_target *target) MUST_CHECK;
+/* Fills the file table. It then has the files of all lists in the catalog, even if a job runs. */
+bool copy_list_files(struct copy *copy) MUST_CHECK;
+void copy_close(struct copy *copy); /* Leaves a zeroed struct. */
+
+/* Fetches a list, and works like list_open(). It also names a corrupt list, and marks its entry. */
+enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
+                                 struct list_reader *reader, struct list_head *head) MUST_CHECK;
+/* Fills a zeroed head with that of the last valid night. It stays empty if there is none. */
+bool copy_read_last_head(struct copy *copy, struct list_head *head) MUST_CHECK;
+
+/* Returns the number that the next list will get. */
+uint32_t copy_next_number(const struct copy *copy);
+/* Makes the added files durable, and then adds the writer's list durably. It sets the head's
+ * `follows` itself, and leaves the writer empty. This may move the catalog's entries. */
+bool copy_add_list(struct copy *copy, enum list_kind kind, struct list_writer *writer,
+                   const struct list_head *head) MUST_CHECK;
+/* Durably holds the latest state, unless that is held already, or there is none. */
+bool copy_add_hold(struct copy *copy) MUST_CHECK;
+/* Works like medium_delete(), and accepts an empty `names`. */
+bool copy_delete(struct copy *copy, const struct buf *names) MUST_CHECK;
+/* Checks that the job may still change TARGET. The functions above do that themselves. */
+bool copy_check_writable(const struct copy *copy) MUST_CHECK;
+
+/* Reads a file, and computes its MD5. The result is that of medium_read_end(). Any thread may call
+ * this. */
+enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_cache,
+                           char md5[MD5_HEX + 1]) MUST_CHECK;
+
+#endif

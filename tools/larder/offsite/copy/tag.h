@@ -1,0 +1,42 @@
+/*
+ * Names the files of a copy, as in "photos/cat~hfyr6z2ipczfflb6.jpg". A file has one content, and
+ * never changes. Only its *tag* identifies it, wherever it lies, and the rest of its path is for
+ * people. These functions do no I/O.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_COPY_TAG_H
+#define LARDER_TOOLS_OFFSITE_COPY_TAG_H
+
+#include <string.h>
+
+#include "common/base/buf.h"
+
+struct key;
+struct version_entry;
+
+enum { TAG_SIZE = 10, TAG_LENGTH = 16 };
+
+struct file_tag {
+    unsigned char bytes[TAG_SIZE];
+};
+
+static inline MUST_CHECK bool tag_equal(const struct file_tag *a, const struct file_tag *b)
+{
+    return !memcmp(a->bytes, b->bytes, TAG_SIZE);
+}
+
+/* Hashes the key, the MD5 and the stored size. If the MD5 is not known, the version's ID and time
+ * take its place. Returns false if memory runs out. */
+bool tag_of_version(struct file_tag *tag, const struct key *key,
+                    const struct version_entry *version) MUST_CHECK;
+/* Sets `tag` to the one in a file's name, and returns true. If the name has none, as in a converted
+ * mirror, it sets `tag` to a hash of the name, and returns false. */
+bool tag_of_file(struct file_tag *tag, const char *name);
+
+/* These convert to and from lower-case base32. */
+const char *tag_format(const struct file_tag *tag, char text[TAG_LENGTH + 1]);
+bool tag_parse(struct file_tag *tag, const char *text, size_t len) MUST_CHECK;
+
+/* Appends the name of a new file. It resembles the key, but Windows and rclone accept it. */
+void tag_name_file(struct buf *name, const struct key *key, const struct file_tag *tag);
+
+#endif

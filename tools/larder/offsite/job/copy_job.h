@@ -1,0 +1,64 @@
+/*
+ * The state of one attempt of the *copy job*, and the steps that its nights (night.h) and its
+ * continuous rounds (continuous.h) share. A function that fails has printed why.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_JOB_COPY_JOB_H
+#define LARDER_TOOLS_OFFSITE_JOB_COPY_JOB_H
+
+#include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/job/transfer.h"
+#include "tools/larder/offsite/target.h"
+
+enum { JOB_THREADS = 8 };
+
+struct copy_job {
+    struct offsite_config config;
+    struct offsite_store store;
+    struct offsite_target target;
+    struct copy copy;
+    struct downloader downloaders[JOB_THREADS];
+
+    /* The last response of api/lineage.h. Each listing of the store follows it. */
+    struct json *lineage;
+    struct json *buckets; /* The settings that TARGET's latest state has, or NULL. */
+
+    const char *stamp;         /* The file of --stamp, or NULL. */
+    struct progress *progress; /* May be NULL. */
+    uint64_t copied, deleted;  /* The objects since the last report. */
+    uint64_t unflushed;        /* The bytes that were copied since TARGET was last flushed. */
+    uint64_t report_at_ms;     /* No success is reported to the store before this time. */
+};
+
+enum job_result {
+    JOB_DONE,
+    JOB_INCOMPLETE, /* The work is saved, but some objects or settings are missing from it. */
+    JOB_BROKEN, /* The store's history has broken, so a new night must begin. Nothing was printed.
+                 */
+    JOB_FAILED
+};
+
+/* Replaces the job's lineage with the store's. Returns JOB_BROKEN unless that continues the job's.
+ */
+enum job_result copy_job_renew_lineage(struct copy_job *job) MUST_CHECK;
+/* Returns JOB_BROKEN unless the job's lineage continues `earlier`, which may be NULL. */
+enum job_result copy_job_judge_lineage(const struct copy_job *job,
+                                       const struct json *earlier) MUST_CHECK;
+
+/* Waits until a new list would have a later time than TARGET's last, so that --at can select each.
+ */
+void copy_job_await_next_second(const struct copy_job *job);
+/* Adds a list to TARGET, if the store's history is unbroken, and TARGET is still the same. It sets
+ * the head's lineage itself, and remembers the head's buckets. */
+enum job_result copy_job_add_list(struct copy_job *job, enum list_kind kind,
+                                  struct list_writer *writer,
+                                  const struct list_head *head) MUST_CHECK;
+/* Adds a changes list, with the buckets' settings if `refreshes_buckets` is set and they have
+ * changed. It adds nothing if there is no change at all. */
+enum job_result copy_job_add_changes(struct copy_job *job, struct list_writer *changes,
+                                     bool refreshes_buckets) MUST_CHECK;
+
+/* Records that TARGET has every change up to that time: in the stamp, and in the store if a report
+ * is due. A store that cannot take the report is no failure. */
+bool copy_job_note_complete(struct copy_job *job, const struct timespec *time) MUST_CHECK;
+
+#endif

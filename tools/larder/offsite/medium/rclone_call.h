@@ -1,0 +1,49 @@
+/*
+ * Runs one rclone process for a remote medium, and exchanges a stream of bytes with it. rclone is
+ * ended if it stalls while the caller waits for it, or if a signal arrives. Its messages are kept,
+ * because only the caller knows which failures are worth printing.
+ *
+ * A call belongs to the thread that starts it, and rclone dies with that thread.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_RCLONE_CALL_H
+#define LARDER_TOOLS_OFFSITE_MEDIUM_RCLONE_CALL_H
+
+#include "tools/larder/server/processes/child.h"
+
+enum rclone_call_state {
+    CALL_IDLE, /* rclone has not been started, or could not be. */
+    CALL_RUNNING,
+    CALL_EXITED,
+    CALL_ENDED /* larder has ended rclone. */
+};
+
+struct rclone_call {
+    struct child child; /* Append arguments with child_add(). */
+    enum rclone_call_state state;
+    int stream;          /* larder's end of the stream, while rclone has been started. */
+    struct buf messages; /* The beginning of rclone's standard error. */
+};
+
+/* Begins the command line in a zeroed struct. Call rclone_call_free() in any case. */
+void rclone_call_prepare(struct rclone_call *call, const char *verb);
+/* Ends rclone if it is still running, and leaves a zeroed struct. */
+void rclone_call_free(struct rclone_call *call);
+
+/* Starts rclone for rclone_call_read(). `names` is NULL, or has the lines of its standard input. If
+ * the start fails, so does rclone_call_wait(). */
+void rclone_call_start_reading(struct rclone_call *call, const struct buf *names);
+/* Starts rclone for rclone_call_write(). */
+void rclone_call_start_writing(struct rclone_call *call);
+
+/* Reads standard output. Returns the number of bytes, which is 0 at the end and after a failure. */
+size_t rclone_call_read(struct rclone_call *call, void *to, size_t max) MUST_CHECK;
+bool rclone_call_write(struct rclone_call *call, const char *data, size_t len) MUST_CHECK;
+
+/* Closes the stream, waits for rclone, and returns whether it has succeeded. */
+bool rclone_call_wait(struct rclone_call *call) MUST_CHECK;
+bool rclone_call_exited_with(const struct rclone_call *call, int status) MUST_CHECK;
+/* Returns whether the messages contain any of the texts, which end with NULL. */
+bool rclone_call_mentions(const struct rclone_call *call, const char *const *texts) MUST_CHECK;
+void rclone_call_print_messages(const struct rclone_call *call);
+
+#endif

@@ -1,0 +1,310 @@
+/* Opens and lists a TARGET that larder reaches through rclone. */
+#include "tools/larder/offsite/medium/remote.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "common/base/json.h"
+#include "common/base/text.h"
+#include "tools/larder/follow/rclone_process.h"
+#include "tools/larder/offsite/medium/tree.h"
+#include "tools/larder/offsite/no_memory.h"
+#include "tools/larder/offsite/target.h"
+#include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
+
+enum {
+    CHUNK_SIZE = 64 * 1024,
+    LINE_BYTES_MAX = 4 * PATH_MAX,
+    /* Other servers keep rclone's defaults, because many of them accept only ten connections. */
+    BUCKET_REQUESTS = 16,
+    DOWNLOADS_MAX = 8 /* Each has a connection, and an rclone process of about 60 MB. */
+};
+
+/* --- Commands --- */
+
+void remote_add_path(const struct remote *remote, struct rclone_call *call, const char *name)
+{
+    SCOPED_BUF path = BUF_INIT;
+    child_add(&call->child, "%s", offsite_target_join(remote->path.data, name, &path));
+    call->child.arguments.failed |= !buf_ok(&path);
+}
+
+void remote_add_parallelism(const struct remote *remote, struct rclone_call *call)
+{
+    if (remote->kind != REMOTE_BUCKET)
+        return;
+
+    if (!getenv("RCLONE_TRANSFERS"))
+        child_add(&call->child, "--transfers=%d", BUCKET_REQUESTS);
+    if (!getenv("RCLONE_CHECKERS"))
+        child_add(&call->child, "--checkers=%d", BUCKET_REQUESTS);
+}
+
+void remote_exclude_skipped(struct rclone_call *call)
+{
+    for (const char *const *folder = medium_skipped_folders; *folder; folder++)
+        child_add(&call->child, "--exclude=/%s/**", *folder);
+}
+
+void remote_prepare_for_names(const struct remote *remote, struct rclone_call *call,
+                              const char *verb)
+{
+    rclone_call_prepare(call, verb);
+    remote_add_parallelism(remote, call);
+    child_add(&call->child, "--files-from-raw=-");
+    if (!remote->medium.avoids_lookups)
+        child_add(&call->child, "--no-traverse");
+}
+
+bool remote_is_valid_name(const char *name)
+{
+    return tree_is_valid_name(name) && !strpbrk(name, "\r\n");
+}
+
+bool remote_fail(struct remote *remote, const struct rclone_call *call, const char *action,
+                 const char *name)
+{
+    static const char *const full[] = {
+        "no space left", "remaining disk space", "disk quota exceeded", "QuotaExceeded",
+        "StorageFull",   "Insufficient Storage", "insufficient_space",  NULL};
+    if (interrupt_seen())
+        return false;
+
+    bool is_full = rclone_call_mentions(call, full);
+    if (is_full)
+        remote->medium.is_full = true;
+
+    rclone_call_print_messages(call);
+    output_error("rclone cannot %s %s%sTARGET. %s", action, name, *name ? " in " : "",
+                 is_full ? "Free some space there, or raise its quota"
+                         : "Check that TARGET is reachable, and its permissions and free space");
+    return false;
+}
+
+/* --- Presence --- */
+
+bool remote_check_disk(const struct remote *remote)
+{
+    struct stat facts;
+    if (!remote->disk || (!stat(remote->disk_path.data, &facts) && facts.st_dev == remote->device))
+        return true;
+
+    output_error("the disk of %s is no longer mounted. Mount it again", remote->disk_path.data);
+    return false;
+}
+
+bool remote_check_presence(struct remote *remote)
+{
+    if (!remote->is_marked)
+        return true;
+
+    struct rclone_call call = {0};
+    rclone_call_prepare(&call, "lsf");
+    child_add(&call.child, "--files-only");
+    child_add(&call.child, "--");
+    remote_add_path(remote, &call, OFFSITE_RESERVED);
+    rclone_call_start_reading(&call, NULL);
+
+    char byte;
+    bool is_present = rclone_call_read(&call, &byte, 1) > 0;
+    if (!is_present) {
+        (void)!rclone_call_wait(&call);
+        remote_fail(remote, &call, "find", OFFSITE_MARKER);
+    }
+    rclone_call_free(&call);
+    return is_present;
+}
+
+/* --- Listing --- */
+
+struct listing {
+    const char *folder;
+    medium_listed *each;
+    void *arg;
+    uint64_t lines;
+};
+
+/* Reports the file in a line such as "12;photos/cat.jpg". Its size is -1 if it is not known. */
+static bool report_line(struct listing *listing, const char *line)
+{
+    uint64_t size = 0;
+    const char *rest = line + strcspn(line, ";");
+    const size_t digits = (size_t)(rest - line);
+    if (!*rest || !(text_equals(line, digits, "-1") || decimal_parse_bytes(line, digits, &size)))
+        return false;
+
+    SCOPED_BUF name = BUF_INIT, top = BUF_INIT;
+    buf_addf(&name, "%s%s%s", listing->folder, *listing->folder ? "/" : "", rest + 1);
+    buf_add(&top, buf_text(&name), strcspn(buf_text(&name), "/"));
+    if (!buf_ok(&name) || !buf_ok(&top))
+        return false;
+
+    listing->lines++;
+    bool is_skipped = !*listing->folder && medium_skips_folder(buf_text(&top));
+    if (!is_skipped && remote_is_valid_name(buf_text(&name)))
+        listing->each(listing->arg, name.data, size);
+    return true;
+}
+
+/* Returns false if the output is not a series of valid lines. */
+static bool read_lines(struct rclone_call *call, struct listing *listing)
+{
+    SCOPED_BUF line = BUF_INIT;
+    char chunk[CHUNK_SIZE];
+    for (size_t len; (len = rclone_call_read(call, chunk, sizeof chunk));) {
+        const char *at = chunk, *const end = chunk + len;
+        for (const char *newline; (newline = memchr(at, '\n', (size_t)(end - at)));) {
+            buf_add(&line, at, (size_t)(newline - at));
+            if (!buf_ok(&line) || !report_line(listing, buf_text(&line)))
+                return false;
+            buf_clear(&line);
+            at = newline + 1;
+        }
+
+        buf_add(&line, at, (size_t)(end - at));
+        if (!buf_ok(&line) || line.len > LINE_BYTES_MAX)
+            return false;
+    }
+    return !line.len;
+}
+
+static void start_listing(const struct remote *remote, struct rclone_call *call, const char *folder)
+{
+    rclone_call_prepare(call, "lsf");
+    child_add(&call->child, "--recursive");
+    child_add(&call->child, "--files-only");
+    child_add(&call->child, "--format=sp");
+
+    /* With a filter, rclone would send a request for each folder of a bucket. */
+    if (!*folder && remote->kind != REMOTE_BUCKET)
+        remote_exclude_skipped(call);
+
+    child_add(&call->child, "--");
+    remote_add_path(remote, call, folder);
+    rclone_call_start_reading(call, NULL);
+}
+
+static bool list_files(struct medium *medium, const char *folder, medium_listed *each, void *arg)
+{
+    struct remote *remote = remote_of(medium);
+    struct listing listing = {.folder = folder, .each = each, .arg = arg};
+    struct rclone_call call = {0};
+    if (!remote_check_disk(remote))
+        return false;
+
+    start_listing(remote, &call, folder);
+    bool is_complete = read_lines(&call, &listing) && rclone_call_wait(&call);
+    bool is_missing = !listing.lines && rclone_call_exited_with(&call, RCLONE_EXIT_NO_DIRECTORY);
+    if (!is_complete && !is_missing)
+        remote_fail(remote, &call, "list", folder);
+    rclone_call_free(&call);
+
+    /* In a bucket, a missing folder looks empty. */
+    if (is_missing || (is_complete && !listing.lines && remote->kind == REMOTE_BUCKET))
+        return remote_check_presence(remote);
+    return is_complete;
+}
+
+/* --- Opening --- */
+
+static bool find_kind(struct remote *remote)
+{
+    struct rclone_call call = {0};
+    rclone_call_prepare(&call, "backend");
+    child_add(&call.child, "features");
+    child_add(&call.child, "--");
+    remote_add_path(remote, &call, "");
+    rclone_call_start_reading(&call, NULL);
+
+    SCOPED_BUF text = BUF_INIT;
+    char chunk[CHUNK_SIZE];
+    for (size_t len; (len = rclone_call_read(&call, chunk, sizeof chunk));)
+        buf_add(&text, chunk, len);
+
+    SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
+    const struct json *features = json_member(json, "Features");
+    bool is_known = rclone_call_wait(&call) && features;
+    if (!is_known)
+        remote_fail(remote, &call, "open", "");
+    rclone_call_free(&call);
+
+    if (json_bool(json_member(features, "BucketBased"), false))
+        remote->kind = REMOTE_BUCKET;
+    else if (json_bool(json_member(features, "Move"), false))
+        remote->kind = REMOTE_FOLDERS;
+    else
+        remote->kind = REMOTE_FIXED_FOLDERS;
+    return is_known;
+}
+
+static bool open_disk(struct remote *remote, const char *path)
+{
+    buf_adds(&remote->disk_path, path);
+    remote->disk = medium_open_directory(path);
+    if (!remote->disk)
+        return false;
+
+    remote->device = medium_directory_device(remote->disk);
+    return buf_ok(&remote->disk_path) ? true : offsite_fail_for_memory();
+}
+
+static bool open_parts(struct remote *remote, const struct offsite_target *target)
+{
+    buf_assign(&remote->path, &target->path);
+    if (!buf_ok(&remote->path))
+        return offsite_fail_for_memory();
+    if (offsite_target_is_on_disk(target) && !open_disk(remote, buf_text(&target->base)))
+        return false;
+
+    spool_delete_abandoned();
+    if (!spool_open(&remote->outgoing) || !spool_open(&remote->incoming))
+        return false;
+    return find_kind(remote);
+}
+
+static void close_remote(struct medium *medium)
+{
+    struct remote *remote = remote_of(medium);
+    spool_close(&remote->outgoing);
+    spool_close(&remote->incoming);
+    (void)sem_destroy(&remote->download_slots);
+    medium_close(remote->disk);
+    buf_free(&remote->disk_path);
+    buf_free(&remote->path);
+}
+
+static const struct backend backend = {
+    .writer_size = sizeof(struct remote_writer),
+    .reader_size = sizeof(struct remote_reader),
+    .close = close_remote,
+    .list = list_files,
+    .create = remote_create,
+    .write = remote_write,
+    .finish = remote_finish,
+    .discard = remote_discard,
+    .flush = remote_flush,
+    .remove = remote_remove,
+    .prefetch = remote_prefetch,
+    .read_begin = remote_read_begin,
+    .read = remote_read,
+    .read_end = remote_read_end,
+};
+
+struct medium *medium_open_remote(const struct offsite_target *target)
+{
+    struct medium *medium = medium_new(&backend, sizeof(struct remote));
+    if (!medium)
+        return NULL;
+
+    struct remote *remote = remote_of(medium);
+    (void)sem_init(&remote->download_slots, 0, DOWNLOADS_MAX);
+    remote->is_marked = *target->store != '\0';
+    remote->is_encrypted = target->crypt.len > 0;
+    if (open_parts(remote, target))
+        return medium;
+
+    medium_close(medium);
+    return NULL;
+}

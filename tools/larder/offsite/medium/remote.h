@@ -1,0 +1,90 @@
+/* The state of a TARGET that larder reaches through rclone, and what remote.c, remote_read.c and
+ * remote_write.c share. The functions of struct backend are described there. */
+#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_REMOTE_H
+#define LARDER_TOOLS_OFFSITE_MEDIUM_REMOTE_H
+
+#include <semaphore.h>
+
+#include "tools/larder/offsite/medium/backend.h"
+#include "tools/larder/offsite/medium/rclone_call.h"
+#include "tools/larder/offsite/medium/spool.h"
+
+enum remote_kind {
+    REMOTE_BUCKET,       /* It has no real folders, and an upload appears whole or not at all. */
+    REMOTE_FOLDERS,      /* It can rename a file, as SFTP can. */
+    REMOTE_FIXED_FOLDERS /* It cannot rename a file. */
+};
+
+struct remote {
+    struct medium medium;
+    struct buf path;
+    enum remote_kind kind;
+    bool is_marked; /* TARGET had a marker when it was opened. */
+    bool is_encrypted;
+
+    /* If the remote lies over a directory, `disk` syncs that, and is otherwise NULL. */
+    struct medium *disk;
+    struct buf disk_path;
+    dev_t device;
+    atomic_bool has_sync_failed; /* The kernel reports that only once, but a flush must know it. */
+
+    struct spool outgoing, incoming;
+    atomic_bool has_outgoing;
+    sem_t download_slots; /* A reader that runs rclone holds one of these. */
+};
+
+struct remote_writer {
+    struct medium_writer writer;
+    bool is_spooled;
+    int file;                /* The file in the spool, or -1. */
+    struct rclone_call call; /* The upload of a file that is not spooled. */
+    char last_byte;
+};
+
+struct remote_reader {
+    struct medium_reader reader;
+    struct buf name;
+    int file;                /* The file in the spool, or -1. */
+    struct rclone_call call; /* The download of a file that is not spooled. */
+    uint64_t offset;
+    bool is_at_end;
+};
+
+static inline struct remote *remote_of(struct medium *medium)
+{
+    return (struct remote *)medium;
+}
+
+/* Appends rclone's path of a name in TARGET to the command line. The name "" is TARGET itself. */
+void remote_add_path(const struct remote *remote, struct rclone_call *call, const char *name);
+/* Appends the options for the number of parallel requests. */
+void remote_add_parallelism(const struct remote *remote, struct rclone_call *call);
+/* Appends the filters that keep rclone out of medium_skipped_folders. */
+void remote_exclude_skipped(struct rclone_call *call);
+/* Begins a command that works only on the names in its standard input. */
+void remote_prepare_for_names(const struct remote *remote, struct rclone_call *call,
+                              const char *verb);
+/* Returns whether a name stays inside TARGET, and can be a line of rclone's standard input. */
+bool remote_is_valid_name(const char *name) MUST_CHECK;
+
+/* Prints rclone's messages, and that an action on `name` has failed. Returns false. */
+bool remote_fail(struct remote *remote, const struct rclone_call *call, const char *action,
+                 const char *name);
+/* Checks that TARGET is still there. rclone reports a lost bucket or disk like a missing file. */
+bool remote_check_presence(struct remote *remote) MUST_CHECK;
+/* Checks that the directory below the remote, if there is one, is still on the same disk. */
+bool remote_check_disk(const struct remote *remote) MUST_CHECK;
+
+bool remote_create(struct medium_writer *writer, enum medium_creation creation) MUST_CHECK;
+bool remote_write(struct medium_writer *writer, const char *data, size_t len) MUST_CHECK;
+bool remote_finish(struct medium_writer *writer) MUST_CHECK;
+void remote_discard(struct medium_writer *writer);
+bool remote_flush(struct medium *medium) MUST_CHECK;
+bool remote_remove(struct medium *medium, const struct buf *names) MUST_CHECK;
+
+bool remote_prefetch(struct medium *medium, const struct buf *names) MUST_CHECK;
+void remote_read_begin(struct medium_reader *reader, const char *name, bool avoids_cache);
+size_t remote_read(struct medium_reader *reader, void *to, size_t max) MUST_CHECK;
+void remote_read_end(struct medium_reader *reader);
+
+#endif

@@ -1,0 +1,26 @@
+/*
+ * A *spool* is a private temporary directory, through which one run of rclone moves many small
+ * files. Its process holds a lock on it, so that a later process can delete what a kill has left.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_SPOOL_H
+#define LARDER_TOOLS_OFFSITE_MEDIUM_SPOOL_H
+
+#include "common/base/buf.h"
+
+struct spool {
+    struct buf path; /* It is absolute, or empty if the spool is not open. */
+    int root;
+};
+
+/* Deletes this user's spools that no process holds. */
+void spool_delete_abandoned(void);
+
+/* Fills a zeroed struct. These two print an error if they return false. */
+bool spool_open(struct spool *spool) MUST_CHECK;
+bool spool_clear(const struct spool *spool) MUST_CHECK;
+void spool_close(struct spool *spool);
+
+/* Returns whether a name is spelt in a spool as it is in a remote. rclone escapes the others. */
+bool spool_can_hold(const char *name) MUST_CHECK;
+
+#endif

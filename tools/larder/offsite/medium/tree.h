@@ -1,0 +1,35 @@
+/*
+ * Works on the files below the open directory `root`, whose content is not trusted. No function
+ * follows a symbolic link, opens a device, or accepts a name that leads out of the tree. They print
+ * nothing, and set errno if they return false or -1.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_TREE_H
+#define LARDER_TOOLS_OFFSITE_MEDIUM_TREE_H
+
+#include "tools/larder/offsite/medium/medium.h"
+
+/* Returns whether a name is relative, and has no empty part, no "." and no "..". */
+bool tree_is_valid_name(const char *name) MUST_CHECK;
+
+/* Opens a regular file for reading. If anything else has the name, errno is ENOENT. */
+int tree_open(int root, const char *name) MUST_CHECK;
+/* Creates a private file and its folders. It first unlinks any file of that name. */
+int tree_create(int root, const char *name) MUST_CHECK;
+/* Renames a file, and creates the folders of its new name. */
+bool tree_rename(int root, const char *from, const char *to) MUST_CHECK;
+/* Deletes a file, which may be missing. */
+bool tree_unlink(int root, const char *name);
+/* Deletes as many of the folders above a name as are empty. */
+void tree_remove_folders(int root, const char *name);
+
+struct tree_listing {
+    bool (*skips)(const char *folder); /* It judges the folders at the top, and may be NULL. */
+    medium_listed *each;
+    void *arg;
+};
+
+/* Reports the regular files below the folder `path`, which may be missing, and is empty for the
+ * root. After a failure, `path` names what could not be read. */
+bool tree_list(int root, struct buf *path, const struct tree_listing *listing) MUST_CHECK;
+
+#endif

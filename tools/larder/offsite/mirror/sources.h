@@ -1,0 +1,13 @@
+/* Fills the collation of a mirror with its files. This header is only for the mirror's own modules.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_MIRROR_SOURCES_H
+#define LARDER_TOOLS_OFFSITE_MIRROR_SOURCES_H
+
+#include "tools/larder/offsite/mirror/mirror.h"
+
+/* Also sets `style` and `has_original_times`. Prints an error and returns false on failure. */
+bool mirror_list_files(struct mirror *mirror) MUST_CHECK;
+/* Returns whether TARGET is a directory, and the last change of this file was a write. */
+bool mirror_ends_with_write(const struct mirror *mirror, const char *file) MUST_CHECK;
+
+#endif

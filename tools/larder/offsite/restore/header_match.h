@@ -1,0 +1,16 @@
+/* Compares the Content-Type, the other headers and the metadata of the store's object with those of
+ * the copy, because a client may have uploaded the same bytes again. This does no I/O. */
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_HEADER_MATCH_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_HEADER_MATCH_H
+
+#include "tools/larder/offsite/copy/line.h"
+
+enum header_match { MATCH_SAME, MATCH_DIFFERENT, MATCH_UNKNOWN };
+
+/* Adds a header of the store's response to a struct buf, unless it does not count. */
+void header_match_collect(void *lines, const char *name, const char *value);
+/* Compares those lines with the saved headers, in any order. */
+enum header_match header_match_compare(const struct version_entry *saved,
+                                       const struct buf *present) MUST_CHECK;
+
+#endif

@@ -1,0 +1,48 @@
+/*
+ * The *source* of a restore is the chosen state of TARGET, limited to the keys that PATH selects.
+ * A function that returns false or LIST_BROKE has printed why.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_SOURCE_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_SOURCE_H
+
+#include <pthread.h>
+
+#include "tools/larder/offsite/chosen_state.h"
+#include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/restore/summary.h"
+
+struct offsite_config;
+
+struct source {
+    const struct offsite_options *options;
+    const char *typed;  /* TARGET as the user has given it. */
+    struct buf path;    /* PATH as the beginning of a key. It is "/" for everything. */
+    struct buf copy_of; /* What a mirror that was made by hand holds, or empty. */
+    struct chosen_state chosen;
+    struct summary summary;
+    uint64_t held_ms; /* The time of a held state whose objects would stay lost, or 0. */
+
+    pthread_mutex_t lock; /* It protects `corrupt`. */
+    struct buf corrupt;   /* A struct file_tag for each file that was found to be corrupt. */
+};
+
+/* Fills the struct. Returns false after a usage error. Call source_close() in any case. */
+bool source_read_options(struct source *source, const struct offsite_options *options) MUST_CHECK;
+bool source_open(struct source *source, const struct offsite_config *config) MUST_CHECK;
+void source_close(struct source *source);
+
+/* Returns whether PATH is this key, or a folder that contains it. */
+bool source_selects(const struct source *source, const char *key) MUST_CHECK;
+/* Replaces `lines` with those of the next selected key. */
+enum list_step source_next(struct source *source, struct key_lines *lines) MUST_CHECK;
+/* Does the same in another state. */
+enum list_step source_next_in(const struct source *source, struct state *state,
+                              struct key_lines *lines) MUST_CHECK;
+
+/* Says that PATH selects nothing, and looks for the last night in which it does. */
+void source_report_nothing(struct source *source);
+/* Tells this machine's job about corrupt files, and says if the state is not all that the store
+ * had. Returns whether it is. */
+bool source_conclude(struct source *source) MUST_CHECK;
+
+#endif

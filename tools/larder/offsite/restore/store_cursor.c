@@ -1,0 +1,96 @@
+/* Groups the entries of a listing of versions by their keys. */
+#include "tools/larder/offsite/restore/store_cursor.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/base/table.h"
+#include "tools/larder/api/client.h"
+#include "tools/larder/terminal/output.h"
+
+static void advance(struct store_cursor *cursor)
+{
+    enum status st = object_list_next(&cursor->list, &cursor->next);
+    cursor->has_next = !st;
+    if (st != ST_NOT_FOUND)
+        cursor->failure = st;
+}
+
+void store_cursor_open(struct store_cursor *cursor, struct client *client, const char *prefix)
+{
+    cursor->list = (struct object_list){.client = client,
+                                        .prefix = &cursor->prefix,
+                                        .quiet = true,
+                                        .retry = true,
+                                        .versions = true,
+                                        .nowait = true};
+    buf_adds(&cursor->prefix, prefix);
+    if (buf_ok(&cursor->prefix))
+        advance(cursor);
+    else
+        cursor->failure = ST_NO_MEMORY;
+}
+
+static bool add_version(struct store_cursor *cursor)
+{
+    struct stored_version *grown =
+        grow_list(cursor->versions, cursor->count, &cursor->capacity, sizeof *grown);
+    if (!grown)
+        return false;
+    cursor->versions = grown;
+
+    const struct listed_object *listed = &cursor->next;
+    struct stored_version *version = &grown[cursor->count++];
+    version->marker = listed->marker;
+    version->size = listed->encrypted_size ? listed->encrypted_size : listed->size;
+    version->time_ms = listed->time_ms;
+    memcpy(version->md5, listed->md5, sizeof version->md5);
+    return true;
+}
+
+void store_cursor_take(struct store_cursor *cursor, const struct key *key)
+{
+    cursor->count = 0;
+    while (cursor->has_next && !strcmp(cursor->next.key.bytes, key->bytes)) {
+        if (!add_version(cursor)) {
+            cursor->failure = ST_NO_MEMORY;
+            cursor->has_next = false;
+            return;
+        }
+        advance(cursor);
+    }
+}
+
+void store_cursor_close(struct store_cursor *cursor)
+{
+    object_list_free(&cursor->list);
+    buf_free(&cursor->prefix);
+    free(cursor->versions);
+    *cursor = (struct store_cursor){0};
+}
+
+bool store_cursor_check(const struct store_cursor *cursor)
+{
+    if (!cursor->failure)
+        return true;
+
+    SCOPED_BUF why = BUF_INIT;
+    struct client *client = cursor->list.client;
+    bool has_response = cursor->failure == ST_PEER && client_status(client);
+    client_why(client, has_response ? ST_OK : cursor->failure, &why);
+    output_error("could not list %s in the store%s", buf_text(&cursor->prefix), buf_text(&why));
+    return false;
+}
+
+bool store_bucket_is_empty(struct client *client, const char *bucket, bool *is_empty)
+{
+    char prefix[KEY_BUCKET_MAX + 3];
+    (void)snprintf(prefix, sizeof prefix, "/%s/", bucket);
+
+    struct store_cursor cursor = {0};
+    store_cursor_open(&cursor, client, prefix);
+    *is_empty = !cursor.has_next;
+    bool is_listed = store_cursor_check(&cursor);
+    store_cursor_close(&cursor);
+    return is_listed;
+}

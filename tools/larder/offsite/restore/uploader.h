@@ -1,0 +1,47 @@
+/* Sends the requests of a restore that concern one object. Each thread has its own uploader. */
+#ifndef LARDER_TOOLS_OFFSITE_RESTORE_UPLOADER_H
+#define LARDER_TOOLS_OFFSITE_RESTORE_UPLOADER_H
+
+#include "tools/larder/offsite/restore/header_match.h"
+#include "tools/larder/offsite/restore/key_plan.h"
+#include "tools/larder/offsite/restore/saved_file.h"
+#include "tools/larder/offsite/store.h"
+
+/* The caller sets `store`, and zeroes the rest. It connects when it is first used. */
+struct uploader {
+    const struct offsite_store *store;
+    struct remote s3;
+    struct client *native;
+    struct buf why; /* The reason for the last failure. */
+};
+
+void uploader_close(struct uploader *uploader);
+
+struct file_upload {
+    const struct saved_file *file;
+    const char *headers; /* Lines that each end with '\n'. */
+    bool is_repeatable;  /* Carrying it out twice would not add two versions. */
+    bool has_kept_time;  /* This is set from the response. */
+};
+
+/* After ATTEMPT_FAILED and ATTEMPT_STOPPED, these three have set `why`, but not reported it. */
+enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload) MUST_CHECK;
+/* Sets a property of the key's current object. `query` is "acl=" or "tagging=". */
+enum attempt uploader_put_property(struct uploader *uploader, const struct key *key,
+                                   const char *query, const struct buf *document) MUST_CHECK;
+enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key) MUST_CHECK;
+
+/* Sets the size of the store's object, and the time in its metadata "mtime", which a mirror has
+ * given to its file. Both are 0 if the object cannot be examined. */
+void uploader_find_mtime(struct uploader *uploader, const struct key *key,
+                         struct stored_version *found);
+/* Compares the headers of the key's current objects. A line that lacks some headers, such as a
+ * mirror's, matches any object. */
+enum header_match uploader_compare_headers(struct uploader *uploader,
+                                           const struct key_lines *saved) MUST_CHECK;
+/* Reads the store's object, and computes its MD5. Returns ATTEMPT_FAILED if the store responds, but
+ * cannot supply the object. */
+enum attempt uploader_hash_object(struct uploader *uploader, const struct key *key,
+                                  char md5[MD5_HEX + 1]) MUST_CHECK;
+
+#endif

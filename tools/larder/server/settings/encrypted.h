@@ -1,0 +1,19 @@
+/*
+ * The settings `alert` and `heartbeat` are secrets, but anyone with a disk or a token can read the
+ * roster. `larder config set` therefore encrypts them with the cluster secret, and they stay
+ * encrypted in its request, in the record and in the roster. No line can give them.
+ */
+#ifndef LARDER_TOOLS_SETTINGS_ENCRYPTED_H
+#define LARDER_TOOLS_SETTINGS_ENCRYPTED_H
+
+#include "tools/larder/server/machine.h"
+
+/* These use the cluster secret of the process, and print nothing. Any thread may call them. */
+bool encrypted_setting_write(const struct buf *value, struct buf *encrypted) MUST_CHECK;
+bool encrypted_setting_read(const char *encrypted, struct buf *value) MUST_CHECK;
+
+/* Encrypts the values again if the cluster secret has changed. Call it before the master starts,
+ * because the previous secret is forgotten soon afterwards. */
+void encrypted_settings_follow_secret(struct machine *machine);
+
+#endif

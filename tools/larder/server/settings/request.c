@@ -1,0 +1,109 @@
+/* Carries out a request, in the steps that request.h describes. */
+#include "tools/larder/server/settings/request.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/base/json.h"
+#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/security/client_conf.h"
+#include "tools/larder/server/security/security.h"
+#include "tools/larder/server/settings/shared.h"
+#include "tools/larder/terminal/output.h"
+
+static bool has_link(int dir, const char *name)
+{
+    char first;
+    return readlinkat(dir, name, &first, 1) > 0;
+}
+
+static struct json *read_link(int dir, const char *name)
+{
+    char text[PATH_MAX];
+    ssize_t len = readlinkat(dir, name, text, sizeof text);
+    return len > 0 ? json_parse(text, (size_t)len, NULL) : NULL;
+}
+
+struct json *request_read(int dir)
+{
+    return read_link(dir, REQUEST_FILE);
+}
+
+void request_warn(int dir)
+{
+    SCOPED_JSON *waiting = request_read(dir);
+    SCOPED_JSON *taken = read_link(dir, REQUEST_TAKEN);
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        const char *name = roster_option_names[i];
+        if (json_member(waiting, name) || json_member(taken, name))
+            output_error(
+                "warning: a change of '%s' is still pending. It applies once 'larder server' "
+                "runs on this machine and the store accepts writes",
+                name);
+    }
+}
+
+/* The order follows that of the steps, so that a rename cannot hide the request. */
+bool request_exists(int dir)
+{
+    return has_link(dir, REQUEST_FILE) || has_link(dir, REQUEST_TAKEN);
+}
+
+static bool apply(struct machine *machine, int dir)
+{
+    SCOPED_JSON *request = request_read(dir);
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        const struct json *edit = json_member(request, roster_option_names[i]);
+        const char *value = json_text(json_member(edit, "value"));
+        if (edit && !shared_command(machine, i, value, json_unsigned(edit, "time_ms"))) {
+            output_error("out of memory");
+            return false;
+        }
+    }
+
+    if (request)
+        shared_follow(machine);
+    return true;
+}
+
+bool request_begin(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]) && !apply(machine, members->disks[i].fd))
+            return false;
+    return true;
+}
+
+void request_delete_strays(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    for (const struct disk *disk = members->disks; disk < members->disks + members->disk_count;
+         disk++)
+        if (directories_uses(disk) && disk != directories_home(machine))
+            (void)unlinkat(disk->fd, REQUEST_FILE, 0);
+}
+
+void request_take(struct machine *machine)
+{
+    int home = directories_home(machine)->fd;
+    if (!has_link(home, REQUEST_FILE) || machine->unsaved_ms || !apply(machine, home))
+        return;
+
+    if (!directories_save(machine) || renameat(home, REQUEST_FILE, home, REQUEST_TAKEN))
+        return;
+    (void)fsync(home);
+
+    /* In a store without a roster, nothing else would update these. */
+    security_follow_names(machine);
+    client_conf_write(machine);
+}
+
+void request_finish(const struct machine *machine)
+{
+    int home = directories_home(machine)->fd;
+    if (has_link(home, REQUEST_TAKEN) && !shared_is_pending(machine->members))
+        (void)unlinkat(home, REQUEST_TAKEN, 0);
+}
