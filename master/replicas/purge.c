@@ -2,11 +2,13 @@
  * This file removes a key's garbage from the volumes, and maintains its tombstone there. A "holder"
  * is a location that is known to have the tombstone, and a "maybe" is one that may have it.
  *
- * 1. erase() deletes the garbage that is due. Files of the current version must first pass
+ * 1. If a deleted key still has files of an overwritten version, mark() writes the tombstone to
+ *    some volumes. Otherwise a crash during step 2 could leave only those files, and a rebuild of
+ *    the index would make the overwritten version current again.
+ * 2. erase() deletes the garbage that is due. Files of the current version must first pass
  *    check_surplus().
- * 2. If garbage remains and the key has a tombstone without holders, mark() writes the tombstone to
- *    some volumes.
- * 3. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
+ * 3. If garbage remains and the key has a tombstone without holders, mark() writes the tombstone.
+ * 4. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
  *
  * Every step is idempotent, so it can be repeated after a crash.
  *
@@ -46,6 +48,7 @@ struct purge {
     const struct key *key; /* The caller's key, which the caller has locked. */
     struct record *rec; /* The caller's record. The purge changes it, and the caller commits it. */
     bool careful;       /* See purge_start(). */
+    bool has_erased;    /* Step 2 is over. */
     /* The targets of the requests in progress. They are copies, because the record changes while
      * the responses are processed. */
     struct replica_file *targets;
@@ -61,10 +64,15 @@ static void purge_marked(void *arg, const struct fanout_response *responses, siz
 static void purge_unmarked(void *arg, const struct fanout_response *responses, size_t count);
 static void purge_finish(struct purge *purge);
 
+static void log_failure(const struct purge *purge, enum status st)
+{
+    log_event(LOG_WARN, "bury", "request=%s error=\"%s\"", purge->request, status_text(st));
+}
+
 /* Ends the purge after an error. The remaining work stays in the record for a later attempt. */
 static void purge_fail(struct purge *purge, enum status st)
 {
-    log_event(LOG_WARN, "bury", "request=%s error=\"%s\"", purge->request, status_text(st));
+    log_failure(purge, st);
     purge_finish(purge);
 }
 
@@ -183,12 +191,11 @@ static void surplus_checked(void *arg, uint64_t removable)
         purge_fail(purge, st);
 }
 
-/* Starts the purge. A careful purge first finds out which of the surplus files may be removed. Any
- * other purge leaves those files alone. */
+/* Starts to remove the garbage. A careful purge first finds out which of the surplus files may be
+ * removed. Any other purge leaves those files alone. */
 static enum status check_surplus(struct purge *purge)
 {
-    forget_removed(purge);
-
+    purge->count = 0;
     if (purge->careful) {
         enum status st = add_due(purge, true);
         if (st)
@@ -267,6 +274,7 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
 {
     struct purge *purge = arg;
     struct record *rec = purge->rec;
+    purge->has_erased = true;
     for (size_t i = 0; i < count; i++) {
         struct replica_file *target = &purge->targets[i];
         const struct garbage_entry file = {target->generation, target->naming, target->label,
@@ -288,14 +296,31 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
         purge_fail(purge, st);
 }
 
+/* Continues after mark(). The garbage is removed even if no volume has stored the tombstone,
+ * because a full store must be able to delete. */
+static void continue_after_mark(struct purge *purge)
+{
+    if (purge->has_erased) {
+        purge_finish(purge);
+        return;
+    }
+
+    enum status st = check_surplus(purge);
+    if (st)
+        purge_fail(purge, st);
+}
+
 /* Sends the tombstones, now that the index lists their locations. */
 static void purge_intent_saved(void *arg, enum status st)
 {
     struct purge *purge = arg;
     if (!st)
         st = send_tombstones(purge);
-    if (st)
-        purge_fail(purge, st);
+
+    if (st) {
+        log_failure(purge, st);
+        continue_after_mark(purge);
+    }
 }
 
 /* Makes each location that accepted the tombstone a holder. The others remain maybes. */
@@ -309,7 +334,7 @@ static void purge_marked(void *arg, const struct fanout_response *responses, siz
         if (record_add_holder(purge->rec, purge->targets[i].location))
             log_event(LOG_WARN, "bury", "request=%s error=\"out of memory\"", purge->request);
     }
-    purge_finish(purge);
+    continue_after_mark(purge);
 }
 
 /* Forgets the locations that no longer have the tombstone. The others are retried by a later
@@ -340,6 +365,19 @@ static void purge_finish(struct purge *purge)
     purge_free(purge);
 }
 
+/* Returns true if no volume has the tombstone, and it covers files of an earlier generation than
+ * its own. */
+static bool must_mark_first(const struct record *rec)
+{
+    if (!rec->has_tombstone || rec->holder_count)
+        return false;
+
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        if (rec->garbage.list[i].generation < rec->tombstone)
+            return true;
+    return false;
+}
+
 enum status purge_start(struct worker *worker, const char *request, const struct key *key,
                         struct record *rec, bool careful, void (*done)(void *arg), void *arg)
 {
@@ -355,7 +393,8 @@ enum status purge_start(struct worker *worker, const char *request, const struct
     purge->done = done;
     purge->arg = arg;
 
-    enum status st = check_surplus(purge);
+    forget_removed(purge);
+    enum status st = must_mark_first(rec) ? mark(purge) : check_surplus(purge);
     if (st)
         purge_free(purge);
     return st;

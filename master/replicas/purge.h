@@ -21,8 +21,8 @@ struct worker;
  * purge deals with files of the current version, and may take them back (surplus.h).
  *
  * If garbage remains and the key has a tombstone, the tombstone is written to available volumes, so
- * that a rebuilt index has it too. If no garbage remains, the tombstone is removed from the
- * volumes.
+ * that a rebuilt index has it too. If the garbage includes an overwritten version, that happens
+ * before any replica is deleted. If no garbage remains, the tombstone is removed from the volumes.
  *
  * `key` and `rec` must stay valid until `done` is called, which happens once. If this function
  * returns an error, `done` is not called.

@@ -1,10 +1,12 @@
 """kill -9 of the master, of volumes and of all of them at random moments under writers."""
 import glob
 import random
+import shutil
 import time
 import unittest
 
 import means
+from harness import poll, start_together
 from inject import Injection
 from store import FaultTest
 
@@ -53,6 +55,32 @@ class KillTest(FaultTest):
                 store.master.kill()
                 store.start_again()
         self.end(store, "kill -9 of a master whose index writes are slow", rounds)
+
+    def test_an_interrupted_delete_revives_no_overwritten_object(self):
+        means.need_strace()
+        store = self.new_store(volumes=2, replicas=1)
+        client = store.new_client()
+        self.addCleanup(client.close)
+
+        # The overwritten object stays on an offline volume.
+        self.assertEqual(client.put("/key", 1000), 201)
+        offline, online = sorted(store.volumes, key=lambda volume: not store.files(volume))
+        offline.kill()
+        poll("the master notices", 60, lambda: any(volume["state"] == "down" for volume in store.states()))
+        self.assertEqual(client.put("/key", 1000), 201)
+
+        # The other volume server dies while it stores the tombstone.
+        with Injection(online.process, "renameat,renameat2", "signal=KILL"):
+            self.assertEqual(client.delete("/key"), 503)
+        online.kill()
+
+        store.master.kill()
+        shutil.rmtree(store.master.dir)
+        start_together(store.volumes)
+        store.rebuild()
+        store.start_again()
+
+        self.end(store, "kill -9 during the DELETE of an overwritten key, and a rebuild", 1)
 
 
 if __name__ == "__main__":

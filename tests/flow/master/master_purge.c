@@ -237,6 +237,69 @@ TEST(a_tombstone_is_sent_to_volumes_while_garbage_remains)
     ck_assert_uint_eq(purges_ended, 1);
 }
 
+/* A crash could otherwise leave only generation 5, which a rebuild would make current again. */
+LOOP_TEST(the_tombstone_precedes_the_removal_of_an_overwritten_version, ROW_COUNT(both_kinds))
+{
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
+
+    start_purge(both_kinds[_i]);
+    index_commits();
+    ck_trace("commit ask:DELETE(v1:1@0[Larder-Tombstone: 7],"
+             "v2:1@0[Larder-Tombstone: 7],v3:1@0[Larder-Tombstone: 7]) ");
+
+    volumes_all_answer("204");
+    ck_trace("ask:DELETE(v1:1@5,v2:1@7) ");
+
+    volumes_all_answer("204");
+    ck_trace("ask:DELETE(v1:1@0[Larder-Tombstone: drop],"
+             "v2:1@0[Larder-Tombstone: drop],v3:1@0[Larder-Tombstone: drop]) ");
+
+    volumes_all_answer("204");
+    ck_assert_uint_eq(purges_ended, 1);
+    ck_assert(!rec.has_tombstone);
+}
+
+TEST(an_overwritten_version_is_removed_at_once_if_a_volume_has_the_tombstone)
+{
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;holder v2:1;");
+
+    start_purge(CAREFUL);
+    ck_trace("ask:DELETE(v1:1@5) ");
+    volumes_answer("500");
+
+    ck_assert_uint_eq(purges_ended, 1);
+}
+
+TEST(an_overwritten_version_is_removed_if_no_volume_has_space_for_the_tombstone)
+{
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
+
+    start_purge(FOR_CLIENT);
+    index_commits();
+    volumes_all_answer("507");
+    volumes_answer("204 204");
+    volumes_all_answer("404"); /* No volume has a tombstone to drop. */
+
+    ck_assert_uint_eq(purges_ended, 1);
+    ck_assert_uint_eq(rec.garbage.count, 0);
+}
+
+TEST(an_overwritten_version_is_removed_if_the_index_is_full)
+{
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
+    fake_index.fail_at = 1; /* The first commit fails. */
+    fake_index.fail_with = ST_NO_SPACE;
+
+    start_purge(FOR_CLIENT);
+    index_commits();
+    ck_trace("commit ask:DELETE(v1:1@5,v2:1@7) ");
+    volumes_answer("204 204");
+    volumes_all_answer("404"); /* No volume has a tombstone to drop. */
+
+    ck_assert_uint_eq(purges_ended, 1);
+    ck_assert_uint_eq(rec.garbage.count, 0);
+}
+
 TEST(holders_drop_the_tombstone_after_the_last_garbage_file)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;holder v1:1;holder v3:1;");
@@ -374,7 +437,7 @@ static void purge_without_memory(unsigned k, const char *responses)
         volumes_answer(responses);
     if (fake_index.pending)
         index_commits();
-    if (questions.pending)
+    while (questions.pending)
         volumes_all_answer("204");
     memory.left = 0; /* Allocations succeed again. */
 
@@ -402,6 +465,13 @@ static void purge_completely(unsigned k)
     purge_without_memory(k, "204 204");
 }
 
+static void purge_an_overwritten_version(unsigned k)
+{
+    setup();
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
+    purge_without_memory(k, "204 204");
+}
+
 /* memory_sweep() calls its argument with k = 1, 2 and so on, until no allocation fails. */
 TEST(a_purge_that_sends_a_tombstone_survives_any_failed_allocation)
 {
@@ -411,6 +481,11 @@ TEST(a_purge_that_sends_a_tombstone_survives_any_failed_allocation)
 TEST(a_purge_that_drops_a_tombstone_survives_any_failed_allocation)
 {
     memory_sweep(purge_completely);
+}
+
+TEST(a_purge_that_begins_with_a_tombstone_survives_any_failed_allocation)
+{
+    memory_sweep(purge_an_overwritten_version);
 }
 
 TEST(only_removed_volumes_are_forgotten)
