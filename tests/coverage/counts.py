@@ -1,6 +1,7 @@
 """Keeps gcov's counters separately for each test, and finds the tests that run a line."""
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import tempfile
@@ -36,6 +37,12 @@ def _is_current(test):
             and _has_counters(test))
 
 
+def _gcov_tool():
+    """Returns the gcov-tool that belongs to gcov. PATH may have another GCC's, which rejects the counters."""
+    gcov = pathlib.Path(shutil.which("gcov")).resolve()
+    return gcov.with_name(gcov.name.replace("gcov", "gcov-tool"))
+
+
 def add_up(tests):
     """Puts the sum of these tests' counters beside the object files, where gcovr reads it."""
     for path in list(BUILD.out.rglob("*.gcda")):
@@ -45,7 +52,7 @@ def add_up(tests):
         for folder in folders[:1]:
             shutil.copytree(folder, total, dirs_exist_ok=True)
         for folder in folders[1:]:
-            subprocess.run(["gcov-tool", "merge", "--output", total, total, folder], check=True)
+            subprocess.run([_gcov_tool(), "merge", "--output", total, total, folder], check=True)
         shutil.copytree(total, BUILD.out, dirs_exist_ok=True, copy_function=shutil.copyfile)
 
 
