@@ -29,9 +29,12 @@ from stores import MINIO_SETTINGS
 from workload import exactly
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "faults/support"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "cluster/support"))
 import slow_disk  # noqa: E402
+from alert_targets import WebTarget  # noqa: E402
 
 S3_PORT, NATIVE_PORT = 9000, 3000
+SWITCH_HOST = "10.9.0.254"
 CODE, FRAGMENTS = "4+2", 6  # larder-erasure(7) recommends this for three machines with two disks each.
 # A small SSD for the index, and large hard disks. larder fills disks in proportion to their sizes.
 FIRST_SLOW_MEGABYTES, OTHER_SLOW_MEGABYTES = 2 << 10, 64 << 10
@@ -220,6 +223,28 @@ class SleepingCluster(LarderCluster):
         super().start_machine(machine, log, "--wake-hours", hours, *options)
 
 
+class AlertingCluster(SleepingCluster):
+    """Also has URLs for its alerts and its heartbeat, which lead to a server on the switch."""
+
+    def __init__(self, programs, directory, switch, layout):
+        super().__init__(programs, directory, switch, layout)
+        self.target = WebTarget(switch, SWITCH_HOST)
+
+    def launch(self):
+        super().launch()
+
+        run(*self.machines[0].prefix, self.programs / "larder", "config", "set", "alert", self.target.url,
+            "heartbeat", self.target.url, "--store", self.all_disks()[0] / "larder",
+            cwd=self.directory, env=self.env)
+
+        # The command's own test has caused the first heartbeat.
+        retry("the store's heartbeat", 180, lambda: self.require_heartbeats(2), pause=0.5)
+
+    def require_heartbeats(self, count):
+        if self.target.heartbeats < count:
+            raise Failure(f"only {self.target.heartbeats} heartbeats have arrived")
+
+
 class TwoReplicaCluster(LarderCluster):
     """Writes as many bytes as MinIO, and also survives the loss of one machine."""
 
@@ -262,4 +287,4 @@ class MinioCluster(Cluster):
 
 
 CLUSTERS = {"larder": LarderCluster, "base": LarderCluster, "minio": MinioCluster,
-            "larder-sleep": SleepingCluster, "larder-two": TwoReplicaCluster}
+            "larder-sleep": SleepingCluster, "larder-alerts": AlertingCluster, "larder-two": TwoReplicaCluster}

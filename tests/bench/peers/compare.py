@@ -26,7 +26,7 @@ from clusters import CLUSTERS, slow_disk
 from measure import loop_disk, measure_store, start, stop
 from servers import MIB, Failure, run
 from stores import STORES
-from tables import CLUSTER, SETUPS, SLEEPING, TWO_REPLICAS, Results
+from tables import ALERTING, CLUSTER, SETUPS, SLEEPING, TWO_REPLICAS, VARIANTS, Results
 
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 import processor  # noqa: E402
@@ -57,9 +57,8 @@ def number(variable, kind, default):
 def find_programs(known, notes):
     """Returns the directory of the programs for each chosen store that is installed."""
     default = ["larder", *(["base"] if os.environ.get("BENCH_BASE") else []), "minio", "garage", "weed",
-               SLEEPING, TWO_REPLICAS]
-    variables = {"larder": "LARDER_BIN", "larder-nosync": "LARDER_BIN", SLEEPING: "LARDER_BIN",
-                 TWO_REPLICAS: "LARDER_BIN", "base": "BENCH_BASE"}
+               *VARIANTS]
+    variables = dict.fromkeys(["larder", "larder-nosync", *VARIANTS], "LARDER_BIN") | {"base": "BENCH_BASE"}
     found = {}
     for name in names("STORES", known, [name for name in default if name in known]):
         kind, directory = STORES[name], os.environ.get(variables.get(name, "PEERS"))
@@ -78,8 +77,8 @@ def find_programs(known, notes):
 
 def rows_of(store, rows, layout):
     """Returns the rows that a store runs on a layout."""
-    if store == SLEEPING:
-        rows = [row for row in rows if row.unit == workload.IDLE_DISKS]
+    if store in (SLEEPING, ALERTING):
+        rows = [row for row in rows if row.is_idle]
     if store == TWO_REPLICAS:
         rows = [row for row in rows if row.name in workload.TWO_REPLICA_TARGETS]
     return [row for row in rows if row.layout == layout]
@@ -115,7 +114,8 @@ class Comparison:
                 known = ", ".join(row.name for row in rows + xfs_rows)
                 raise Failure(f"no row starts with '{prefix}'. The rows are: {known}.")
         rows = workload.select(rows, prefixes)
-        has_rows = {SLEEPING: any(row.unit == workload.IDLE_DISKS for row in rows),
+        has_idle_rows = any(row.is_idle for row in rows)
+        has_rows = {SLEEPING: has_idle_rows, ALERTING: has_idle_rows,
                     TWO_REPLICAS: self.switch and rows_of(TWO_REPLICAS, rows, workload.Layout())}
         known = [name for name in (CLUSTERS if self.switch else STORES) if has_rows.get(name, True)]
         self.programs = find_programs(known, self.notes)
@@ -138,7 +138,7 @@ class Comparison:
 
     def describe(self, data):
         versions = [f"{STORES[name].title} {stores.version(name, programs, data)}"
-                    for name, programs in self.programs.items() if name not in (SLEEPING, TWO_REPLICAS)]
+                    for name, programs in self.programs.items() if name not in VARIANTS]
         versions += [clients.version(client, data) for client in clients_of(self.results.rows)]
         if "base" in self.programs:
             self.notes.append(f"The earlier larder is {os.environ.get('BASE')}.")

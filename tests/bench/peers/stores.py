@@ -51,9 +51,13 @@ class UnsyncedLarder(Larder):
 
 
 class SleepingLarder(Larder):
-    """Only simulated machines run this store, and only for the disk accesses while idle."""
+    """Only simulated machines run this store, and only while idle."""
 
     title = "larder --wake-hours"
+
+
+class AlertingLarder(SleepingLarder):
+    title = "larder --wake-hours, with alerts"
 
 
 class TwoReplicaLarder(Larder):
@@ -160,8 +164,8 @@ class Seaweed(Store):
 
 
 STORES = {"larder": Larder, "base": EarlierLarder, "minio": Minio, "garage": Garage,
-          "larder-nosync": UnsyncedLarder, "larder-sleep": SleepingLarder, "larder-two": TwoReplicaLarder,
-          "weed": Seaweed}
+          "larder-nosync": UnsyncedLarder, "larder-sleep": SleepingLarder, "larder-alerts": AlertingLarder,
+          "larder-two": TwoReplicaLarder, "weed": Seaweed}
 
 
 def version(name, programs, home):

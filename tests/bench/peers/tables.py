@@ -12,8 +12,9 @@ from workload import (CLUSTER_TARGETS, IDLE_BASE, IDLE_CPU, IDLE_DISKS, IDLE_TAR
 
 SETUPS = ("one", "redundant")
 CLUSTER = "cluster"  # This setup has its own rows and targets.
-SLEEPING = "larder-sleep"  # This store runs only for the disk accesses while idle.
+SLEEPING, ALERTING = "larder-sleep", "larder-alerts"  # These stores run only the idle rows.
 TWO_REPLICAS = "larder-two"
+VARIANTS = (SLEEPING, ALERTING, TWO_REPLICAS)  # These are this build with other settings.
 
 
 def figure(number):
@@ -189,6 +190,8 @@ class Results:
             if row.unit == IDLE_DISKS:
                 yield line(f"{row.title}, with `--wake-hours`", self.average((SLEEPING, column[1]), row),
                            "0", lambda accesses: accesses == 0)
+                yield line(f"{row.title}, with `--wake-hours` and alerts",
+                           self.average((ALERTING, column[1]), row), "0", lambda accesses: accesses == 0)
             if row.counts_calls:
                 yield line(f"{row.title}, {row.unit}", self.average(column, row),
                            f"at most {SYSCALL_TARGET}", lambda calls: calls <= SYSCALL_TARGET)
@@ -219,7 +222,7 @@ class Results:
                       "turns. Memory is the highest of all turns. tests/bench/README.md describes the "
                       "method."]
         others = [c for c in self.columns
-                  if c[0] not in ("larder", SLEEPING, TWO_REPLICAS) and ("larder", c[1]) in self.columns]
+                  if c[0] not in ("larder", *VARIANTS) and ("larder", c[1]) in self.columns]
         if self.rows and others:
             parts += ["## larder's figure divided by the other store's", self.ratios(others)]
         targets = [line for c in self.columns if c[0] == "larder" for line in self.target_lines(c)]
