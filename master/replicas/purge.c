@@ -46,9 +46,10 @@ struct purge {
     struct worker *worker;
     char request[32];
     const struct key *key; /* The caller's key, which the caller has locked. */
-    struct record *rec; /* The caller's record. The purge changes it, and the caller commits it. */
-    bool careful;       /* See purge_start(). */
-    bool has_erased;    /* Step 2 is over. */
+    struct record *rec;    /* The caller's record, which the purge changes. */
+    bool careful;          /* See purge_start(). */
+    bool has_erased;       /* Step 2 is over. */
+    size_t old_maybes;     /* The number of maybes before mark() added any. */
     /* The targets of the requests in progress. They are copies, because the record changes while
      * the responses are processed. */
     struct replica_file *targets;
@@ -97,6 +98,24 @@ static bool is_gone(const struct fanout_response *response)
 {
     return response->st == ST_OK &&
            (response->http == 204 || response->http == 200 || response->http == 404);
+}
+
+/* Returns true if the file cannot appear later either. A volume that was hanging may still complete
+ * an abandoned write just after it recovers, so a 404 counts only if it has been up for a while. */
+static bool is_gone_for_good(const struct purge *purge, const struct fanout_response *response,
+                             const char *location)
+{
+    return is_gone(response) &&
+           (response->http != 404 || volumes_settled(purge->worker->master->volumes, location));
+}
+
+/* Returns true if the key has a tombstone that should be on a volume, but is on none. A tombstone
+ * that minikeyvalue has left over a current version (record.h) would destroy that version. */
+static bool needs_mark(const struct purge *purge)
+{
+    const struct record *rec = purge->rec;
+    bool covers_current = record_violations(rec, purge->key) & RECORD_ENTOMBS_CURRENT;
+    return rec->garbage.count && rec->has_tombstone && !rec->holder_count && !covers_current;
 }
 
 /* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
@@ -191,8 +210,8 @@ static void surplus_checked(void *arg, uint64_t removable)
         purge_fail(purge, st);
 }
 
-/* Starts to remove the garbage. A careful purge first finds out which of the surplus files may be
- * removed. Any other purge leaves those files alone. */
+/* Finds out which of the surplus files may be removed, and continues with erase(). Only a careful
+ * purge does that, and any other leaves those files alone. */
 static enum status check_surplus(struct purge *purge)
 {
     purge->count = 0;
@@ -222,7 +241,7 @@ static enum status mark(struct purge *purge)
     struct record *rec = purge->rec;
     struct ranked *ranked;
     size_t count;
-    size_t before = rec->maybe_count;
+    purge->old_maybes = rec->maybe_count;
     enum status st = volumes_rank(purge->worker->master->volumes, purge->key, &ranked, &count);
     if (st)
         return st;
@@ -239,7 +258,7 @@ static enum status mark(struct purge *purge)
     if (st)
         return st;
 
-    if (rec->maybe_count == before)
+    if (rec->maybe_count == purge->old_maybes)
         return send_tombstones(purge);
 
     index_change_begin(&purge->change, purge->worker->loop, purge_intent_saved, purge);
@@ -267,9 +286,7 @@ static enum status unmark(struct purge *purge)
     return send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
 }
 
-/* Drops the deleted files from the garbage list, and chooses the next step. After a 404, a file
- * stays on the list unless its volume has been up for a while. A volume that was hanging may still
- * complete an abandoned upload just after it recovers. */
+/* Drops the deleted files from the garbage list, and chooses the next step. */
 static void purge_erased(void *arg, const struct fanout_response *responses, size_t count)
 {
     struct purge *purge = arg;
@@ -279,14 +296,12 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
         struct replica_file *target = &purge->targets[i];
         const struct garbage_entry file = {target->generation, target->naming, target->label,
                                            target->location, 0};
-        if (is_gone(&responses[i]) &&
-            (responses[i].http != 404 ||
-             volumes_settled(purge->worker->master->volumes, target->location)))
+        if (is_gone_for_good(purge, &responses[i], target->location))
             record_drop_file(rec, &file);
     }
 
     enum status st = ST_OK;
-    if (rec->garbage.count && rec->has_tombstone && rec->holder_count == 0)
+    if (needs_mark(purge))
         st = mark(purge);
     else if (rec->garbage.count == 0 && rec->holder_count + rec->maybe_count)
         st = unmark(purge);
@@ -297,7 +312,7 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
 }
 
 /* Continues after mark(). The garbage is removed even if no volume has stored the tombstone,
- * because a full store must be able to delete. */
+ * because deletes must still work if the disks or the index are full. */
 static void continue_after_mark(struct purge *purge)
 {
     if (purge->has_erased) {
@@ -310,17 +325,21 @@ static void continue_after_mark(struct purge *purge)
         purge_fail(purge, st);
 }
 
-/* Sends the tombstones, now that the index lists their locations. */
+/* Sends the tombstones, now that the index lists their locations. If that fails, the new maybes are
+ * dropped, so that the next mark() does not take them for committed. */
 static void purge_intent_saved(void *arg, enum status st)
 {
     struct purge *purge = arg;
     if (!st)
         st = send_tombstones(purge);
+    if (!st)
+        return;
 
-    if (st) {
-        log_failure(purge, st);
-        continue_after_mark(purge);
-    }
+    log_failure(purge, st);
+    struct record *rec = purge->rec;
+    while (rec->maybe_count > purge->old_maybes)
+        record_drop_holder(rec, rec->maybes[rec->maybe_count - 1]);
+    continue_after_mark(purge);
 }
 
 /* Makes each location that accepted the tombstone a holder. The others remain maybes. */
@@ -343,7 +362,7 @@ static void purge_unmarked(void *arg, const struct fanout_response *responses, s
 {
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++)
-        if (is_gone(&responses[i]))
+        if (is_gone_for_good(purge, &responses[i], purge->targets[i].location))
             record_drop_holder(purge->rec, purge->targets[i].location);
     purge_finish(purge);
 }
@@ -365,13 +384,9 @@ static void purge_finish(struct purge *purge)
     purge_free(purge);
 }
 
-/* Returns true if no volume has the tombstone, and it covers files of an earlier generation than
- * its own. */
-static bool must_mark_first(const struct record *rec)
+/* Returns true if the garbage of a deleted key includes an earlier version than the last. */
+static bool has_overwritten_files(const struct record *rec)
 {
-    if (!rec->has_tombstone || rec->holder_count)
-        return false;
-
     for (size_t i = 0; i < rec->garbage.count; i++)
         if (rec->garbage.list[i].generation < rec->tombstone)
             return true;
@@ -394,7 +409,8 @@ enum status purge_start(struct worker *worker, const char *request, const struct
     purge->arg = arg;
 
     forget_removed(purge);
-    enum status st = must_mark_first(rec) ? mark(purge) : check_surplus(purge);
+    bool marks_first = needs_mark(purge) && has_overwritten_files(rec);
+    enum status st = marks_first ? mark(purge) : check_surplus(purge);
     if (st)
         purge_free(purge);
     return st;

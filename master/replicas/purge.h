@@ -1,6 +1,7 @@
 /*
  * This module removes a key's garbage replicas from the volumes, and writes or removes the key's
  * tombstone there. The caller holds the key's lock, and commits the changed record afterwards.
+ * Before the purge writes a tombstone, it commits the record too.
  */
 #ifndef LARDER_MASTER_PURGE_H
 #define LARDER_MASTER_PURGE_H
@@ -21,8 +22,9 @@ struct worker;
  * purge deals with files of the current version, and may take them back (surplus.h).
  *
  * If garbage remains and the key has a tombstone, the tombstone is written to available volumes, so
- * that a rebuilt index has it too. If the garbage includes an overwritten version, that happens
- * before any replica is deleted. If no garbage remains, the tombstone is removed from the volumes.
+ * that a rebuilt index has it too. If the garbage includes an overwritten version, the purge tries
+ * that first, but deletes the replicas even if it fails. If no garbage remains, the tombstone is
+ * removed from the volumes.
  *
  * `key` and `rec` must stay valid until `done` is called, which happens once. If this function
  * returns an error, `done` is not called.

@@ -522,7 +522,7 @@ unsigned record_violations(const struct record *rec, const struct key *key)
     struct version_parts parts;
     if (rec->has_tombstone && rec->tombstone >= rec->generation &&
         (naming_is_null(rec->naming) || version_key_split(key->bytes, key->len, &parts)))
-        violations |= 1U << 4;
+        violations |= RECORD_ENTOMBS_CURRENT;
     if (has_wrong_manifest(rec))
         violations |= 1U << 5;
     return violations;

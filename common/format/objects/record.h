@@ -68,6 +68,8 @@ enum key_state { KEY_ABSENT, KEY_PENDING, KEY_LIVE, KEY_UNLINKED, KEY_DELETED };
  * violation is tolerated (see `inherited`), so that the key can be overwritten and repaired.
  */
 enum { RECORD_INVARIANTS = 5 };
+/* The bit of record_violations() for invariant 4. */
+enum { RECORD_ENTOMBS_CURRENT = 1U << 4 };
 
 /* Identifies a file among those of one version. A location can hold a replica and fragments. */
 struct object_file {

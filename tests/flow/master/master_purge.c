@@ -294,10 +294,54 @@ TEST(an_overwritten_version_is_removed_if_the_index_is_full)
     index_commits();
     ck_trace("commit ask:DELETE(v1:1@5,v2:1@7) ");
     volumes_answer("204 204");
-    volumes_all_answer("404"); /* No volume has a tombstone to drop. */
 
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 0);
+}
+
+TEST(a_second_attempt_to_send_the_tombstone_repeats_the_failed_commit)
+{
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
+    fake_index.fail_at = 1; /* The first commit fails. */
+    fake_index.fail_with = ST_NO_SPACE;
+
+    start_purge(FOR_CLIENT);
+    index_commits();
+    volumes_answer("500 204");
+    ck_trace("commit ask:DELETE(v1:1@5,v2:1@7) commit ");
+
+    index_commits();
+    ck_index("", "W1;tombstone 7;garbage 5 larder v1:1;maybe v1:1;maybe v2:1;maybe v3:1;");
+    volumes_all_answer("204");
+}
+
+/* minikeyvalue has stored generation 0 again, and has left the key's work as it was. */
+TEST(a_tombstone_that_covers_the_current_version_is_never_sent)
+{
+    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
+    rec.state = KEY_LIVE;
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v3:1")), ST_OK);
+
+    start_purge(CAREFUL);
+    volumes_answer("500 204");
+
+    ck_trace("ask:DELETE(v1:1@5,v2:1@7) ");
+    ck_assert_uint_eq(purges_ended, 1);
+}
+
+/* An abandoned write of the tombstone may still complete on v1. */
+TEST(a_404_from_an_unsettled_volume_keeps_the_tombstone)
+{
+    record_is("W1;tombstone 7;maybe v1:1;maybe v2:1;");
+    fake_volumes[V1].settled = false;
+
+    start_purge(CAREFUL);
+    complete_empty_batch();
+    volumes_answer("404 404");
+
+    ck_assert(rec.has_tombstone);
+    ck_assert_uint_eq(rec.maybe_count, 1);
+    ck_assert_str_eq(rec.maybes[0], "v1:1");
 }
 
 TEST(holders_drop_the_tombstone_after_the_last_garbage_file)
