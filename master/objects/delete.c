@@ -3,9 +3,10 @@
  *
  * 1. delete_locked() commits a tombstone to the index, and another for the sidecar if the object
  *    has one. From then on, the key is not found.
- * 2. delete_recorded() removes the replicas. If a replica remains, for example on an offline
- *    volume, the tombstone is also written to the available volumes. A rebuild of the index then
- *    does not bring the object back.
+ * 2. delete_recorded() removes the replicas (purge.h). If a replica remains, for example on an
+ *    offline volume, the tombstone is also written to the available volumes. A rebuild of the index
+ *    then does not bring the object back. The sidecar goes last, because an object that came back
+ *    without it would have its former ACL, tags and lock.
  * 3. delete_purged() removes the record, or keeps the unfinished work in it for the janitor.
  * 4. delete_finished() reports the result. In a cluster, it does not wait for step 3 if the record
  *    is only removed, because etcd would sync that commit too.
@@ -18,6 +19,7 @@
 #include "master/objects/delete.h"
 
 #include "common/base/log.h"
+#include "common/format/objects/guard_keys.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/objects/failed_write.h"
@@ -75,7 +77,18 @@ static struct record *record_at(struct edit *edit, size_t i, const struct key **
     return &version->rec;
 }
 
-/* Purges the next record that has a tombstone, or continues with delete_purged() after the last. */
+/* Returns the first record whose deletion no volume has recorded, or NULL. */
+static const struct record *first_unrecorded(struct edit *edit)
+{
+    const struct key *key;
+    const struct record *rec = &edit->rec;
+    for (size_t i = 1; rec && !failed_write_lacks_tombstone(edit, rec); i++)
+        rec = record_at(edit, i, &key);
+    return rec;
+}
+
+/* Purges the next record that has a tombstone, or continues with delete_purged() after the last.
+ * If a rebuild could still bring the object back, its sidecar is left to the janitor. */
 static void purge_next(void *arg)
 {
     struct deletion *deletion = arg;
@@ -84,7 +97,10 @@ static void purge_next(void *arg)
     struct record *rec = record_at(edit, deletion->purged++, &key);
     while (rec && !rec->has_tombstone)
         rec = record_at(edit, deletion->purged++, &key);
-    if (!rec) {
+
+    const struct record *unrecorded = first_unrecorded(edit);
+    bool keeps_sidecar = rec && key_is_sidecar(key) && unrecorded && unrecorded != rec;
+    if (!rec || keeps_sidecar) {
         delete_purged(edit);
         return;
     }
@@ -130,14 +146,7 @@ static void delete_purged(struct edit *edit)
 static void delete_finished(void *arg, enum status st UNUSED)
 {
     struct edit *edit = arg;
-    const struct key *key;
-
-    /* Find the first record whose deletion no volume has recorded. `rec` becomes NULL if there is
-     * none. */
-    const struct record *rec = &edit->rec;
-    for (size_t i = 1; rec && !failed_write_lacks_tombstone(edit, rec); i++)
-        rec = record_at(edit, i, &key);
-
+    const struct record *rec = first_unrecorded(edit);
     if (rec)
         log_event(LOG_WARN, "delete", "request=%s event=no-tombstone copies=%zu",
                   edit->op.request_id, rec->garbage.count);

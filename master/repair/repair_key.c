@@ -23,6 +23,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/objects/record.h"
+#include "common/format/objects/version.h"
 #include "master/index/index.h"
 #include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
@@ -116,6 +117,40 @@ static bool has_much_garbage(const struct locked_record *entry)
            rec.garbage.count > MUCH_GARBAGE;
 }
 
+/* Returns true if the key has deleted this generation, but a rebuild would bring it back, or if the
+ * key's record cannot be read. */
+static bool could_revive(struct index *index, const struct key *key, uint64_t generation)
+{
+    SCOPED_RECORD rec = {0};
+    if (index_get_all(index, key, &rec))
+        return true;
+    if (!rec.has_tombstone || rec.holder_count)
+        return false;
+
+    for (size_t i = 0; i < rec.garbage.count; i++)
+        if (rec.garbage.list[i].generation == generation)
+            return true;
+    return false;
+}
+
+/* Returns true if the key is a deleted sidecar whose object a rebuild could still bring back.
+ * Without the sidecar, that object would have its former ACL, tags and lock. */
+static bool is_needed_sidecar(const struct locked_record *entry)
+{
+    struct key object, version;
+    struct version_id id = version_key_object(&object, &entry->key);
+    if (id.kind != VERSION_SIDECAR || entry->rec.state != KEY_DELETED)
+        return false;
+
+    /* The files of a null version belong to the object's own key. */
+    struct index *index = entry->worker->master->index;
+    if (could_revive(index, &object, id.generation))
+        return true;
+
+    id.kind = VERSION_OBJECT;
+    return !version_key(&version, &object, id) && could_revive(index, &version, id.generation);
+}
+
 static void try_lock(void *arg)
 {
     struct repair *repair = arg;
@@ -140,7 +175,7 @@ static void try_lock(void *arg)
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
         finish(repair, REPAIR_KEY_DONE);
-    else if (!record_has_due(&repair->entry.rec, loop_wall_ms()))
+    else if (!record_has_due(&repair->entry.rec, loop_wall_ms()) || is_needed_sidecar(entry))
         cleared(repair);
     else
         purge(repair);

@@ -450,14 +450,19 @@ static enum status want_promoted(struct edit *edit)
 void history_lock_for_delete_eager(struct edit *edit, history_locked *locked)
 {
     const struct edit_version *named = edit->named;
-    enum status st = doom_sidecar(edit, named ? named->rec.generation : edit->rec.generation);
+    enum status st = ST_OK;
 
     /* A current null version needs no version key, because its tombstone belongs to the object's
      * own key (invariant 3). */
-    if (!st && named && !(names_current(edit) && naming_is_null(named->rec.naming)))
+    if (named && !(names_current(edit) && naming_is_null(named->rec.naming)))
         st = want(edit, edit->op.version);
     if (!st && named)
         st = want_promoted(edit);
+
+    /* The sidecar gets the last slot, because delete.c removes the files in that order. */
+    if (!st)
+        st = doom_sidecar(edit, named ? named->rec.generation : edit->rec.generation);
+
     if (!st && named && !naming_is_null(named->rec.naming))
         edit->history->destroyed = named->rec.generation;
     lock_wanted_eager(edit, st, locked);

@@ -13,6 +13,7 @@
  * would, and then ends the step. "commit-lazy" is a commit without a sync. The result is DONE if no
  * work is left, MORE after partial progress, LATER after no progress, or BUSY if the key is locked.
  */
+#include "common/format/objects/version.h"
 #include "master/repair/attempts.h"
 #include "master/repair/census/census.h"
 #include "master/repair/repair_key.h"
@@ -147,13 +148,18 @@ static void teardown(void)
     ck_assert(!fake_lock.held);
 }
 
-static void start_repair(void)
+static void start_repair_of(const struct key *key)
 {
     ends = 0;
-    ck_assert(repair_key_start(&fake_worker, fake_worker.loop, attempts, &fake_key, fix_replicas,
+    ck_assert(repair_key_start(&fake_worker, fake_worker.loop, attempts, key, fix_replicas,
                                record_result, &ends));
     ck_assert_uint_eq(ends, 0); /* The callback never runs before the start has returned. */
     loop_turns();
+}
+
+static void start_repair(void)
+{
+    start_repair_of(&fake_key);
 }
 
 /* Runs the event loop, and checks that the repair has ended once, with this result. */
@@ -163,6 +169,44 @@ static void start_repair(void)
         ck_assert_uint_eq(ends, 1);                                                                \
         ck_assert_int_eq(result, end);                                                             \
     } while (0)
+
+/* The sidecar belongs to generation 7. The fake index gives its work entry to the version key too,
+ * so garbage of generation 7 in that entry stands for the files of a deleted version. */
+#define DELETED_SIDECAR "W1\ntombstone 0\ngarbage 0 larder v1:1\n"
+#define DELETED_VERSION "W1\ntombstone 7\ngarbage 7 larder v1:1\n"
+
+static const struct {
+    const char *name, *object_work, *history_work;
+    bool is_purged;
+} sidecars[] = {
+    {"the object's files are gone", "", DELETED_SIDECAR, .is_purged = true},
+    {"a deleted object has files", "W1;tombstone 7;garbage 7 larder v1:1;", DELETED_SIDECAR,
+     .is_purged = false},
+    {"a volume has the object's tombstone", "W1;tombstone 7;garbage 7 larder v1:1;holder v2:1;",
+     DELETED_SIDECAR, .is_purged = true},
+    {"only another generation has files", "W1;tombstone 9;garbage 9 larder v1:1;", DELETED_SIDECAR,
+     .is_purged = true},
+    {"a deleted version has files", "", DELETED_VERSION, .is_purged = false},
+    {"a volume has the version's tombstone", "", DELETED_VERSION "holder v2:1\n",
+     .is_purged = true},
+};
+
+LOOP_TEST(a_deleted_sidecar_stays_while_a_rebuild_could_revive_its_object, ROW_COUNT(sidecars))
+{
+    struct key sidecar;
+    ck_assert_int_eq(version_sidecar_key(&sidecar, &fake_key, 7), ST_OK);
+    index_holds("", sidecars[_i].object_work);
+    fake_index.version = "";
+    fake_index.version_work = sidecars[_i].history_work;
+
+    start_repair_of(&sidecar);
+
+    bool is_purged = burial.rec != NULL;
+    ck_assert_msg(is_purged == sidecars[_i].is_purged, "%s", sidecars[_i].name);
+    if (is_purged)
+        end_purge();
+    ck_result(REPAIR_KEY_LATER);
+}
 
 TEST(the_garbage_of_a_failed_put_is_removed)
 {

@@ -81,6 +81,53 @@ static bool is_current(struct version_id id)
     return found;
 }
 
+static void add_sidecar(struct version_id id)
+{
+    struct key key = history_key((struct version_id){VERSION_SIDECAR, id.generation});
+    struct record rec = {.state = KEY_LIVE};
+    ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
+    store_record(&key, &rec);
+}
+
+/* Advances the edit until it starts a purge, and returns the kind of key that it purges. */
+static enum version_kind await_purge(void)
+{
+    while (!purging.rec)
+        advance_edit();
+
+    struct key object;
+    return version_key_object(&object, purging.key).kind;
+}
+
+/* After a crash in between, a rebuild would otherwise give the version its former ACL. */
+TEST(a_version_is_removed_before_its_sidecar)
+{
+    struct version_id id = put_version();
+    add_sidecar(id);
+
+    start(&delete_flow, (struct edit_operation){.version = id});
+    ck_assert_int_eq(await_purge(), VERSION_OBJECT);
+    advance_edit();
+    ck_assert_int_eq(await_purge(), VERSION_SIDECAR);
+
+    ck_assert_int_eq(finish(), ST_OK);
+}
+
+TEST(a_sidecar_stays_if_no_volume_has_recorded_the_deletion_of_its_version)
+{
+    struct version_id id = put_version();
+    add_sidecar(id);
+
+    /* The purge of the version ends without any effect. */
+    start(&delete_flow, (struct edit_operation){.version = id});
+    ck_assert_int_eq(await_purge(), VERSION_OBJECT);
+    purging.rec = NULL;
+    purging.done(purging.arg);
+
+    ck_assert_ptr_null(purging.rec);
+    ck_assert_int_eq(finish(), ST_UNAVAILABLE);
+}
+
 /* larder's own API sets `must_exist`, whereas S3 adds a delete marker even for a missing key. */
 TEST(only_s3_adds_a_delete_marker_for_a_missing_key)
 {
