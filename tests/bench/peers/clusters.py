@@ -287,4 +287,5 @@ class MinioCluster(Cluster):
 
 
 CLUSTERS = {"larder": LarderCluster, "base": LarderCluster, "minio": MinioCluster,
-            "larder-sleep": SleepingCluster, "larder-alerts": AlertingCluster, "larder-two": TwoReplicaCluster}
+            "larder-sleep": SleepingCluster, "larder-alerts": AlertingCluster,
+            "larder-two": TwoReplicaCluster}
