@@ -73,10 +73,12 @@ class Snapshots(SnapshotTest):
         # The store changes.
         self.change_store(third)
         # The new object may get a lower generation (version number) than the one in the snapshots.
+        third.settle()
         self.soon(lambda: third.request("DELETE", "/photos/3"), 204)
         self.stored |= self.fill(third, {"/photos/3": b"stored again"})
-        self.await_replicas(third, disks=["a"], keys=self.stored)
-        third.catch_up()
+        third.settle()
+        # The file of the overwritten /photos/1 has another name, which await_replicas() would miss.
+        self.await_replicas(third, disks=["a"], keys=set(self.stored) - {"/photos/1"})
 
         # The first two machines are restored from their snapshots.
         for machine in machines:
