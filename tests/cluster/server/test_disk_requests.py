@@ -137,6 +137,7 @@ class DiskRequests(ServerTest):
         record.symlink_to(record.rename(self.store / "roots-record"))
         os.lchown(record, NOBODY, NOBODY)
 
-        self.replace("b", "--allow-loss", exit_status=1)
+        # LeakSanitizer cannot examine a process that has changed its user.
+        self.replace("b", "--allow-loss", exit_status=1, variables={"LSAN_OPTIONS": "detect_leaks=0"})
 
         self.assertFalse((self.store / "a/jobs").exists())
