@@ -44,6 +44,8 @@ def package_script(commit, folder):
     return f"""
         here=$PWD programs=$("$ROOT/tools/internal/build-commit.sh" {commit} quick)
         cd "$programs/.."
+        # A compiler from outside Debian brings a libstdc++ for which dpkg-shlibdeps finds no package.
+        export LD_LIBRARY_PATH=/usr/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)
         SOURCE_DATE_EPOCH=0 BIN=bin tools/package/deb.sh "$here/{folder}" """
 
 
