@@ -419,8 +419,9 @@ def filler_upload_is_refused(s3):
 
 
 def a_full_store_stays_in_service(store, ledger):
-    def all_pods_refuse_writes():
-        return all(store.native_request("GET", "/admin/ready", pod=pod).status == 503 for pod in store.pods())
+    def readiness():
+        """Returns the pods' responses. Each master checks the volumes itself, so they can briefly differ."""
+        return {store.native_request("GET", "/admin/ready", pod=pod).status for pod in store.pods()}
 
     # Leave about 100 MiB above the reserve of 5% on each disk, and fill that space with objects.
     s3 = store.s3()
@@ -434,7 +435,7 @@ def a_full_store_stays_in_service(store, ledger):
     # The last upload did not fit, but a smaller one would.
     for pod in store.pods():
         run_command("fallocate", "-l", "32M", store.volume_of(pod) + "/more-ballast")
-    wait_for_cluster("the store is full", all_pods_refuse_writes)
+    wait_for_cluster("the store is full", lambda: readiness() == {503})
 
     # A pod can restart on its full disk. All pods pass the readiness probe, and serve reads.
     old_id = store.pods()["larder-1"]["metadata"]["uid"]
@@ -448,8 +449,7 @@ def a_full_store_stays_in_service(store, ledger):
     # Deletes still work, and free enough space for writes.
     for filler in s3.list_objects_v2(Bucket="other", Prefix="filler-")["Contents"]:
         s3.delete_object(Bucket="other", Key=filler["Key"])
-    wait_for_cluster("the store accepts writes again",
-                     lambda: store.native_request("GET", "/admin/ready").status == 200)
+    wait_for_cluster("the store accepts writes again", lambda: readiness() == {200})
     s3.put_object(Bucket="other", Key="again", Body=b"value")
     return objects
 
