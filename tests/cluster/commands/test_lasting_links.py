@@ -7,6 +7,7 @@ import html
 import json
 import re
 import signal
+import tempfile
 import time
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -187,7 +188,8 @@ class SeparateServers(MastersTest, ShardsTest):
         """A follower that learns of a change during a request asks the client to repeat that request."""
         hosts = ["127.0.0.1:%d" % endpoint_of(master).port for master in masters]
         urls = [urlsplit(url)._replace(netloc=host).geturl() for host in hosts]
-        return [curl(each, "--retry", "2", "--output", "/dev/null")[0] for each in urls]
+        with tempfile.NamedTemporaryFile() as body:  # Before a retry, curl must truncate its output.
+            return [curl(each, "--retry", "2", "--output", body.name)[0] for each in urls]
 
     def check_a_link_works_and_ends_everywhere(self, asked, masters):
         self.put(asked)
