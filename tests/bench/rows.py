@@ -89,9 +89,12 @@ class Bench:
     def row(self, row, a=None, b=None, turns=None, need=None, after=None):
         """Measures a row, unless it was not asked for; `need` is why it cannot be. a() gives a
         figure or what the load generator said, b() the limit's; after() is run behind each turn.
-        Every row gets one turn, unless twice the time has passed, and more while its share lasts."""
+        Every row gets one turn, unless twice the time has passed, and more while its share lasts.
+        A row that was asked for by name does not share its time."""
         if not self.wants(row.name):
             return row
+        if self.wanted:
+            self.start_clock()
         self.rows.append(row)
         row.skipped = need
         share = self.limit if self.wanted else self.limit * min(1.0, len(self.rows) / ROWS)
