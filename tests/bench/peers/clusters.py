@@ -32,9 +32,9 @@ sys.path.append(str(Path(__file__).resolve().parents[2] / "faults/support"))
 sys.path.append(str(Path(__file__).resolve().parents[2] / "cluster/support"))
 import slow_disk  # noqa: E402
 from alert_targets import WebTarget  # noqa: E402
+from namespaces import SWITCH_HOST  # noqa: E402
 
 S3_PORT, NATIVE_PORT = 9000, 3000
-SWITCH_HOST = "10.9.0.254"
 CODE, FRAGMENTS = "4+2", 6  # larder-erasure(7) recommends this for three machines with two disks each.
 # A small SSD for the index, and large hard disks. larder fills disks in proportion to their sizes.
 FIRST_SLOW_MEGABYTES, OTHER_SLOW_MEGABYTES = 2 << 10, 64 << 10

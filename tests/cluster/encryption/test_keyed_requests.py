@@ -16,7 +16,7 @@ from client_keys import FRAME_TEXT, KEY, OTHER_KEY, encryption_that_blocks, sse_
 from depositing import BODY, DepositTest
 from harness import Cluster, Raw
 from lifecycles import PAST, SHORT_DAY, LifecycleTest, rule as lifecycle_rule
-from namespaces import NetworkTest
+from namespaces import SWITCH_HOST, NetworkTest
 from receivers import Receiver, document, rule, targets_file
 from s3 import PART, S3, S3Test, b64, endpoint_of, etag, files_of, text, texts, with_endpoint
 from s3_stores import DEFAULT_ENCRYPTION, ROOT, ShardedS3Test
@@ -490,7 +490,7 @@ class Follower(KeyedTest, DepositTest):
 
 
 class WithoutTls(NetworkTest, KeyedTest, ShardedS3Test):
-    HOST = "10.9.0.254"  # The test's own address in its network namespace.
+    HOST = SWITCH_HOST
 
     def get_over_network(self, *, trusted_proxy, forwarded_proto):
         """Starts a store, and returns its response to a GET with an encryption key that comes from HOST."""

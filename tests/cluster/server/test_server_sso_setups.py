@@ -12,7 +12,7 @@ import shlex
 from urllib.parse import urlsplit
 
 from issuer import CLIENT_SECRET, DISCOVERY, Issuer, assume, exchange, role_arn
-from namespaces import NetworkTest
+from namespaces import SWITCH_HOST, NetworkTest
 from sessions import policy, statement
 from supervised import Endpoint
 from visitor import Visitor, origin_of
@@ -23,7 +23,7 @@ S3_PORT = 9000
 CONSOLE_PORT = 3080
 
 # The origins of issuers.
-NEIGHBOUR = "10.9.0.254"  # It stands for another container, because it is not a loopback address.
+NEIGHBOUR = SWITCH_HOST  # It stands for another container, because it is not a loopback address.
 PLAIN = f"http://{NEIGHBOUR}"
 SECURE = f"https://{NEIGHBOUR}"
 LOCAL = "http://localhost"

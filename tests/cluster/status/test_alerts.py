@@ -19,6 +19,7 @@ from command_runner import ANY, run_command
 from console_user import User, text_of
 from failover import FailoverTest, status
 from harness import build_release, fetch
+from namespaces import SWITCH_HOST
 from supervised import LARDER, ServerTest, objects, snapshot, wipe
 from timing import racing, real_timeouts
 from waiting import wait_for
@@ -273,14 +274,12 @@ class OneMachine(Alerting, ServerTest):
 
 
 class ThreeMachines(Alerting, FailoverTest):
-    SWITCH = "10.9.0.254"  # The test's own address in its network.
-
     @real_timeouts
     def test_the_store_sends_one_message_for_each_event(self):
         machines = self.new_hosts(3)
         self.use_clock(*machines)
         self.start_cluster(*machines)
-        self.target, pulse = MailTarget(self, self.SWITCH), WebTarget(self, self.SWITCH)
+        self.target, pulse = MailTarget(self, SWITCH_HOST), WebTarget(self, SWITCH_HOST)
         self.set_alert(machines[1], f"smtp://{self.target.address}?to=ops@example.com")
         machines[2].run_larder("config", "set", "heartbeat", pulse.url)
 
@@ -324,7 +323,7 @@ class ThreeMachines(Alerting, FailoverTest):
         machines = self.new_hosts(3)
         self.use_clock(*machines)
         self.start_cluster(*machines)
-        self.target = WebTarget(self, self.SWITCH)
+        self.target = WebTarget(self, SWITCH_HOST)
         self.set_alert(machines[0], self.target.url)
         self.target.status = 503
 
@@ -347,7 +346,7 @@ class ThreeMachines(Alerting, FailoverTest):
         self.join(second, first, "b")
         self.join(third, first)
         self.await_cluster(*machines)
-        self.target = WebTarget(self, self.SWITCH)
+        self.target = WebTarget(self, SWITCH_HOST)
         self.set_alert(first, self.target.url)
 
         with open(second / "b/filler", "wb") as filler:
@@ -363,7 +362,7 @@ class ThreeMachines(Alerting, FailoverTest):
         first.program = second.program = build_release(RELEASE_1_7) + "/larder"
         self.found_store(first)
         self.join(second, first)
-        self.target = WebTarget(self, self.SWITCH)
+        self.target = WebTarget(self, SWITCH_HOST)
 
         first.program = LARDER
         first.restart("a")

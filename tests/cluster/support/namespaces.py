@@ -14,6 +14,7 @@ from waiting import wait_for
 
 CLONE_NEWNET = 0x40000000
 LIBC = ctypes.CDLL(None)
+SWITCH_HOST = "10.9.0.254"  # This is the test's own address in its network.
 
 
 def ip(commands, prefix=()):
@@ -29,7 +30,7 @@ class NetworkTest(ServerTest):
         if os.getuid() != 0 or LIBC.unshare(CLONE_NEWNET):
             self.skipTest("needs network namespaces, which are not allowed here")
         self.addCleanup(lambda: self.assertEqual(LIBC.setns(original, CLONE_NEWNET), 0))
-        ip(["link set lo up", "link add name switch type bridge", "addr add 10.9.0.254/24 dev switch",
+        ip(["link set lo up", "link add name switch type bridge", f"addr add {SWITCH_HOST}/24 dev switch",
             "link set switch up"])
         self.hosts = 0
 

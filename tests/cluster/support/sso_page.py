@@ -8,11 +8,11 @@ import subprocess
 from command_runner import ANY, run_command
 from harness import BIN, ROOT
 from issuer import CLIENT_SECRET, Issuer
-from namespaces import NetworkTest
+from namespaces import SWITCH_HOST, NetworkTest
 
 PAGE = "tools/manual/larder-sso.7.md"
 TEXT = pathlib.Path(ROOT, PAGE).read_text()
-HOST = "10.9.0.254"  # The test's own address stands for store1.
+HOST = SWITCH_HOST  # The test's own address stands for store1.
 RESTART = "systemctl restart larder-server\n"
 
 
