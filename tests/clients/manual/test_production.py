@@ -24,7 +24,7 @@ CONF = "/etc/larder/server.conf"
 # These are pieces of scripts.
 USE_ONLY_THE_FIRST_DISK = f"sed -i 's|,/mnt/disk2.*||' {CONF}"
 STORE_HELLO = "larder bucket photos --create; echo hello | larder put photos/hello.txt"
-PRINT_STATUS_FROM_NGINX = ("curl -s -o /dev/null -w 'nginx: %{http_code}\\n' --retry 5 "
+PRINT_STATUS_FROM_NGINX = ("curl -s -o $TOP/page -w 'nginx: %{http_code}\\n' --retry 5 "
                            "--cacert /mnt/disk1/larder/security/ca.pem https://store1/")
 ADD_READER = f"larder key add reader --permissions read | {SECRET_KEY} >$TOP/password"
 SHARE_HELLO = ("LARDER_ACCESS_KEY=reader LARDER_SECRET_KEY=$(cat $TOP/password) "
