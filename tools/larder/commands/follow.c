@@ -33,7 +33,7 @@ int follow_run(int argc, char **argv)
         "remote for the master's store, as in store:, store:BUCKET or store:BUCKET/FOLDER.\n"
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
         "if changes were missed. If SOURCE was replaced or restored, objects are only added.\n"
-        "'larder offsite' sets up such a copy in one step; see larder-offsite(7).\n"
+        "For a backup with earlier states, use 'larder offsite'; see larder-offsite(7).\n"
         "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n"
         "With --once, 0 means that the copy is complete, and withheld changes are a failure.\n\n"
         "Examples:\n"
