@@ -6,7 +6,7 @@
  * The owner is written as one line, both in the disk's file `.larder/owner` and in requests.
  * `struct owner` describes the fields:
  *
- *   STORE TURN NUMBER PLACE MASTER
+ *   STORE TURN NUMBER LOCATION MASTER
  *
  * In a store with shards, a disk has one owner line per shard, each in its own file. A shard's name
  * is a number, and a store without shards counts as shard 1.

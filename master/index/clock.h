@@ -9,8 +9,8 @@
  * - Whatever is dated, such as an object or its default retention, gets the later,
  *   clock_latest_ms().
  *
- * A wrong clock can therefore delay expiry, but not hasten it. The trusted time follows the system
- * clock in three ways only:
+ * A wrong clock can therefore delay expiry, but can hasten it only as far as the trusted time
+ * follows it. That happens in three ways:
  *
  * 1. It drifts towards a system clock that is at most an hour away, by 1% of the time that passes.
  * 2. After a start, it moves forward once, by the time for which the master seems to have been
