@@ -131,7 +131,7 @@ class Comparison:
         for client in clients_of(rows):
             if not clients.find(client):
                 self.notes.append(f"The rows of `{client}` are left out, because it is not installed. "
-                                  "See 'Uploads from real clients' in tests/bench/README.md.")
+                                  "See 'Running the suite' in tests/bench/README.md.")
                 print(self.notes[-1], file=sys.stderr)
                 rows = [row for row in rows if row.job.get("Client") != client]
         self.results = Results(columns, rows, workload.select(xfs_rows, prefixes))
