@@ -10,7 +10,7 @@
  *   clock_latest_ms().
  *
  * A wrong clock can therefore delay expiry, but can hasten it only as far as the trusted time
- * follows it. That happens in three ways:
+ * follows that clock. The trusted time follows the system clock in three ways only:
  *
  * 1. It drifts towards a system clock that is at most an hour away, by 1% of the time that passes.
  * 2. After a start, it moves forward once, by the time for which the master seems to have been
