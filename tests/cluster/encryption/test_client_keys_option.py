@@ -4,6 +4,7 @@ With that option, a client can send its own encryption key (SSE-C). Without it, 
 Implemented.
 """
 from client_keys import sse_c_headers
+from command_runner import run_larder
 from failover import FailoverTest
 from supervised import ServerTest
 from waiting import wait_for
@@ -44,6 +45,23 @@ class OneMachine(ServerTest):
         self.assertRegex(store.run_larder("config").stdout, "client-keys +off")
 
         store.run_larder("config", "unset", "client-keys", "--yes")
+        wait_for("encryption is on", lambda: put_encrypted(store) == 200, every=0.1, ignoring=OSError)
+
+    def test_the_advice_of_the_refusals_turns_the_option_on(self):
+        turn_on = "config set client-keys on"
+        store = self.local_machine()
+        store.run("a", "--setup-only", "--no-client-keys")
+
+        # An empty LARDER_CONFIG_DIR hides the package's service, if this machine has it.
+        too_early = run_larder("--store", store / "a", *turn_on.split(), exit_status=1,
+                               variables={"LARDER_CONFIG_DIR": ""})
+        self.assertIn("name a directory of the running store with --store DIR", too_early.stderr)
+
+        store.start("a", "--no-client-keys", "--buckets", "photos")
+        refusal = store.s3().put("/photos/k", b"confidential", sse_c_headers())
+        self.assertIn(f"larder {turn_on}".encode(), refusal.body)
+
+        store.run_larder(*turn_on.split())
         wait_for("encryption is on", lambda: put_encrypted(store) == 200, every=0.1, ignoring=OSError)
 
 

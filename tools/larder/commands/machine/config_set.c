@@ -362,14 +362,16 @@ static bool set_by_request(const struct job_options *options, struct settings_re
 int config_set_run(struct job_options *options, struct settings_report *report,
                    const struct new_settings *settings)
 {
-    if (report && new_settings_count_for_store(settings) == settings->count)
+    bool are_for_store = new_settings_count_for_store(settings) == settings->count;
+    if (report && are_for_store)
         return set_by_request(options, report, settings) ? EXIT_OK : EXIT_FAILED;
 
+    const char *by_hand =
+        are_for_store ? BY_HAND("name a directory of the running store with --store DIR")
+                      : BY_HAND("restart 'larder server' with the option. If 'larder "
+                                "server --help' lacks it, write it into the file of --config");
     options->details = settings;
-    return job_run(set, options,
-                   BY_HAND("restart 'larder server' with the option. If 'larder server --help' "
-                           "lacks it, write it into the file of --config"),
-                   NULL, 0);
+    return job_run(set, options, by_hand, NULL, 0);
 }
 
 /* --- Deleting a line --- */
