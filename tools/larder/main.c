@@ -66,7 +66,7 @@ static const struct command commands[] = {
     {"verify", "check that the index matches the files, as after a restore", verify_run},
     {"lost", "list the objects that cannot be read, or acknowledge their loss", lost_run},
     {"offsite", "back up the objects to a disk or another site, or restore them", offsite_run},
-    {"follow", "keep a copy of a bucket or a folder, with rclone", follow_run},
+    {"follow", "keep a mirror of a bucket or a folder, with rclone", follow_run},
     {"backup", "save the index of a running master to a file", backup_run},
     {"restore", "replace a lost or corrupt index with a backup of the index", restore_run},
     {"rebuild", "replace a lost or corrupt index by scanning the disks", rebuild_run},
