@@ -367,7 +367,7 @@ int config_set_run(struct job_options *options, struct settings_report *report,
         return set_by_request(options, report, settings) ? EXIT_OK : EXIT_FAILED;
 
     const char *by_hand =
-        are_for_store ? BY_HAND("name a directory of the running store with --store DIR")
+        are_for_store ? BY_HAND("start the store, and give its directory with --store DIR")
                       : BY_HAND("restart 'larder server' with the option. If 'larder "
                                 "server --help' lacks it, write it into the file of --config");
     options->details = settings;
