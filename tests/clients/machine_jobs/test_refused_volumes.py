@@ -100,6 +100,31 @@ class Refused(JobsTest):
                 refuses 'working disk.*larder recover {DISK1}' $advice
                 says 'larder recover {DISK2}.*Do not erase' larder disk remove --yes {DISK2}"""))
 
+    def test_a_disk_that_the_store_cannot_check_is_not_called_working(self):
+        block_volume = "to 192.0.2.2 dport 3001 prohibit"
+        self.run_isolated(
+            self.given_up_machine(),
+            on("store2", f"""
+                # A dry run does not start the service.
+                {STOP}
+                refuses 'could not say.*{DISK1}.*not running' larder disk replace --dry-run {DISK1}
+
+                # The master cannot reach the volume server.
+                ssh store1 ip rule add {block_volume}
+                {START}
+                refuses 'could not say.*{DISK1}.*no response from store2:3001' \\
+                    larder disk replace --yes {DISK1}
+
+                # The job continues if the fault ends while it waits.
+                unblock_while_waiting() {{
+                    "$@" 2>&1 | while read -r line; do
+                        echo "$line"
+                        [[ $line != Waiting* ]] || ssh store1 ip rule del {block_volume} </dev/null
+                    done
+                }}
+                harmless 0 'Waiting.*refuses the volumes.*{DISK1}.*will be renamed' \\
+                    unblock_while_waiting larder disk replace --dry-run {DISK1}"""))
+
     def kill_and_finish(self, command):
         """Kills the command at several points, and checks that a last run finishes the job."""
         self.run_isolated(

@@ -16,20 +16,25 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/returning.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
+
+enum { RETRY_PAUSE_MS = 500, RETRY_MS = 15 * 1000 };
 
 /* --- Judging --- */
 
 /* Repeats the registration that a running volume server sends, to learn the master's response.
- * Returns true, and appends the reason, if the master refuses the volume. Any other failure proves
- * nothing. */
-static bool fails_to_register(const struct job *job, const struct disk *disk, const char *id,
-                              struct buf *reason)
+ * Unless the master accepts the volume, it appends a colon and the reason. */
+static enum disk_refusal try_to_register(const struct job *job, const struct disk *disk,
+                                         const char *id, struct buf *reason)
 {
     const char *host = job->survey.members->host;
     unsigned port = job->conf.options.volume_port + disk->slot;
-    if (!network_accepts(host, port))
-        return false;
+    if (!network_accepts(host, port)) {
+        buf_addf(reason, ": its volume server is not running. Start the %s, or see %s",
+                 job_name_server(job), service_log_name(&job->service));
+        return REFUSAL_UNKNOWN;
+    }
 
     SCOPED_BUF header = BUF_INIT;
     char address[VOLUME_NAME_MAX + 1];
@@ -39,11 +44,16 @@ static bool fails_to_register(const struct job *job, const struct disk *disk, co
     client_set_post_header(job->client, buf_text(&header));
     enum status st = client_post(job->client, ROUTE_ADD_VOLUME, address);
     client_set_post_header(job->client, NULL);
-    if (st || client_status(job->client) != 409)
-        return false;
+    if (!st && client_status(job->client) / 100 == 2)
+        return NOT_REFUSED;
+    if (st || client_status(job->client) != 409) {
+        client_why(job->client, st, reason);
+        return REFUSAL_UNKNOWN;
+    }
 
+    buf_adds(reason, ": ");
     (void)client_reason(job->client, reason);
-    return true;
+    return REFUSED_AS_REMOVED;
 }
 
 static enum disk_refusal judge(const struct job *job, const struct disk *disk, struct buf *reason)
@@ -62,20 +72,19 @@ static enum disk_refusal judge(const struct job *job, const struct disk *disk, s
 
     const struct listed_volume *entry = volume_list_by_name(volumes, disk->name);
     if (!entry)
-        return fails_to_register(job, disk, buf_text(&id), reason) ? REFUSED_AS_REMOVED
-                                                                   : NOT_REFUSED;
+        return try_to_register(job, disk, buf_text(&id), reason);
     if (volume_readable(entry->now.state) ||
         !address_has_host(entry->address, job->survey.members->host))
         return NOT_REFUSED;
 
     /* This comes first, because a stale volume may be superseded too. */
     if (*entry->id && !volume_list_by_id(volumes, buf_text(&id))) {
-        buf_adds(reason, "the store has replaced this disk with another");
+        buf_adds(reason, ": the store has replaced this disk with another");
         return REFUSED_AS_SUPERSEDED;
     }
     if (!entry->stale)
         return NOT_REFUSED;
-    buf_adds(reason, "this disk has changes that the store never received");
+    buf_adds(reason, ": this disk has changes that the store never received");
     return REFUSED_AS_STALE;
 }
 
@@ -83,9 +92,30 @@ enum disk_refusal disk_refusal_of(const struct job *job, const struct disk *disk
 {
     SCOPED_BUF reason = BUF_INIT;
     enum disk_refusal refusal = judge(job, disk, &reason);
-    if (refusal != NOT_REFUSED && why)
-        buf_addf(why, "\n  %s: %s", disk->path, buf_text(&reason));
+    if (refusal != NOT_REFUSED && refusal != REFUSAL_UNKNOWN && why)
+        buf_addf(why, "\n  %s%s", disk->path, buf_text(&reason));
     return refusal;
+}
+
+enum disk_refusal disk_refusal_await(const struct job *job, const struct disk *disk)
+{
+    uint64_t until_ms = job->service.is_active ? loop_now_ms() + RETRY_MS : 0;
+    for (bool has_said = false;; has_said = true) {
+        SCOPED_BUF reason = BUF_INIT;
+        enum disk_refusal refusal = judge(job, disk, &reason);
+        if (refusal != REFUSAL_UNKNOWN)
+            return refusal;
+
+        if (loop_now_ms() >= until_ms) {
+            output_error("nothing was changed, because the store could not say why it does not use "
+                         "%s%s",
+                         disk->path, buf_text(&reason));
+            return refusal;
+        }
+        if (!has_said)
+            output_note("Waiting until the store has checked the disk.");
+        interrupt_sleep(RETRY_PAUSE_MS);
+    }
 }
 
 bool disk_refusal_needs_operator(const struct job *job, struct buf *why)

@@ -94,9 +94,11 @@ static bool check_refused(struct job *job, const char *path)
     disk = disk_survey_find_disk(&job->survey, path);
     if (!disk)
         return job_refuse_unknown(job, path);
-    if (disk_refusal_of(job, disk, NULL) == NOT_REFUSED)
+
+    enum disk_refusal refusal = disk_refusal_await(job, disk);
+    if (refusal == NOT_REFUSED)
         return refuse_working(job, disk);
-    return true;
+    return refusal != REFUSAL_UNKNOWN;
 }
 
 /* The service loses its line `without`, but a job cannot change any other server's options. */

@@ -134,7 +134,8 @@ bool volume_swap_set_aside(struct job *job)
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         refused.set_aside[refused.count] = disk_refusal_count_set_aside(disk->path);
-        if (disk_refusal_of(job, disk, &why) == NOT_REFUSED)
+        enum disk_refusal refusal = disk_refusal_of(job, disk, &why);
+        if (refusal == NOT_REFUSED || refusal == REFUSAL_UNKNOWN)
             continue;
         refused.disks[refused.count++] = disk;
         job_add_path(job, disk->path);
