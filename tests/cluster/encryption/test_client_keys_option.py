@@ -55,7 +55,7 @@ class OneMachine(ServerTest):
         # An empty LARDER_CONFIG_DIR hides the package's service, if this machine has it.
         too_early = run_larder("--store", store / "a", *turn_on.split(), exit_status=1,
                                variables={"LARDER_CONFIG_DIR": ""})
-        self.assertIn("start the store, and give its directory with --store DIR", too_early.stderr)
+        self.assertIn("--store DIR, and start the store if it is stopped", too_early.stderr)
 
         store.start("a", "--no-client-keys", "--buckets", "photos")
         refusal = store.s3().put("/photos/k", b"confidential", sse_c_headers())

@@ -367,9 +367,10 @@ int config_set_run(struct job_options *options, struct settings_report *report,
         return set_by_request(options, report, settings) ? EXIT_OK : EXIT_FAILED;
 
     const char *by_hand =
-        are_for_store ? BY_HAND("start the store, and give its directory with --store DIR")
-                      : BY_HAND("restart 'larder server' with the option. If 'larder "
-                                "server --help' lacks it, write it into the file of --config");
+        are_for_store
+            ? BY_HAND("give a directory with --store DIR, and start the store if it is stopped")
+            : BY_HAND("restart 'larder server' with the option. If 'larder "
+                      "server --help' lacks it, write it into the file of --config");
     options->details = settings;
     return job_run(set, options, by_hand, NULL, 0);
 }
