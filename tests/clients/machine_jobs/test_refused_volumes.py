@@ -107,13 +107,20 @@ class Refused(JobsTest):
             on("store2", f"""
                 # A dry run does not start the service.
                 {STOP}
-                refuses 'could not say.*{DISK1}.*not running' larder disk replace --dry-run {DISK1}
+                refuses 'could not check.*{DISK1}.*is stopped' larder disk replace --dry-run {DISK1}
 
-                # The master cannot reach the volume server.
+                # The master is stopped too.
+                ssh store1 {STOP}
+                refuses '{DISK1} is readable.*store has not said' larder disk replace --dry-run {DISK1}
+                ssh store1 {START}
+
+                # The master cannot reach the first volume server. No job may plan without that disk.
                 ssh store1 ip rule add {block_volume}
                 {START}
-                refuses 'could not say.*{DISK1}.*no response from store2:3001' \\
-                    larder disk replace --yes {DISK1}
+                for disk in {DISK1} {DISK2}; do
+                    refuses 'could not check.*{DISK1}.*no response from store2:3001' \\
+                        larder disk replace --yes $disk
+                done
 
                 # The job continues if the fault ends while it waits.
                 unblock_while_waiting() {{

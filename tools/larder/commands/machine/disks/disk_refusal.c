@@ -31,8 +31,12 @@ static enum disk_refusal try_to_register(const struct job *job, const struct dis
     const char *host = job->survey.members->host;
     unsigned port = job->conf.options.volume_port + disk->slot;
     if (!network_accepts(host, port)) {
-        buf_addf(reason, ": its volume server is not running. Start the %s, or see %s",
-                 job_name_server(job), service_log_name(&job->service));
+        if (job->service.is_active)
+            buf_addf(reason, ": its volume server accepts no connections. See %s",
+                     service_log_name(&job->service));
+        else
+            buf_addf(reason, ": the %s is stopped. Start it, and run this command again",
+                     job_name_server(job));
         return REFUSAL_UNKNOWN;
     }
 
@@ -92,24 +96,26 @@ enum disk_refusal disk_refusal_of(const struct job *job, const struct disk *disk
 {
     SCOPED_BUF reason = BUF_INIT;
     enum disk_refusal refusal = judge(job, disk, &reason);
-    if (refusal != NOT_REFUSED && refusal != REFUSAL_UNKNOWN && why)
+    if (refusal != NOT_REFUSED && why)
         buf_addf(why, "\n  %s%s", disk->path, buf_text(&reason));
     return refusal;
 }
 
-enum disk_refusal disk_refusal_await(const struct job *job, const struct disk *disk)
+enum disk_refusal disk_refusal_await(const struct job *job, const struct disk *disk,
+                                     struct buf *why)
 {
     uint64_t until_ms = job->service.is_active ? loop_now_ms() + RETRY_MS : 0;
     for (bool has_said = false;; has_said = true) {
-        SCOPED_BUF reason = BUF_INIT;
-        enum disk_refusal refusal = judge(job, disk, &reason);
-        if (refusal != REFUSAL_UNKNOWN)
+        SCOPED_BUF line = BUF_INIT;
+        enum disk_refusal refusal = disk_refusal_of(job, disk, &line);
+        if (refusal != REFUSAL_UNKNOWN) {
+            if (why)
+                buf_adds(why, buf_text(&line));
             return refusal;
+        }
 
         if (loop_now_ms() >= until_ms) {
-            output_error("nothing was changed, because the store could not say why it does not use "
-                         "%s%s",
-                         disk->path, buf_text(&reason));
+            output_error("could not check whether the store refuses this disk:%s", buf_text(&line));
             return refusal;
         }
         if (!has_said)

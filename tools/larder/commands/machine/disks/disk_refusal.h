@@ -16,12 +16,13 @@ enum disk_refusal {
     REFUSED_AS_SUPERSEDED /* The store has put another volume in its place. */
 };
 
-/* Judges a disk by `job->store`, and may send a registration to find out. If the store refuses the
- * disk and `why` is not NULL, it appends a new line with the directory and the reason. */
+/* Judges a disk by `job->store`, and may send a registration to find out. Unless the result is
+ * NOT_REFUSED or `why` is NULL, it appends a new line with the directory and the reason. */
 enum disk_refusal disk_refusal_of(const struct job *job, const struct disk *disk, struct buf *why);
-/* Judges a disk, and retries for a moment while the result is REFUSAL_UNKNOWN. If it returns that
+/* Works like that, but retries for a moment while the result is REFUSAL_UNKNOWN. If it returns that
  * result, it has printed an error. */
-enum disk_refusal disk_refusal_await(const struct job *job, const struct disk *disk);
+enum disk_refusal disk_refusal_await(const struct job *job, const struct disk *disk,
+                                     struct buf *why);
 /* Returns whether the store refuses one of the job's disks, and the service will not deal with that
  * by itself. It appends the reasons likewise. */
 bool disk_refusal_needs_operator(const struct job *job, struct buf *why);

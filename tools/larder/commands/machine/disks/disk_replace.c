@@ -94,8 +94,15 @@ static bool check_refused(struct job *job, const char *path)
     disk = disk_survey_find_disk(&job->survey, path);
     if (!disk)
         return job_refuse_unknown(job, path);
+    if (!job->store.volumes.count) {
+        output_error("nothing was changed, because %s is readable, and the store has not said "
+                     "whether it still uses that disk. Start the %s if it is stopped, and see "
+                     "'larder status'",
+                     path, job_name_server(job));
+        return false;
+    }
 
-    enum disk_refusal refusal = disk_refusal_await(job, disk);
+    enum disk_refusal refusal = disk_refusal_await(job, disk, NULL);
     if (refusal == NOT_REFUSED)
         return refuse_working(job, disk);
     return refusal != REFUSAL_UNKNOWN;

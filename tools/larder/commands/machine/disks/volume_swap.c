@@ -9,6 +9,7 @@
 #include "tools/larder/commands/machine/disks/refill.h"
 #include "tools/larder/commands/machine/restart.h"
 #include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/job_request.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/service/new_directory.h"
@@ -133,10 +134,17 @@ bool volume_swap_set_aside(struct job *job)
     SCOPED_BUF why = BUF_INIT;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        refused.set_aside[refused.count] = disk_refusal_count_set_aside(disk->path);
-        enum disk_refusal refusal = disk_refusal_of(job, disk, &why);
-        if (refusal == NOT_REFUSED || refusal == REFUSAL_UNKNOWN)
+        bool is_left_out = inspection_is_listed(&job->conf.options.without, disk->path);
+        if (is_left_out && !job_names(job, disk->path))
             continue;
+
+        refused.set_aside[refused.count] = disk_refusal_count_set_aside(disk->path);
+        enum disk_refusal refusal = disk_refusal_await(job, disk, &why);
+        if (refusal == REFUSAL_UNKNOWN)
+            return false;
+        if (refusal == NOT_REFUSED)
+            continue;
+
         refused.disks[refused.count++] = disk;
         job_add_path(job, disk->path);
     }
