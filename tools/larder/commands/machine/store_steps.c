@@ -496,7 +496,7 @@ bool job_await_disks(struct job *job)
 
     SCOPED_BUF why = BUF_INIT;
     (void)disk_refusal_needs_operator(job, &why);
-    output_error("the store refuses disks of this machine.%s\n"
+    output_error("the store does not use these disks:%s\n"
                  "To fill them again, run 'larder disk replace DIR'",
                  buf_text(&why));
     return false;
