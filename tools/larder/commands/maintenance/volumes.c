@@ -975,7 +975,8 @@ int remove_volume_run(int argc, char **argv)
         "Removes an empty volume from the store; run 'larder drain' first to empty it. "
         "Afterwards,\n"
         "remove it from the master's --volumes. It can rejoin only through 'larder add-volume',\n"
-        "and after --lost only with an empty directory; see larder-recovery(7).\n\n"
+        "and after --lost only if it is empty, or has no outdated files; see "
+        "larder-recovery(7).\n\n"
         "'--lost VOLUME/svXX' gives up only one disk, which must be down. An empty replacement\n"
         "is used as soon as it is mounted.\n\n" VOLUME_FORMS
         "If the volume is running, --lost first confirms or creates other replicas, or\n"
