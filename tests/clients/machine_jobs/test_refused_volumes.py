@@ -132,6 +132,17 @@ class Refused(JobsTest):
                 harmless 0 'Waiting.*refuses the volumes.*{DISK1}.*will be renamed' \\
                     unblock_while_waiting larder disk replace --dry-run {DISK1}"""))
 
+    def test_a_disk_that_is_left_out_does_not_block_the_other_disk(self):
+        self.run_isolated(
+            self.given_up_machine(),
+            on("store2", f"""
+                {STOP}
+                echo 'without = {DISK2}' >>{CONF}
+                {START}
+
+                harmless 0 'refuses the volume in:.*{DISK1}.*will be renamed' \\
+                    larder disk replace --dry-run {DISK1}"""))
+
     def kill_and_finish(self, command):
         """Kills the command at several points, and checks that a last run finishes the job."""
         self.run_isolated(
