@@ -11,7 +11,7 @@
 
 #include "common/base/attr.h"
 
-#define RELEASE_PREVIOUS "1.7.0"
+#define RELEASE_PREVIOUS "1.8.0"
 /* Ends each message that refuses an earlier release. */
 #define RELEASE_UPGRADE_STEP                                                                       \
     "stop all machines, upgrade them, and start them again; see larder-install(7), 'Upgrade'"

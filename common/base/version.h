@@ -5,6 +5,6 @@
 /* The version appears in --version, the Server header and /admin/health. The package, the image and
  * the chart get it through tools/package/version.sh. The disk and index formats have their own
  * version numbers; see larder-files(5). */
-#define LARDER_VERSION "1.8.0"
+#define LARDER_VERSION "1.9.0"
 
 #endif
