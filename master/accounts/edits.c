@@ -20,7 +20,6 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
-#include "master/shards/upgrade.h"
 
 const char *accounts_read_all(const struct master *master, struct account_table *table)
 {
@@ -215,32 +214,17 @@ void accounts_remove_ended_links(const struct master *master, struct account_tab
     account_table_free(&others);
 }
 
-/* Refuses a new link while the previous release runs, because that would let the link survive a
- * rotation of its creator. */
-static enum status check_release(struct master *master, struct buf *why)
-{
-    SCOPED_BUF laggard = BUF_INIT;
-    if (!upgrade_check(master, &laggard))
-        return ST_OK;
-
-    buf_addf(why, "a lasting link needs this release on all servers, but %s", buf_text(&laggard));
-    return ST_CONDITION;
-}
-
-enum status accounts_apply_link(struct master *master, struct account_table *table,
+enum status accounts_apply_link(const struct master *master, struct account_table *table,
                                 const struct link_change *change, const char *creator,
                                 struct link_list *added, struct buf *why)
 {
     if (change->action == LINK_REVOKE)
         return links_revoke(table, change, why);
 
-    enum status st = check_release(master, why);
-    if (st)
-        return st;
-
     /* The creator may be in a separate file, or among the mirror's unsaved edits. */
     struct account_table others = {0};
     unsigned role = master->config->credentials_role;
+    enum status st = ST_OK;
     if (role != SOURCE_IMPORT)
         st = accounts_merge_file(master, role == SOURCE_SEPARATE ? &others : table);
 

@@ -28,7 +28,7 @@ enum status accounts_apply_request(const struct master *master, struct account_t
 enum status accounts_apply_group(const struct master *master, struct account_table *table,
                                  const struct group_change *change, struct buf *why) MUST_CHECK;
 /* Likewise for a lasting link. See links_add() for `creator` and `added`. */
-enum status accounts_apply_link(struct master *master, struct account_table *table,
+enum status accounts_apply_link(const struct master *master, struct account_table *table,
                                 const struct link_change *change, const char *creator,
                                 struct link_list *added, struct buf *why) MUST_CHECK;
 /* Calls links_remove_ended() with this master's file and time. */

@@ -23,7 +23,6 @@
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/sign_in_secret.h"
-#include "master/shards/upgrade.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
@@ -99,11 +98,6 @@ uint64_t clock_latest_ms(const struct master *master UNUSED)
 uint64_t clock_earliest_ms(const struct master *master UNUSED)
 {
     return 0;
-}
-
-enum status upgrade_check(struct master *master UNUSED, struct buf *why UNUSED)
-{
-    return ST_OK;
 }
 
 const char *cluster_why_no_index(struct cluster *cluster UNUSED)

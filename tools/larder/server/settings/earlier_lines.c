@@ -8,7 +8,6 @@
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/in_force.h"
 #include "tools/larder/server/settings/report.h"
-#include "tools/larder/server/settings/shared.h"
 #include "tools/larder/server/settings/table.h"
 
 /* Returns the line that a row of the report shows, or NULL. The report lacks a value that the store
@@ -36,6 +35,12 @@ static bool followed_its_lines(const struct machine *machine)
     return !machine->members->roster->remembers_options && !state_file_is_lost(machine);
 }
 
+static bool is_new_in_1_8(enum roster_option option)
+{
+    return option == SHARED_ALLOW_UNENCRYPTED || option == SHARED_ALERT ||
+           option == SHARED_HEARTBEAT;
+}
+
 bool earlier_lines_recall(struct machine *machine, const char *const lines[SHARED_SETTINGS])
 {
     struct membership *members = machine->members;
@@ -51,7 +56,7 @@ bool earlier_lines_recall(struct machine *machine, const char *const lines[SHARE
         struct own_setting *own = &members->shared[i];
         if (i == SHARED_ERASURE) /* The record has always had this line. */
             continue;
-        if (shared_is_new_in_this_release(i)) /* Its line cannot have applied before. */
+        if (is_new_in_1_8(i)) /* Its line cannot have applied before. */
             continue;
 
         /* Without a report, a sole master applies its lines, and any other only records them. */

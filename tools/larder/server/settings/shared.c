@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "common/base/release.h"
 #include "common/base/text.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/state_file.h"
@@ -23,12 +22,6 @@ enum roster_option shared_find(const char *name)
     while (option < SHARED_SETTINGS && strcmp(roster_option_names[option], name) != 0)
         option++;
     return option;
-}
-
-bool shared_is_new_in_this_release(enum roster_option option)
-{
-    return option == SHARED_ALLOW_UNENCRYPTED || option == SHARED_ALERT ||
-           option == SHARED_HEARTBEAT;
 }
 
 /* --- The facts --- */
@@ -258,17 +251,8 @@ bool shared_propose(const struct membership *members, struct roster *next)
     return true;
 }
 
-bool shared_is_upgraded(const struct roster *roster)
-{
-    for (size_t i = 0; i < roster->count; i++)
-        if (release_of_version(roster->machines[i].release) != RELEASE_CURRENT)
-            return false;
-    return true;
-}
-
 void shared_note_published(struct membership *members)
 {
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
-        if (!shared_is_new_in_this_release(i) || shared_is_upgraded(members->roster))
-            (void)!own_setting_edit(&members->shared[i], EDIT_NONE, 0, NULL);
+        (void)!own_setting_edit(&members->shared[i], EDIT_NONE, 0, NULL);
 }

@@ -13,10 +13,6 @@
 
 /* Returns the setting with this name, or SHARED_SETTINGS if it does not belong to the store. */
 enum roster_option shared_find(const char *name);
-/* Returns whether the previous release lacks the setting, and so drops it from the roster. */
-bool shared_is_new_in_this_release(enum roster_option option) MUST_CHECK;
-/* Returns whether all machines of the roster run this release. */
-bool shared_is_upgraded(const struct roster *roster) MUST_CHECK;
 /* Returns the edit that is in force. For `replicas`, use the record's number and not the value. */
 struct edit_verdict shared_decide(const struct membership *members, enum roster_option option);
 /* Returns whether the roster has yet to receive an edit of this machine. */
@@ -37,8 +33,7 @@ void shared_follow(struct machine *machine);
 /* Puts this machine's edits, and the names of its lines, into `next`, which is a copy of the
  * record's roster. Returns false if memory runs out. */
 bool shared_propose(const struct membership *members, struct roster *next) MUST_CHECK;
-/* Notes that the roster has received what shared_propose() put into it. An edit that a machine of
- * the previous release may drop stays in the record, so that shared_propose() puts it back. */
+/* Notes that the roster has received what shared_propose() put into it. */
 void shared_note_published(struct membership *members);
 
 #endif

@@ -8,7 +8,6 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/server/disks/directories.h"
-#include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/shared.h"
@@ -31,19 +30,6 @@ const char *unset_find_obstacle(const struct machine *machine, const struct sett
     if (text_is_one_of("tls-key|tls-ca", setting->name))
         return "it belongs to tls-cert. Unset tls-cert, or give this setting an empty value in the "
                "configuration";
-
-    /* The sole master of release 1.7.0 would put its own value back. */
-    const struct roster *roster = members->roster;
-    const struct roster_machine *founder = roster ? roster_find(roster, roster->founder) : NULL;
-    bool is_heard = role_of(members) != ROLE_VOLUMES || roster_is_clustered(roster) ||
-                    (founder && founder->names_lines);
-    if (setting_belongs_to_store(setting) && !is_heard)
-        return "this machine runs no master, and the master runs an earlier release. Run the "
-               "command on the master's machine";
-
-    if (setting->is_secret && roster && !shared_is_upgraded(roster))
-        return "a machine of the store runs an earlier release, which sends no alerts. Upgrade all "
-               "machines first";
     return "";
 }
 
