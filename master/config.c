@@ -24,6 +24,7 @@
 #include "common/format/network/origin.h"
 #include "common/format/placement/placement.h"
 #include "common/http/server/http_proxies.h"
+#include "common/http/server/own_users.h"
 
 enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
 /* With any code, an object above this size has no empty fragment. */
@@ -39,6 +40,9 @@ static const struct option_spec specs[] = {
      "port of the native API; 0 picks a free one (default: 3000)"},
     {"listen", 0, OPTION_TEXT, &parsed.listen, 0, 0, NULL, "ADDRESS",
      "address to listen on (default: 127.0.0.1)"},
+    {"all-users", 0, OPTION_FLAG, &parsed.all_users, 0, 0, NULL, NULL,
+     "serve every user; --no-all-users serves only this program's user, SUDO_UID and root "
+     "(default: on)"},
     {"tls-cert", 0, OPTION_TEXT, &parsed.tls.cert, 0, 0, NULL, "FILE",
      "TLS certificate; with it, clients and other servers must use TLS (default: no TLS)"},
     {"tls-key", 0, OPTION_TEXT, &parsed.tls.key, 0, 0, NULL, "FILE",
@@ -218,7 +222,7 @@ static const struct option_group help_groups[] = {
                 "protect log-level"},
     {"Network and TLS",
      "advertise tls- previous-secret protected-volumes relay fallback name cors trusted-proxy "
-     "socket-dir"},
+     "socket-dir all-users"},
     {"Redundancy and repair", "min-replicas erasure md5sum voltimeout down-after repair-share "
                               "audit-days wake-hours orphan-after grace"},
     {"S3 and events", "s3- client-keys allow-unencrypted abandon-after webhooks webhook-"},
@@ -239,6 +243,7 @@ static const struct config defaults = {
     .erasure_pause_ms = 10000,
     .subvolumes = 10,
     .md5sum = true,
+    .all_users = true,
     .voltimeout_ms = 1000,
     .pool_threads = 8,
     .down_after_ms = 600000,
@@ -546,6 +551,8 @@ static bool finish_config(struct config *config)
         return usage_error(secret_error);
     if (options_drop_if_empty(&config->socket_dir) && !secret_is_set())
         return usage_error("--socket-dir requires --secret");
+    if (!config->all_users && !own_users_require())
+        return usage_error(OWN_USERS_UNSUPPORTED);
     if (!check_volumes_are_closed(config))
         return false;
 

@@ -18,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/options/options_groups.h"
 #include "common/format/network/address.h"
+#include "common/http/server/own_users.h"
 
 /* MAX_THREADS limits a mistyped --threads. */
 enum { MAX_THREADS = 64 };
@@ -32,6 +33,9 @@ static const struct option_spec specs[] = {
      "port to listen on; 0 picks a free one (default: 3001)"},
     {"listen", 0, OPTION_TEXT, &parsed.listen, 0, 0, NULL, "ADDRESS",
      "address to listen on (default: 127.0.0.1)"},
+    {"all-users", 0, OPTION_FLAG, &parsed.all_users, 0, 0, NULL, NULL,
+     "serve every user; --no-all-users serves only this program's user, SUDO_UID and root "
+     "(default: on)"},
     {"tls-cert", 0, OPTION_TEXT, &parsed.tls.cert, 0, 0, NULL, "FILE",
      "TLS certificate; with it, clients and other servers must use TLS (default: no TLS)"},
     {"tls-key", 0, OPTION_TEXT, &parsed.tls.key, 0, 0, NULL, "FILE",
@@ -104,7 +108,7 @@ static const struct option_program program = {
 
 static const struct option_group help_groups[] = {
     {"Options", "dir master port listen base secret zone weight log-level"},
-    {"Network and TLS", "tls- socket-dir"},
+    {"Network and TLS", "tls- socket-dir all-users"},
     {"Disks", "reserve scrub-days wake-hours encrypted-disks"},
     {"Limits and tuning", "max- upload-pause download-pause threads pool-threads"},
     {"Set by 'larder server'", "minio-auto-encryption"},
@@ -124,6 +128,7 @@ static bool set_defaults(struct config *c)
         .port = 3001,
         .listen = strdup("127.0.0.1"),
         .base_path = "",
+        .all_users = true,
         .sync = CONFIG_SYNC_FULL,
         .threads = cores_default_loops(),
         .pool_threads = 32,
@@ -218,6 +223,11 @@ static bool validate(struct config *c)
     bool has_socket_dir = options_drop_if_empty(&c->socket_dir);
     if (has_socket_dir && !secret_is_set()) {
         (void)fprintf(stderr, "%s: --socket-dir requires --secret\n", name);
+        return false;
+    }
+
+    if (!c->all_users && !own_users_require()) {
+        (void)fprintf(stderr, "%s: " OWN_USERS_UNSUPPORTED "\n", name);
         return false;
     }
 

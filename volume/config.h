@@ -36,6 +36,7 @@ struct config {
     struct http_tls_files tls;
     char *secret;     /* path of the cluster secret's file, or NULL */
     char *socket_dir; /* directory for Unix sockets (http_local.h), or NULL */
+    bool all_users;   /* strangers are served too (own_users.h) */
     unsigned max_connections;
     unsigned upload_pause_ms;       /* idle timeout for uploads */
     unsigned download_pause_ms;     /* idle timeout for downloads */

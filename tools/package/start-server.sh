@@ -28,7 +28,7 @@ is_untouched()
     [ ! -e "$config_dir/token" ] && [ ! -e "$state_file" ] && [ ! -e $package_dir/members.json ]
 }
 
-# Such a start would create a store that is open to every local user, and that `larder init` cannot secure.
+# Such a start would create a store that has no access keys, and that `larder init` cannot secure.
 if is_untouched; then
     echo "larder-server.service has no store yet. Mount the disks, and run 'larder init DIR...'. To keep the" \
         "objects on the system disk, run 'larder init $package_dir'. To add this machine to an existing" \

@@ -31,6 +31,7 @@
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"
 #include "common/http/http_local.h"
+#include "common/http/server/own_users.h"
 #include "common/protocol/headers.h"
 
 enum {
@@ -631,6 +632,8 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
 
     add_to_server(conn, server, socket);
     conn->reserve = reserve;
+    /* http_local_approve() has checked the user of a Unix socket. */
+    conn->is_from_stranger = strcmp(peer, HTTP_LOCAL_PEER) != 0 && own_users_is_stranger(socket);
     (void)snprintf(conn->peer, sizeof conn->peer, "%s", peer);
     server->stats.connections++;
     run(conn);
@@ -651,6 +654,7 @@ void http_request_embed_eager(const struct http_request *outer, const char *byte
     add_to_server(conn, outer->conn->server, -1);
     conn->embedding = (struct http_embedding){done, arg, response_max, BUF_INIT};
     conn->reserve = outer->conn->reserve;
+    conn->is_from_stranger = outer->conn->is_from_stranger;
     memcpy(conn->peer, outer->conn->peer, sizeof conn->peer);
     conn->input = bytes;
     conn->len = len;

@@ -125,9 +125,10 @@ struct http_conn {
     int socket;                             /* -1 once closed, and for an embedded request. */
     struct http_tls *tls;                   /* NULL without TLS. */
     struct loop_watch *readable, *writable; /* NULL if the event is not being watched. */
-    bool eof;     /* The client has finished sending, but may still read. */
-    bool blocked; /* Sending must wait until `writable` fires. */
-    bool reserve; /* Accepted beyond max_connections; see is_over_limit(). */
+    bool eof;              /* The client has finished sending, but may still read. */
+    bool blocked;          /* Sending must wait until `writable` fires. */
+    bool reserve;          /* Accepted beyond max_connections; see is_over_limit(). */
+    bool is_from_stranger; /* See own_users.h. */
 
     /* The unconsumed input. It points into `backlog`, with two exceptions. While a body is being
      * passed directly to the sink, it points into the server's read buffer or the sink's own

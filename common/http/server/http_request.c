@@ -16,6 +16,7 @@
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_conn.h"
+#include "common/http/server/own_users.h"
 
 /* At most this much of an unread body is discarded in order to keep the connection open. */
 enum { DROP_MAX = 1024 * 1024 };
@@ -109,6 +110,11 @@ bool http_request_has_private_client(const struct http_request *req)
 {
     const char *scheme = http_proxies_find_scheme(req->conn->peer, &req->head);
     return scheme ? !strcasecmp(scheme, "https") : http_request_is_private(req);
+}
+
+bool http_request_is_from_stranger(const struct http_request *req)
+{
+    return req->conn->is_from_stranger;
 }
 
 struct loop *http_request_loop(const struct http_request *req)

@@ -96,10 +96,11 @@ class PublicFilesTest(SimulatedMachinesTest):
         self.assert_all_cases(start_store=machine + store, store_scheme="https")
 
     def test_nginx_serves_only_the_bucket_from_a_store_without_credentials(self):
-        """A store on loopback without access keys has no TLS, and allows everything to nginx."""
+        """A store on loopback without access keys has no TLS, and allows everything to nginx once it admits it."""
         store = on("store1", """
             apt install larder_1.deb
             echo 'listen = 127.0.0.1' >>/etc/larder/server.conf
-            systemctl start larder-server""")
+            systemctl start larder-server
+            larder config set all-users on""")
 
         self.assert_all_cases(start_store="boot 1\n" + store, store_scheme="http")

@@ -234,7 +234,7 @@ class RootKeyTest(AccountChecks, ServerTest):
     def test_an_open_store_gets_buckets_and_only_larders_variables_secure_it(self):
         store = self.local_machine()
         output = store.start("a", "b", "--buckets", "one two")
-        self.assertIn("open to every user", output)
+        self.assertIn("accepts only you and root", output)
         self.assertEqual(self.buckets(store, account=None), ["one", "two"])
         store.stop()
 

@@ -25,7 +25,7 @@ class SafeguardsTest(ServerTest):
 
         # The store stays open and on loopback, although it now has a volume that it does not run itself.
         output = store.run("a")
-        self.assertIn("open to every user of this machine.\n", output)
+        self.assertIn("accepts only you and root.\n", output)
         self.assertIn("master = http://127.0.0.1:", (store / "a/client.conf").read_text())
 
     def test_an_unreadable_copy_does_not_lead_to_new_access_keys(self):

@@ -18,6 +18,7 @@
 #include "common/base/notify.h"
 #include "common/format/network/address.h"
 #include "common/http/http_tls.h"
+#include "common/http/server/own_users.h"
 #include "common/http/tls_expiry.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/console/once.h"
@@ -39,7 +40,7 @@ struct console_options {
     bool login;
     char *listen;
     struct option_list names;
-    enum option_switch tls;
+    enum option_switch tls, all_users;
     struct http_tls_files files;   /* --tls-cert and --tls-key. */
     struct file_watch certificate; /* Detects changes to those two files. */
 };
@@ -223,6 +224,27 @@ static bool create_state(struct console *console, bool has_login)
     return console->logins != NULL;
 }
 
+/* A console without a sign-in or a token lends its user's access to whoever connects, so it refuses
+ * strangers by default. --name asks for a proxy, which runs as another user. Returns false if
+ * --no-all-users cannot work. */
+static bool limit_users(const struct console *console, const struct console_options *options)
+{
+    bool expects_strangers = options->login || *console->url_token || options->names.count;
+    if (options->all_users == OPTION_ON ||
+        (options->all_users == OPTION_UNSET && expects_strangers))
+        return true;
+    if (own_users_require())
+        return true;
+
+    if (options->all_users == OPTION_OFF) {
+        output_error(OWN_USERS_UNSUPPORTED);
+        return false;
+    }
+    output_error("warning: every user of this machine can use the console, because the kernel does "
+                 "not tell which user has opened a connection");
+    return true;
+}
+
 static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct console_options *options = arg;
@@ -260,7 +282,8 @@ static int run(void *arg, char *const *none UNUSED, int count UNUSED)
     interrupt_watch();
 
     int result = EXIT_TROUBLE;
-    console.store = store_new(options->master);
+    if (limit_users(&console, options))
+        console.store = store_new(options->master);
     if (console.store) {
         result = serve(&console, options, listen);
         store_free(console.store);
@@ -280,6 +303,9 @@ int console_run(int argc, char **argv)
          "port to listen on, or 0 for any free port (default: 3080)"},
         {"login", 0, OPTION_FLAG, &settings.login, 0, 0, NULL, NULL,
          "ask each user for an access key, and act with its permissions"},
+        {"all-users", 0, OPTION_SWITCH, &settings.all_users, 0, 0, NULL, NULL,
+         "serve every user of this machine, instead of only you and root (default: on with "
+         "--login, --name or a token in the URL)"},
         {"listen", 0, OPTION_TEXT, &settings.listen, 0, 0, NULL, "ADDRESS",
          "address to listen on; any address other than loopback needs --login (default: "
          "127.0.0.1)"},

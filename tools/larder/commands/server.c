@@ -445,7 +445,7 @@ static const char summary[] =
     "endpoint and the console. Put each DIR on a disk of its own. The store keeps one replica\n"
     "per disk, up to three. To add a disk, start it again with one more DIR. The machine starts\n"
     "without a missing disk, unless that holds the only index, and uses it when it appears.\n\n"
-    "On loopback, a new store is open to all users of the machine. With --listen 0.0.0.0, it\n"
+    "On loopback, a new store accepts only your user and root. With --listen 0.0.0.0, it\n"
     "creates credentials, TLS certificates and a token, with which other machines can add their\n"
     "disks. From three machines on, if etcd is installed, every machine serves clients, and any\n"
     "one may fail. With --machines and --secret, all machines start with the same command, in\n"

@@ -237,7 +237,7 @@ void page_access_keys(struct console_page *page, const struct json *list,
         add_policies(out, json_member(list, "policies"));
 
     if (!page->user)
-        html(out, "<footer>This console has no sign-in, so every user of this machine can change "
+        html(out, "<footer>This console has no sign-in, so whoever can open it can change "
                   "access keys here.</footer>");
     html(out, "</main>\n");
 }

@@ -19,6 +19,7 @@
 #include "common/base/options/options.h"
 #include "common/base/pool.h"
 #include "common/format/network/address.h"
+#include "common/http/server/own_users.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/console/callback.h"
 #include "tools/larder/http/connections.h"
@@ -354,7 +355,12 @@ static void arrived(void *arg, struct connection *connection)
     /* An unknown host name could be a DNS rebinding attack. The port is ignored, because a tunnel
      * or a proxy may use a different one. */
     const char *host = connection_header(connection, "Host");
-    if (!web_is_loopback(host) && !is_allowed_host(web, host))
+    if (connection_is_from_stranger(connection))
+        refuse(connection, 403,
+               "This console has no sign-in, so it accepts only root and the user who has started "
+               "it. " OWN_USERS_ADVICE
+               ". If you run 'larder console' yourself, give it --login or --all-users.\n");
+    else if (!web_is_loopback(host) && !is_allowed_host(web, host))
         refuse(connection, 403,
                "The console does not accept this host name. Open the address that larder printed. "
                "To use a reverse proxy, restart 'larder server' or 'larder console' with --name "

@@ -29,6 +29,7 @@
 #include "common/base/loop.h"
 #include "common/http/http_tls.h"
 #include "common/http/server/http_listen.h"
+#include "common/http/server/own_users.h"
 
 enum {
     /* The limit is high because browsers also send the cookies of all other servers on the host. */
@@ -308,6 +309,11 @@ void connection_add_peer(const struct connection *connection, struct buf *to)
         to->failed = true;
     else
         buf_addf(to, peer.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+}
+
+bool connection_is_from_stranger(const struct connection *connection)
+{
+    return own_users_is_stranger(bufferevent_getfd(connection->stream));
 }
 
 void connection_take_body(struct connection *connection, struct buf *to)

@@ -48,6 +48,8 @@ const char *connection_target(const struct connection *connection);
 const char *connection_header(const struct connection *connection, const char *name);
 /* Appends the browser's "ADDRESS:PORT". Marks `to` as failed if the address is not known. */
 void connection_add_peer(const struct connection *connection, struct buf *to);
+/* Asks the kernel whether the browser is a stranger (own_users.h). */
+bool connection_is_from_stranger(const struct connection *connection) MUST_CHECK;
 /* Moves the body to the end of `to`. */
 void connection_take_body(struct connection *connection, struct buf *to);
 

@@ -19,6 +19,7 @@
 #include "tools/larder/server/network/own_address.h"
 #include "tools/larder/server/processes/programs.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/value.h"
 #include "tools/larder/terminal/output.h"
 
@@ -184,13 +185,24 @@ static void say_sign_in(const struct machine *machine)
             CREDENTIALS_SPACES_MARK);
 }
 
+/* Says who can use a store that has no access keys. */
+static void say_users(const struct machine *machine)
+{
+    say("\nThe store %s%s.\n",
+        security_refuses_strangers(machine) ? "accepts only you and root"
+                                            : "is open to every user of this machine",
+        machine->options->s3_port ? ", and S3 clients can use any access key" : "");
+    if (machine->cannot_check_users)
+        say("WARNING: This kernel does not tell which user has opened a connection. To keep other "
+            "users out, create an access key with 'larder key add'.\n");
+}
+
 static void say_security(const struct machine *machine)
 {
     const struct security_paths *paths = &machine->paths;
     const char *home = secrets_home(machine)->path;
     if (!machine->members->secured) {
-        say("\nThe store is open to every user of this machine%s.\n",
-            machine->options->s3_port ? ", and S3 clients can use any access key" : "");
+        say_users(machine);
         return;
     }
 

@@ -71,7 +71,7 @@ struct server_options {
     char *root_user, *root_password_file;
     char *variables[VARIABLES];
     struct given *environment; /* The settings' variables, under the settings' names. */
-    enum option_switch tls, failover;
+    enum option_switch tls, failover, all_users;
     bool rebalance, setup_only, sole_master, allow_loss;
     char *webhooks;
     struct buf minio_webhooks; /* The targets in MinIO's variables, as the lines of a file. */
@@ -128,6 +128,7 @@ struct machine {
     unsigned port;                    /* Its port. */
     char master[VOLUME_NAME_MAX + 1]; /* The master to which requests go (role.h). */
     bool is_exposed;                  /* The servers listen beyond loopback. */
+    bool cannot_check_users;          /* The kernel does not tell who has opened a connection. */
     /* Why a master, or etcd, cannot run here, such as a port that is in use. Otherwise "". */
     char no_master[ROSTER_REASON_SIZE], no_etcd[ROSTER_REASON_SIZE];
     struct etcd_program etcd;

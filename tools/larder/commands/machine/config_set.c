@@ -206,7 +206,7 @@ static bool save_only(struct job *job, const char *next)
 /* The settings of the record that a start saves before it knows whether they work. */
 struct remembered {
     char settings[SETTINGS][DISK_PATH_SIZE];
-    bool tls;
+    bool tls, is_private;
 };
 
 /* Puts back the values that a failed start has replaced. Undoing the lines does not drop them, and
@@ -217,7 +217,7 @@ static bool restore_record(struct job *job, const struct remembered *before)
         return false;
 
     const struct membership *members = job->survey.members;
-    bool has_changed = members->tls != before->tls;
+    bool has_changed = members->tls != before->tls || members->is_private != before->is_private;
     for (size_t i = 0; i < SETTINGS; i++)
         has_changed |= strcmp(members->settings[i], before->settings[i]) != 0;
     if (!has_changed)
@@ -233,6 +233,8 @@ static bool restore_record(struct job *job, const struct remembered *before)
             child_add(&setup, "--%s=%s", setting_names[i], before->settings[i]);
     if (members->tls != before->tls)
         child_add(&setup, "%s", before->tls ? "--tls" : "--no-tls");
+    if (members->is_private != before->is_private)
+        child_add(&setup, "%s", before->is_private ? "--no-all-users" : "--all-users");
 
     if (!service_run(&job->service, &setup, NULL, &banner) || !service_start(&job->service))
         return false;
@@ -243,7 +245,8 @@ static bool restore_record(struct job *job, const struct remembered *before)
 static bool restart(struct job *job)
 {
     const struct new_settings *settings = job->options.details;
-    struct remembered before = {.tls = job->survey.members->tls};
+    struct remembered before = {.tls = job->survey.members->tls,
+                                .is_private = job->survey.members->is_private};
     memcpy(before.settings, job->survey.members->settings, sizeof before.settings);
     bool had_lines = buf_equal(&job->conf.text, &job->conf.saved);
     if (job_restart_or_undo(job))

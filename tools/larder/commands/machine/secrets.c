@@ -645,8 +645,8 @@ static bool check_machine(struct job *job, const struct replacement *replacement
         return false;
 
     if (!job->survey.members->secured) {
-        output_error("the store has no secrets to replace, because it is open to every user of "
-                     "this machine. To require access keys, see larder-security(7)");
+        output_error("the store has no secrets to replace, because it has no access keys. To "
+                     "create one, see larder-security(7)");
         return false;
     }
     return check_keys_file(job, replacement->keys_path) && job_check_other_disks(job, false);

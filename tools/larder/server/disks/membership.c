@@ -237,6 +237,7 @@ static bool read_record(const struct json *json, struct membership *m)
     m->joined = read_flag(json, "joined");
     m->fixed_replicas = read_flag(json, "fixed_replicas");
     m->secured = read_flag(json, "secured");
+    m->is_private = read_flag(json, "private");
     m->tls = read_flag(json, "tls");
     m->tls_declined = read_flag(json, "tls_declined");
     m->minio_root = read_flag(json, "minio_root");
@@ -400,6 +401,7 @@ void membership_format(const struct membership *membership, const char *self, st
     add_flag(out, "joined", m->joined);
     add_flag(out, "fixed_replicas", m->fixed_replicas);
     add_flag(out, "secured", m->secured);
+    add_flag(out, "private", m->is_private);
     add_flag(out, "tls", m->tls);
     add_flag(out, "tls_declined", m->tls_declined);
     add_flag(out, "minio_root", m->minio_root);

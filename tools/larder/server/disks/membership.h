@@ -98,6 +98,7 @@ struct membership {
     unsigned replicas;
     bool fixed_replicas; /* The operator chose the number, so it does not rise with the disks. */
     bool secured;        /* The store has credentials and a cluster secret. */
+    bool is_private;     /* Until it is secured, the store refuses strangers (own_users.h). */
     bool tls;
     bool tls_declined;      /* The operator gave --no-tls. */
     bool minio_root;        /* The store was created with MinIO's variables for the root key. */

@@ -12,6 +12,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/options/encrypted_disks.h"
+#include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/value.h"
 
 /* Adds the option unless its value is NULL or empty. */
@@ -19,6 +20,12 @@ static void add_text(struct child *child, const char *name, const char *value)
 {
     if (value && *value)
         child_add(child, "--%s=%s", name, value);
+}
+
+/* Says which users a server or the console serves. */
+static void add_users(const struct machine *machine, struct child *child)
+{
+    child_add(child, "%s", security_refuses_strangers(machine) ? "--no-all-users" : "--all-users");
 }
 
 /* Adds the settings of a server that listens on `port`. */
@@ -35,6 +42,7 @@ static void add_settings(const struct machine *machine, enum recipient to, unsig
             child_add(child, "--%s=%s", setting_own_name(setting), value.argument);
         child->arguments.failed |= !buf_ok(&scratch);
     }
+    add_users(machine, child);
     child_add(child, "--port=%u", port);
 }
 
@@ -183,6 +191,7 @@ void programs_console(const struct machine *machine, struct child *child)
     add_text(child, "name", setting_shared_value(machine, SHARED_NAME));
     if (machine->members->secured)
         child_add(child, "--login");
+    add_users(machine, child);
     if (machine->is_exposed && !machine->members->tls)
         child_add(child, "--no-tls");
 

@@ -15,6 +15,7 @@
 #include "common/base/files/file_writers.h"
 #include "common/base/text.h"
 #include "common/format/network/origin.h"
+#include "common/http/server/own_users.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
@@ -536,6 +537,24 @@ bool security_check_files(const struct membership *members)
     return ok;
 }
 
+/* A new store without access keys refuses strangers, unless it is told otherwise. */
+static void decide_users(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    enum option_switch all_users = machine->options->all_users;
+    if (all_users != OPTION_UNSET || machine->is_new)
+        members->is_private = all_users != OPTION_ON;
+    if (members->secured)
+        members->is_private = false;
+    machine->cannot_check_users = members->is_private && !own_users_can_be_checked();
+}
+
+bool security_refuses_strangers(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    return members->is_private && !members->secured && !machine->cannot_check_users;
+}
+
 bool security_decide(struct machine *machine)
 {
     struct membership *members = machine->members;
@@ -555,6 +574,7 @@ bool security_decide(struct machine *machine)
     members->secured = members->secured || machine->is_exposed ||
                        members->settings[SETTING_CREDENTIALS][0] ||
                        members->settings[SETTING_SECRET][0];
+    decide_users(machine);
 
     const char *why = NULL;
     if (tls != OPTION_UNSET && members->tls != (tls == OPTION_ON))

@@ -16,9 +16,11 @@
 /* Checks the operator's own files. A mistyped name must not reach the record, because a store stays
  * secured once it has been given such a file. */
 bool security_check_files(const struct membership *members) MUST_CHECK;
-/* Decides whether the store uses credentials and TLS, and notes that in the record. It writes
- * nothing. */
+/* Decides whether the store uses credentials and TLS, and which users it serves. It notes that in
+ * the record, but writes nothing. */
 bool security_decide(struct machine *machine) MUST_CHECK;
+/* Returns whether the programs must serve only their own users (own_users.h). */
+bool security_refuses_strangers(const struct machine *machine) MUST_CHECK;
 /* Returns the operator's file with the CAs to trust: --tls-ca, or else --tls-cert if that is
  * self-signed. Returns NULL if there is no such file. The result points into `members`. */
 char *security_given_ca(struct membership *members) MUST_CHECK;

@@ -127,6 +127,13 @@ static const struct setting_spec rows[] = {
     {"webhooks", OPTION_TEXT, "FILE",
      HELP("file with the targets for event notifications, one NAME URL [TOKEN] per line", "none"),
      MEMBER(webhooks), .to = TO_MASTER, .omitted = "", .rule = RULE_WEBHOOKS},
+    {"all-users", OPTION_SWITCH, NULL,
+     HELP("let every user of this machine use a store that has no access keys",
+          "off in a new store"),
+     MEMBER(all_users), .memory = BY_DISKS,
+     .effect = "Unless the store has access keys, it will refuse the other users of this machine, "
+               "and a proxy that runs as one of them.",
+     .rule = RULE_ALL_USERS},
     {"credentials", OPTION_TEXT, "FILE",
      HELP("your own file of access keys and their permissions",
           "generated when the store first listens beyond loopback"),
@@ -349,7 +356,7 @@ static const struct option_group help_groups[] = {
                 "replicas erasure token"},
     {"Disks", "replace without forget allow-loss rebalance wake-hours state-file"},
     {"Several machines", "machines zone failover sole-master"},
-    {"Network and TLS", "name s3-url volume-port trusted-proxy relay tls tls-"},
+    {"Network and TLS", "all-users name s3-url volume-port trusted-proxy relay tls tls-"},
     {"Secrets and encryption", "credentials secret secrets-dir previous-secret encrypted-disks "
                                "allow-unencrypted client-keys"},
     {"Single sign-on", "oidc- minio-openid"},

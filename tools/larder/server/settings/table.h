@@ -43,6 +43,7 @@ enum setting_scope {
 enum setting_rule {
     RULE_NONE,
     RULE_ACCESS_LOG_DIR,
+    RULE_ALL_USERS,
     RULE_CLIENT_KEYS,
     RULE_DIRS,
     RULE_MINIO_OPENID,

@@ -54,6 +54,8 @@ static void forget(struct machine *machine, const char *name)
 
     if (strcmp(name, "tls") == 0)
         members->tls = members->tls_declined = false;
+    if (strcmp(name, "all-users") == 0)
+        members->is_private = true;
 }
 
 void unset_begin(struct machine *machine)

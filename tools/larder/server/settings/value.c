@@ -9,6 +9,7 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/own_address.h"
 #include "tools/larder/server/options/given.h"
+#include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/shared.h"
 
 /* A call of setting_resolve(), and its result so far. */
@@ -290,6 +291,32 @@ static void resolve_tls(struct query *query)
     query->value.text = members->tls ? "true" : "false";
 }
 
+static void resolve_all_users(struct query *query)
+{
+    const struct machine *machine = query->machine;
+    struct setting_value *value = &query->value;
+    const struct given *given = value->line;
+    if (security_refuses_strangers(machine)) {
+        value->text = "false";
+        return;
+    }
+
+    bool is_declined = machine->options->all_users == OPTION_OFF;
+    if (is_declined || !given)
+        *value = (struct setting_value){0};
+    value->text = "true";
+
+    if (is_declined && machine->members->secured)
+        ignore(value, given,
+               "the store has access keys, which decide who may use it. Remove the setting");
+    else if (is_declined)
+        ignore(value, given,
+               "the kernel does not tell which user has opened a connection. Create an access key "
+               "instead");
+    else if (!given && !machine->members->secured)
+        value->origin = FROM_DISK;
+}
+
 /* A store from before release 1.5.0 has no value, and the master's own default is off. */
 static void resolve_client_keys(struct query *query)
 {
@@ -315,6 +342,9 @@ static void apply_own_rule(struct query *query)
         break;
     case RULE_ACCESS_LOG_DIR:
         resolve_access_log_dir(query);
+        break;
+    case RULE_ALL_USERS:
+        resolve_all_users(query);
         break;
     case RULE_CLIENT_KEYS:
         resolve_client_keys(query);

@@ -1,0 +1,14 @@
+/* With LD_PRELOAD, this library makes the kernel seem to lack sock_diag. */
+#include <errno.h>
+#include <linux/netlink.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+int socket(int domain, int type, int protocol)
+{
+    if (domain != AF_NETLINK || protocol != NETLINK_SOCK_DIAG)
+        return (int)syscall(SYS_socket, domain, type, protocol);
+    errno = EPROTONOSUPPORT;
+    return -1;
+}
