@@ -224,7 +224,7 @@ bool s3_check_policy(struct s3 *s3, const char *text)
 
     if (!s3->worker->master->credentials && policy_has_deny(policy))
         s3_refuse(s3, S3_NotImplemented,
-                  "A Deny would have no effect, because this store is open to everyone. Start the "
+                  "A Deny would have no effect, because this store has no access keys. Start the "
                   "master with --credentials");
     else if (repeats_blocked_policy(s3, text))
         s3_refuse(s3, S3_AccessDenied, BLOCKED_POLICY);

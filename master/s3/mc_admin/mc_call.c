@@ -283,7 +283,7 @@ static bool check_sender(struct s3 *s3, bool for_status)
         return true;
     if (!signer->account)
         return s3_check(s3, ST_NOT_IMPLEMENTED,
-                        "This store has no users, because it is open to everyone. Give it a root "
+                        "This store has no users, because it has no access keys. Give it a root "
                         "access key; see larder-security(7)");
 
     if (!signer->has_key || signer->in_url)

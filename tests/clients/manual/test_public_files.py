@@ -96,7 +96,7 @@ class PublicFilesTest(SimulatedMachinesTest):
         self.assert_all_cases(start_store=machine + store, store_scheme="https")
 
     def test_nginx_serves_only_the_bucket_from_a_store_without_credentials(self):
-        """A store on loopback without access keys has no TLS, and allows everything to nginx once it admits it."""
+        """A store on loopback without access keys has no TLS. With all-users, nginx may do anything."""
         store = on("store1", """
             apt install larder_1.deb
             echo 'listen = 127.0.0.1' >>/etc/larder/server.conf

@@ -461,7 +461,7 @@ class ShardTest(BucketCommandTest, ShardsTest):
 
         # This store has no access keys, so no bucket can be private.
         refusal = self.run_bucket(self.bucket, "--public", "off", exit_status=1)
-        self.assertIn("open to everyone", refusal.stderr)
+        self.assertIn("has no access keys", refusal.stderr)
 
 
 class FollowerTest(BucketCommandTest, MastersTest):

@@ -361,6 +361,6 @@ class Again(ImportTest, ShardedS3Test):
         self.start_destination()
         # The destination has no access keys. Any existing file will do as the export of the users.
         output = self.run_import("--users", __file__, status=1)
-        self.assertIn("open to everyone", output)
+        self.assertIn("has no access keys", output)
         self.assertIn("larder key add NAME --permissions keys", output)
         self.expect(self.s3.head("/vault"), 404)

@@ -190,7 +190,7 @@ class Restore(ServerTest):
 
         for copy in self.target, handmade_copy:
             output = open_host.larder("offsite", "restore", "--from", copy, "--yes", exit_status=1)
-            self.assertIn("open to everyone", output)
+            self.assertIn("has no access keys", output)
 
         self.assertNotIn("/x", open_host.larder("ls", "/"))
 

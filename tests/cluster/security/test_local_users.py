@@ -57,20 +57,20 @@ class LocalUsers(ServerTest):
         self.assertIn("accepts only you and root", self.start(env=[f"SUDO_UID={SUDO_USER}"]))
         self.assert_served(SUDO_USER)
 
-        file = run_command("curl", "-sk", "-o", "/dev/null", "-w", "%{redirect_url}", self.native + KEY).stdout
+        file = run_command("curl", "-sk", "-w", "%{redirect_url}", self.native + KEY).stdout
         self.assertTrue(file.startswith(self.volume), file)
         for url in (self.native + KEY, self.s3 + KEY, file):
             self.assert_refused_with_advice(STRANGER, url)
             self.assert_refused_with_advice(STRANGER, url, "-X", "DELETE")
             self.assert_refused_with_advice(STRANGER, url, "-X", "PUT", "-d", "forged")
-        for url in (self.native + "/?list", self.native + "/admin/checkpoint", self.s3 + "/", self.volume + "/",
-                    self.s3 + "/minio/admin/v3/info", self.console):
+        for url in (self.native + "/?list", self.native + "/admin/checkpoint", self.s3 + "/",
+                    self.volume + "/", self.s3 + "/minio/admin/v3/info", self.console):
             self.assert_refused_with_advice(STRANGER, url)
         self.assert_served(0)
 
-        for url in (self.native + "/admin/health", self.native + "/admin/ready", self.native + "/admin/metrics",
-                    self.volume + "/admin/health", self.volume + "/admin/metrics", self.s3 + "/admin/ready",
-                    self.s3 + "/minio/health/live"):
+        for url in (self.native + "/admin/health", self.native + "/admin/ready",
+                    self.native + "/admin/metrics", self.volume + "/admin/health",
+                    self.volume + "/admin/metrics", self.s3 + "/admin/ready", self.s3 + "/minio/health/live"):
             self.assertEqual(curl(STRANGER, url)[0], 200, url)
 
     def test_a_probe_does_not_return_the_object_of_its_name(self):

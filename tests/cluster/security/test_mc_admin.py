@@ -245,7 +245,7 @@ class OpenStore(AdminTest):
     def test_has_quotas_but_no_users(self):
         self.start_s3_store(volumes=1)
         self.admin("PUT", "set-bucket-quota", b'{"size":1}', bucket=self.bucket_name)
-        self.assertIn(b"open to everyone", self.expect(call(self.s3, "GET", "list-users"), 501).body)
+        self.assertIn(b"has no access keys", self.expect(call(self.s3, "GET", "list-users"), 501).body)
 
 
 class SeveralMasters(AdminTest, MastersTest):

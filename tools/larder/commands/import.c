@@ -94,7 +94,7 @@ static void ask_for_access_key(const char *permission, const char *fault)
 
 /* Returns whether the account that the master has described may carry out the import, and prints an
  * error if not. It needs the admin permission. With --users (`has_users`), it also needs the keys
- * permission, for which the cluster secret can stand in unless the store is open to everyone. */
+ * permission, for which the cluster secret can stand in if the store has access keys. */
 static bool check_account(const struct account_report *account, bool has_users)
 {
     bool may_import_users = account->keys || (secret_is_set() && account->has_name);
@@ -103,7 +103,7 @@ static bool check_account(const struct account_report *account, bool has_users)
 
     const char *fault = "none is set";
     if (account->admin && !account->has_name)
-        fault = "the store is open to everyone, and so has no users yet";
+        fault = "the store has no access keys, and so no users yet";
     else if (access_key_is_set())
         fault = "the one in use lacks it";
     else if (local_config_accounts())

@@ -370,8 +370,8 @@ static void explain_public(const struct change *change, const struct bucket_docu
         buf_adds(why, ". The access key 'anonymous' covers it; limit that with 'larder key add "
                       "anonymous --update --bucket LIST', or run 'larder key remove anonymous'");
     if (reasons & PUBLIC_BY_OPEN_STORE)
-        buf_adds(why, ". The store is open to everyone until it has an access key; see 'larder "
-                      "help key'");
+        buf_adds(why, ". The store has no access keys, so all its clients have full access; see "
+                      "'larder help key'");
 }
 
 /* Asks the master whether the bucket is still public, and if so, appends the reason to `unmet`.

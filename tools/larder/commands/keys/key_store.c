@@ -176,7 +176,7 @@ static int connect_to(struct key_command *key, const char *master)
     bool can_sign = secret_is_set() || access_key_is_set();
     key->is_local = local_config_lists(master);
     if (!can_sign && key->is_local && local_config_disk() && !local_config_secret())
-        return usage("the store is open to everyone, and so has no access keys or policies yet. "
+        return usage("the store has no access keys or policies yet. "
                      "First run 'larder key add admin --permissions keys'");
     if (!can_sign && strcmp(key->verb, "end-sessions") == 0)
         return usage("a master accepts this command only with an access key that has the admin "

@@ -37,8 +37,8 @@ static bool check_access_keys(const struct plan *plan)
     if (!needs_keys || *plan->store->token.access_key || plan->source->options->without_settings)
         return true;
 
-    output_error("cannot restore, because the copied store demanded access keys, but this store is "
-                 "open to everyone who can reach it. Restart it with a root access key; see "
+    output_error("cannot restore, because the copied store demanded credentials, but this store "
+                 "has no access keys. Restart it with a root access key; see "
                  "larder-one-machine(7). To restore unprotected objects, add --without-settings");
     return false;
 }

@@ -38,7 +38,7 @@ static const char *connect_as_user(struct restore_store *restore)
 {
     const struct offsite_token *token = &restore->store->token;
     if (!*token->access_key)
-        return "this store is open to everyone, and has no access keys. Restart it with a root "
+        return "this store has no access keys. Restart it with a root "
                "access key";
 
     bool is_piped = !restore->store->owns_key;
