@@ -25,6 +25,7 @@
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "master/api/api.h"
+#include "master/api/permit.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
@@ -188,6 +189,8 @@ static void list_send(void *arg, enum status st, const char *why)
 {
     struct list *list = arg;
     SCOPED_BUF text = BUF_INIT;
+    if (!st && list->started && !permit_still_holds(list->pager.merge.worker, list->req))
+        st = ST_DENIED;
     if (!st && !list->rows)
         add_json(list, &text);
     if (!st && (!buf_ok(&list->keys) || !buf_ok(&list->next) || !buf_ok(&text)))

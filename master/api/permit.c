@@ -390,6 +390,17 @@ static void note_ticket_holder(struct http_request *req)
     trace->may_write = true; /* The master that issued the ticket has checked the permission. */
 }
 
+/* Sets the path. Returns false if it is invalid. */
+static bool read_path(struct permit *permit)
+{
+    const struct http_head *head = http_request_head(permit->req);
+    long len = input_is_listing(head)
+                   ? input_listed_prefix(head, permit->path, sizeof permit->path)
+                   : key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
+    permit->len = len < 0 ? 0 : (size_t)len;
+    return len >= 0;
+}
+
 /* Sets the account and the path. Returns false if it has refused or postponed the request. */
 static bool authenticate(struct permit *permit)
 {
@@ -409,11 +420,8 @@ static bool authenticate(struct permit *permit)
             return false;
     }
 
-    long len = input_is_listing(head)
-                   ? input_listed_prefix(head, permit->path, sizeof permit->path)
-                   : key_decode(permit->path, sizeof permit->path, head->path, head->path_len);
+    bool has_valid_path = read_path(permit);
     permit->account = st == ST_UNSIGNED ? account_nobody() : signer.account;
-    permit->len = len < 0 ? 0 : (size_t)len;
     note_sender(permit->req, permit->account);
 
     if (st && st != ST_UNSIGNED)
@@ -425,7 +433,7 @@ static bool authenticate(struct permit *permit)
     else if (signer.version2)
         refuse(permit, ST_DENIED,
                "version 2 signatures are accepted only on the S3 port (--s3). Use version 4");
-    else if (len < 0)
+    else if (!has_valid_path)
         refuse(permit, st ? ST_DENIED : ST_BAD_REQUEST, INVALID_KEY);
     else
         return true;
@@ -656,4 +664,43 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
                                        .next = *next,
                                        .may_wait = true});
     }
+}
+
+/* --- Responses that continue --- */
+
+/* Returns whether the account may list or watch the path, or read an admin route. */
+static bool may_list(const struct permit *permit)
+{
+    if (key_is_admin(permit->path, permit->len))
+        return account_may(permit->account, RIGHT_ADMIN, "/", 1);
+
+    const struct access access = describe(permit, permit->path, permit->len);
+    return access_decide(permit->worker->master, &access) == ACCESS_ALLOWED;
+}
+
+bool permit_still_holds(struct worker *worker, struct http_request *req)
+{
+    /* A follower may have had no request since the accounts changed. */
+    accounts_refresh(worker->master);
+    if (!worker->master->credentials || http_request_trace(req)->by_secret)
+        return true;
+    if (key_era_has_ended(worker, req))
+        return false;
+
+    /* The signature's date is judged as of the request's arrival. The account's expiry is judged as
+     * of now, because the credentials have their own clock. */
+    uint64_t age_ms = loop_now_ms() - http_request_started_ms(req);
+    const struct signature_context context = {.now_ms = loop_wall_ms() - age_ms,
+                                              .basic = http_request_is_private(req)};
+    struct signer signer;
+    enum status st =
+        signature_check(worker->master->credentials, http_request_head(req), &context, &signer);
+
+    struct permit permit = {.worker = worker,
+                            .req = req,
+                            .permission = PERMIT_READ,
+                            .account = st == ST_UNSIGNED ? account_nobody() : signer.account};
+    bool holds = (!st || st == ST_UNSIGNED) && read_path(&permit) && may_list(&permit);
+    account_release(permit.account);
+    return holds;
 }

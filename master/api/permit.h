@@ -32,6 +32,11 @@ bool permit_find_sender(struct worker *worker, struct http_request *req,
 bool permit_check_copy(struct worker *worker, struct http_request *req, const struct key *copy,
                        const struct stored *original) MUST_CHECK;
 
+/* Authenticates and authorizes a listing or a watch again, with the present access keys and
+ * policies, and sends no response. Call it before each piece of a stream that reads current data,
+ * because a client can keep such a stream open for as long as it likes. */
+bool permit_still_holds(struct worker *worker, struct http_request *req) MUST_CHECK;
+
 /* These two functions split gate_start_eager() for a request on a key or prefix, so that it can be
  * authorized in between. The first waits until the local index is up to date, even for a write that
  * will be redirected. It calls `done` once, with false if it has refused the request. */

@@ -11,7 +11,8 @@
  *    watch_piece_sent() calls it again after each piece.
  * 3. If there are no events, the watch waits until watch_woken() is called. Meanwhile, watch_tick()
  *    sends heartbeats, which detect clients that have disconnected.
- * 4. watch_finish() ends the response.
+ * 4. watch_finish() ends the response. It replaces the next piece or heartbeat if the client has
+ *    lost its permission.
  *
  * Even for a slow client, the watch buffers only one piece, because the unread events stay in the
  * ring. If the ring drops them, the client receives a "behind" event, and the watch ends.
@@ -36,12 +37,11 @@
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "common/protocol/headers.h"
-#include "master/accounts/accounts.h"
 #include "master/api/api.h"
+#include "master/api/permit.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
-#include "master/http/key_era.h"
 #include "master/index/changes.h"
 #include "master/repair/late_md5.h"
 #include "master/shards/merge.h"
@@ -125,17 +125,9 @@ static void add_range(const struct watch *watch, struct buf *out)
     json_close_object(out);
 }
 
-/* Returns whether the key era of the watch's request has ended. It refreshes the era first, because
- * a follower may have had no request since the rotation. */
-static bool is_revoked(const struct worker *worker, struct http_request *req)
-{
-    accounts_refresh(worker->master);
-    return key_era_has_ended(worker, req);
-}
-
 static void send_text(struct watch *watch)
 {
-    if (buf_ok(&watch->text) && !is_revoked(watch->worker, watch->req))
+    if (buf_ok(&watch->text) && permit_still_holds(watch->worker, watch->req))
         http_reply_piece(watch->req, buf_text(&watch->text), watch->text.len, watch_piece_sent,
                          watch);
     else
@@ -217,7 +209,7 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
         http_reply_status(req, ST_BUSY, "too many watches are open; try again later");
     } else if (merged) {
         merged_watch_start(worker, req, &watch->prefix, since.last ? &since : NULL, false,
-                           is_revoked);
+                           permit_still_holds);
     } else {
         http_reply_header(req, "Content-Type",
                           kind == WATCH_FEED ? MERGE_ROWS : "text/event-stream");
@@ -368,7 +360,8 @@ static void watch_pump(struct watch *watch)
      */
     if (needs_merge(watch)) {
         const struct watch_id since = {.last = 1, .count = 1, .positions = {{1, seen}}};
-        merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true, is_revoked);
+        merged_watch_start(watch->worker, watch->req, &watch->prefix, &since, true,
+                           permit_still_holds);
         watch_free(watch);
     } else if (feeds && (st || (!more && (left || changes_stopped(changes))))) {
         /* After an error, just end the feed. If the reader has fallen behind, its next request gets

@@ -55,7 +55,7 @@ struct feed {
 struct merged_watch {
     struct worker *worker;
     struct http_request *req;
-    watch_check *is_revoked;
+    watch_check *is_permitted;
     struct buf path; /* The path and query for requesting a feed. */
     /* How far the client has read each shard's changes (watch_id.h). If the watch starts now,
      * `id.last` is 0 until the ranges arrive. */
@@ -152,7 +152,7 @@ static void send_text(struct merged_watch *watch)
     watch->sending = true;
     watch->heartbeat_ms = loop_now_ms() + WATCH_HEARTBEAT_MS;
     if (buf_ok(&watch->text) && buf_ok(&watch->id_text) &&
-        !watch->is_revoked(watch->worker, watch->req))
+        watch->is_permitted(watch->worker, watch->req))
         http_reply_piece(watch->req, watch->text.data, watch->text.len, sent, watch);
     else
         sent(watch, false);
@@ -522,7 +522,7 @@ static void pump(void *arg)
 }
 
 void merged_watch_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
-                        const struct watch_id *since, bool begun, watch_check *is_revoked)
+                        const struct watch_id *since, bool begun, watch_check *is_permitted)
 {
     struct merged_watch *watch = calloc(1, sizeof *watch);
     if (watch)
@@ -537,7 +537,7 @@ void merged_watch_start(struct worker *worker, struct http_request *req, const s
     watch->worker = worker;
     watch->req = req;
     watch->begun = begun;
-    watch->is_revoked = is_revoked;
+    watch->is_permitted = is_permitted;
     watch->later = (struct loop_later){.fn = pump, .arg = watch};
 
     buf_adds(&watch->path, ROUTE_EVENTS "?rows");

@@ -26,15 +26,15 @@ struct worker;
 
 enum { WATCH_PIECE = 64 * 1024, WATCH_HEARTBEAT_MS = 15000 };
 
-/* Returns true if the client may receive no more events, which ends the watch. */
-typedef bool watch_check(const struct worker *worker, struct http_request *req);
+/* Returns whether the client may still receive events. Otherwise, the watch ends. */
+typedef bool watch_check(struct worker *worker, struct http_request *req);
 
 /* Takes over a watch. The caller must already have counted it as an open watch, with
  * changes_admit(). `since` says how far the client has read the changes of each shard (watch_id.h),
  * or is NULL to start now. `begun` is true if the response headers have been sent. `prefix` and
  * `since` are copied. */
 void merged_watch_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
-                        const struct watch_id *since, bool begun, watch_check *is_revoked);
+                        const struct watch_id *since, bool begun, watch_check *is_permitted);
 
 /* Serves GET /admin/events?range. */
 void merged_watch_range(struct worker *worker, struct http_request *req);

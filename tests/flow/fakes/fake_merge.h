@@ -15,7 +15,7 @@ void merge_start(struct merge *merge UNUSED)
 
 void merged_watch_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
                         const struct buf *prefix UNUSED, const struct watch_id *since UNUSED,
-                        bool begun UNUSED, watch_check *is_revoked UNUSED)
+                        bool begun UNUSED, watch_check *is_permitted UNUSED)
 {
     ck_abort();
 }

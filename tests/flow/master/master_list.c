@@ -1,15 +1,26 @@
 /* Tests listings: pages, pieces, clients that disconnect, and an index that fails in the middle. */
 #include "master/api/api.h"
+#include "master/api/permit.h"
 #include "tests/flow/fakes/fake_http.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_merge.h"
 #include "tests/flow/fakes/fake_pool.h"
 #include "tests/flow/fakes/fake_scan.h"
+#include "tests/unit/fake.h"
+
+static bool is_permitted;
+
+FAKE(bool, permit_still_holds, struct worker *worker UNUSED, struct http_request *req)
+{
+    check_request(req);
+    return is_permitted;
+}
 
 static void setup(void)
 {
     master_is_new();
+    is_permitted = true;
     scan_is(10);
     memset(&fake_pool, 0, sizeof fake_pool);
     client.path = "/k";
@@ -47,6 +58,18 @@ TEST(lists_live_keys)
     ck_assert(answer_has("Content-Type: application/json"));
     ck_assert_str_eq(client.body, "{\"next\":\"\",\"keys\":[\"/k00000\",\"/k00001\",\"/k00003\","
                                   "\"/k00004\",\"/k00006\",\"/k00007\",\"/k00009\"]}");
+}
+
+TEST(a_streamed_listing_ends_when_its_permission_is_gone)
+{
+    scan_is(20000);
+    is_permitted = false;
+
+    list("/k", "list");
+
+    ck_assert_int_eq(client.status, 200);
+    ck_assert(!client.whole);
+    ck_assert_ptr_null(strstr(client.body, "/k19999"));
 }
 
 TEST(lists_unlinked_keys)

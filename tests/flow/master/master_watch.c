@@ -1,7 +1,7 @@
 /* Tests watches with a fake client and the real ring of changes: where they begin, what they send,
  * and which clients are disconnected. */
-#include "master/accounts/accounts.h"
 #include "master/api/api.h"
+#include "master/api/permit.h"
 #include "master/index/changes.h"
 #include "tests/flow/fakes/fake_http.h"
 #include "tests/flow/fakes/fake_loop.h"
@@ -9,8 +9,12 @@
 #include "tests/flow/fakes/fake_merge.h"
 #include "tests/unit/fake.h"
 
-FAKE(void, accounts_refresh, struct master *refreshed UNUSED)
+static bool is_permitted;
+
+FAKE(bool, permit_still_holds, struct worker *worker UNUSED, struct http_request *req)
 {
+    check_request(req);
+    return is_permitted;
 }
 
 static enum http_method method;
@@ -29,6 +33,7 @@ static void setup(void)
     ck_assert_ptr_nonnull(fake_master.changes);
     changes_reset(fake_master.changes, 100);
     method = HTTP_GET;
+    is_permitted = true;
     fake_posts.wait = true; /* Messages wait, because their sender holds the ring's lock. */
     client.path = "/a";
     client.query = "watch";
@@ -91,6 +96,18 @@ TEST(events_are_sent_as_they_come)
     take_all();
     ck_body(": watching\nid: 100\n\n" EVENT("101", "/a%20b") EVENT("103", "/a"));
     go_away();
+}
+
+TEST(an_idle_watch_ends_when_its_permission_is_gone)
+{
+    ask("watch");
+    take_all();
+
+    is_permitted = false;
+    time_passes(WATCH_HEARTBEAT_MS);
+
+    ck_assert_ptr_null(client.req);
+    ck_assert(!client.whole);
 }
 
 LOOP_TEST(it_goes_on_where_it_was, 2)
