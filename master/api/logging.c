@@ -13,6 +13,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/client_address.h"
+#include "master/http/input.h"
 #include "master/http/request_log.h"
 
 /* Returns whether servers send the request routinely. If they send it for a client, the master
@@ -81,6 +82,19 @@ static bool is_search_for_leader(const struct http_head *head)
     return head->method == HTTP_POST && http_head_has_path(head, ROUTE_HEALTH);
 }
 
+/* Logs the read of the source if the request is a copy. Its query names the source's version. */
+static void log_source(const struct http_request *req, const struct access_entry *entry)
+{
+    struct key source;
+    struct version_id version;
+    char text[VERSION_ID_TEXT];
+    if (http_request_method(req) != HTTP_PUT || !input_key(req, "from", &source))
+        return;
+
+    bool has_version = input_version(req, "versionId", &version) && version.kind;
+    request_log_add_source(entry, &source, has_version ? version_id_text(version, text) : NULL);
+}
+
 static void log_request(const struct master *master, struct http_request *req)
 {
     struct http_trace *trace = http_request_trace(req);
@@ -114,6 +128,7 @@ static void log_request(const struct master *master, struct http_request *req)
         entry.key = key;
         entry.key_len = len < 0 ? 0 : (size_t)len;
         entry.version = request_log_version(req, HEADER_VERSION, version);
+        log_source(req, &entry);
     }
 
     if (!request_log_is_read(head) && !is_maintenance(head))

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/access/accounts/credentials.h"
+#include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
 #include "master/access_log/traffic.h"
@@ -57,6 +58,23 @@ void request_log_add_refusal(const struct master *master, const struct http_trac
     if (!trace->is_passed_on && !trace->is_expected)
         traffic_note_refusal(&entry, loop_wall_ms());
     access_log_add(&entry);
+}
+
+void request_log_add_source(const struct access_entry *copy, const struct key *source,
+                            const char *version)
+{
+    if (access_log_level() < ACCESS_LOG_ALL)
+        return;
+
+    struct access_entry read = *copy;
+    read.stream = ACCESS_OTHER;
+    read.operation = "GetObject";
+    read.detail = copy->operation;
+    read.key = source->bytes;
+    read.key_len = source->len;
+    read.version = version;
+    read.bytes = 0;
+    access_log_add(&read);
 }
 
 struct access_entry request_log_begin(struct http_request *req)

@@ -15,6 +15,7 @@
 #include "master/access_log/access_log.h"
 
 struct http_request;
+struct key;
 struct master;
 struct traffic_request;
 
@@ -77,6 +78,10 @@ void request_log_count(const struct http_trace *trace, const struct http_head *h
  * access key that the request names, and may be changed. */
 void request_log_add_refusal(const struct master *master, const struct http_trace *trace,
                              struct access_entry entry, char claimed[CLAIMED_ACCESS_KEY_SIZE]);
+/* Logs the read of a copy's source, if reads are logged. `copy` is the entry of the copy itself,
+ * and `version` may be NULL. */
+void request_log_add_source(const struct access_entry *copy, const struct key *source,
+                            const char *version);
 /* Returns an entry of the stream ACCESS_OTHER, with the status and the bytes of the request. */
 struct access_entry request_log_begin(struct http_request *req);
 /* Sets the addresses and the request ID. `client` is NULL if it is unknown. */

@@ -9,6 +9,7 @@
 #include "common/access/secret.h"
 #include "common/protocol/headers.h"
 #include "master/access_log/traffic.h"
+#include "master/buckets/copy_source.h"
 #include "master/context.h"
 #include "master/http/request_log.h"
 #include "master/s3/acls.h"
@@ -166,6 +167,23 @@ static void add_entry(const struct s3 *s3, const struct http_trace *trace,
     request_log_add_refusal(s3->worker->master, trace, *entry, claimed);
 }
 
+/* Logs the read of a copy's source, unless its header is invalid. */
+static void log_source(const struct s3 *s3, const struct access_entry *entry)
+{
+    SCOPED_BUF path = BUF_INIT;
+    struct key source;
+    struct version_id id;
+    char text[VERSION_ID_TEXT];
+    const char *named = copy_source_split(s3_header(s3, "x-amz-copy-source"), &path);
+    if (!buf_ok(&path) || key_from_path(&source, path.data, path.len))
+        return;
+
+    const char *version = named && version_id_parse(&id, named)
+                              ? version_id_text(id, text)
+                              : request_log_version(s3->req, "x-amz-copy-source-version-id", text);
+    request_log_add_source(entry, &source, version);
+}
+
 static void log_request(const struct s3 *s3, const struct http_trace *trace)
 {
     struct access_entry entry = request_log_begin(s3->req);
@@ -187,6 +205,8 @@ static void log_request(const struct s3 *s3, const struct http_trace *trace)
         entry.stream =
             request_log_stream(s3->worker->master, &entry, s3->head->method == HTTP_DELETE);
 
+    if (s3->operation && s3->operation->needs & COPIES)
+        log_source(s3, &entry);
     add_entry(s3, trace, &entry);
 }
 

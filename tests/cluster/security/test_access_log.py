@@ -127,6 +127,32 @@ class AccessLog(LifecycleTest, ShardsTest):
         cause = "'SignatureDoesNotMatch', 'reason': 'the ticket in the URL is not for this request;"
         self.assertNotRegex(str(lines(log)).replace(cause, ""), "the-secret|ticket|Signature|[0-9a-f]{40}")
 
+    def test_a_copy_is_logged_as_a_read_of_its_source(self):
+        log, options = self.log_options("all")
+        cluster = self.start_s3_store(*options, *credentials(self), account=ROOT, volumes=1)
+        self.versioning()
+        version = self.ok(self.s3.put(self.bucket + "/pay é.csv", b"1")).headers["x-amz-version-id"]
+        source = self.bucket + "/pay%20%C3%A9.csv"
+        self.ok(self.s3.put("/other"))
+        upload = self.begin_multipart("/other/parts")
+
+        copies = {
+            "S3": ("CopyObject", self.s3.put("/other/a", None, {"x-amz-copy-source": source})),
+            "part": ("UploadPartCopy",
+                     self.s3.put("/other/parts", None, {"x-amz-copy-source": f"{source}?versionId={version}"},
+                                 uploadId=upload, partNumber=1)),
+            "native": ("CopyObject", fetch("PUT", f"{cluster.url}/other/b?from={source}&versionId={version}",
+                                           b"", basic(ROOT))),
+        }
+
+        for kind, (operation, response) in copies.items():
+            with self.subTest(kind):
+                self.expect(response, 200, 201)
+                request = {"request_id": response.headers["larder-request-id"], "access_key": "root"}
+                await_line(log, "changes", operation=operation, bucket="other", **request)
+                await_line(log, "other", operation="GetObject", detail=operation, bucket=self.bucket[1:],
+                           object="pay é.csv", version=version, **request)
+
     def test_another_shard_names_the_real_sender(self):
         first_log, first_options = self.log_options("all")
         log, options = self.log_options("all")
