@@ -1,5 +1,5 @@
 /*
- * Adds the headers that make a browser sandbox a relayed page, and detects requests that another
+ * Decides whether a browser must sandbox a relayed page, and detects requests that another
  * origin has forged. sandbox.h explains the threat.
  */
 #include "master/http/sandbox.h"
@@ -7,38 +7,16 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
+#include "common/http/server/http_sandbox.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/cors.h"
-
-/* Without allow-same-origin, the page runs in an origin of its own that matches no other. */
-#define POLICY                                                                                     \
-    "sandbox allow-scripts allow-forms allow-modals allow-downloads allow-popups "                 \
-    "allow-popups-to-escape-sandbox allow-pointer-lock"
 
 static bool has_password(const struct http_request *req)
 {
     const char *authorization = http_request_header(req, "Authorization");
     return authorization && strncasecmp(authorization, "Basic", strlen("Basic")) == 0;
-}
-
-/*
- * Returns true if the stored type is audio, video or PDF. These are not sandboxed, because browsers
- * cannot play or show them in a sandbox, and they cannot run scripts of this origin.
- *
- * A type that contains ',' or '+' does not qualify. Browsers use the last type in a comma-separated
- * list, and any "+xml" type can contain scripts.
- */
-static bool is_passive(const char *lines)
-{
-    size_t len;
-    const char *type = stored_headers_find(lines, "Content-Type", &len);
-    if (!type || memchr(type, ',', len) || memchr(type, '+', len))
-        return false;
-    return stored_headers_is_media(lines) ||
-           strncasecmp(type, "application/pdf", strlen("application/pdf")) == 0;
 }
 
 /* A sandboxed page has the origin "null", so it needs CORS permission even to load its own scripts,
@@ -54,18 +32,12 @@ static void allow_public_read(const struct master *master, struct http_request *
         http_reply_header(req, "Access-Control-Allow-Origin", origin);
 }
 
-void sandbox_response(const struct master *master, struct http_request *req, const char *lines,
-                      bool asks_for_password)
+void sandbox_response(const struct master *master, struct http_request *req, bool asks_for_password)
 {
-    bool asks = asks_for_password && http_request_is_private(req);
-    if (!master->credentials || !(asks || has_password(req)))
-        return;
-
-    http_reply_header(req, "X-Content-Type-Options", "nosniff");
-    /* An S3 request can override the stored type, so even a passive type is sandboxed there. `asks`
-     * is always false for S3. */
-    if (!asks || !is_passive(lines))
-        http_reply_header(req, "Content-Security-Policy", POLICY);
+    /* An open store grants no public read, because any site could then read all its objects. */
+    bool asks = master->credentials && asks_for_password && http_request_is_private(req);
+    if (!master->credentials || asks || has_password(req))
+        http_sandbox_add_headers(req);
     if (asks)
         allow_public_read(master, req);
 }

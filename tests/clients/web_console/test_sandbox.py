@@ -1,4 +1,4 @@
-"""In Chromium, a stored page cannot act with the password of the administrator who views it.
+"""In Chromium, a stored page cannot act with the permissions of the administrator who views it.
 
 With ?relay, the master sends an object itself instead of redirecting to a volume. A stored page then has the
 master's origin, for which the browser remembers the password. The master therefore sends a
@@ -9,6 +9,7 @@ import tempfile
 from access import basic, file_with
 from browser import Browser
 from harness import ClusterTest, fetch
+from s3 import endpoint_of, with_endpoint
 from waiting import wait_for
 
 ADMIN = "boss:a-long-password"
@@ -82,4 +83,41 @@ class SandboxTest(ClusterTest):
                 response = self.expect(self.cluster.request("GET", key, query="relay"), 200)
 
                 self.assertEqual(response.headers["x-content-type-options"], "nosniff")
+                self.assertEqual("content-security-policy" in response.headers, is_sandboxed)
+
+
+class OpenStoreTest(ClusterTest):
+    def setUp(self):
+        self.cluster = self.new_cluster(**with_endpoint(volumes=1, replicas=1))
+        self.s3_url = f"http://127.0.0.1:{endpoint_of(self.cluster.master).port}"
+
+    def put(self, key, body, content_type):
+        self.expect(self.cluster.request("PUT", key, body, {"Content-Type": content_type}), 201)
+
+    def test_pages_run_but_cannot_use_the_store(self):
+        store = self.cluster
+        self.put("/private/secret", b"classified", "text/plain")
+        self.put("/public/data", b"classified too", "text/plain")
+        self.put("/public/page", PAGE.replace(b"VOLUME", store.volumes[0].url.encode()), "text/html")
+        browser = self.enterContext(Browser(tempfile.mkdtemp(dir=store.dir)))
+        urls = {"relayed": store.url + "/public/page?relay", "S3": self.s3_url + "/public/page",
+                "from a volume server": store.url + "/public/page"}
+
+        for way, url in urls.items():
+            with self.subTest(way):
+                browser.do("url", url=url)
+                browser.wait_for_text("done")
+                self.assertEqual(browser.value("document.body.innerText"),
+                                 "done; secret: refused; data: refused")
+                self.assertEqual(browser.value("window.origin"), "null")
+        self.expect(store.request("GET", "/private/planted"), 404)
+
+    def test_the_type_that_is_sent_decides(self):
+        self.put("/public/file", b"x", "application/pdf")
+        is_sandboxed_by_url = {self.cluster.url + "/public/file": False, self.s3_url + "/public/file": False,
+                               self.s3_url + "/public/file?response-content-type=text/html": True}
+
+        for url, is_sandboxed in is_sandboxed_by_url.items():
+            with self.subTest(url):
+                response = self.expect(fetch("GET", url), 200)
                 self.assertEqual("content-security-policy" in response.headers, is_sandboxed)
