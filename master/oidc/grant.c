@@ -10,6 +10,11 @@
 #include "master/oidc/issuer_choice.h"
 #include "master/oidc/session_claims.h"
 
+static bool is_unverified(const struct exchange *exchange, const char *claim_name)
+{
+    return session_claims_is_unverified(claim_name, exchange->parsed.claims, exchange->userinfo);
+}
+
 /* --- The policies that the claim names --- */
 
 struct claimed {
@@ -105,6 +110,10 @@ static enum exchange_result refuse_without_policy(struct exchange *exchange, boo
                  "%s grants the policy '%s', which does not exist. An admin can create it with "
                  "'larder key policy set'",
                  granting_option(options, mapped), mapped ? mapped : listed);
+    else if (!*options->id && is_unverified(exchange, oidc_options_claim(options)))
+        buf_adds(
+            why,
+            "the issuer has not verified the email address. Verify it there, and sign in again");
     else if (*options->id)
         buf_adds(why, "the subject has no valid policy. An admin can add subject=SUBJECT=POLICY to "
                       "--oidc-extra-issuer");
@@ -142,10 +151,10 @@ static bool check_role(struct exchange *exchange)
 
 /* --- Issuing --- */
 
-static const char *name_in(const struct json *claims)
+static const char *name_in(const struct exchange *exchange, const struct json *claims)
 {
     const char *name = string_member(claims, "preferred_username");
-    return *name ? name : string_member(claims, "email");
+    return *name || is_unverified(exchange, "email") ? name : string_member(claims, "email");
 }
 
 /* Rewrites the session's description with the claims that its policies use. The claims get only the
@@ -280,7 +289,9 @@ enum exchange_result grant_keys(struct exchange *exchange)
     if (!check_role(exchange))
         return EXCHANGE_REFUSED;
 
-    exchange->name = name_in(*name_in(claims) ? claims : exchange->userinfo);
+    exchange->name = name_in(exchange, *name_in(exchange, claims) ? claims : exchange->userinfo);
+    if (is_unverified(exchange, oidc_options_claim(exchange->options)))
+        claim = NULL;
     if (exchange->options->policies.count)
         claim_policies(&claimed, exchange, claim);
     enum exchange_result result = issue_keys(exchange, claim, &claimed);

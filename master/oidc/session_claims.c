@@ -5,8 +5,23 @@
 
 #include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
+#include "common/base/text.h"
 #include "master/buckets/claim_text.h"
 #include "master/buckets/policy.h"
+
+/* Some issuers, such as Amazon Cognito, send a string instead of a boolean. */
+static bool denies_verification(const struct json *claims)
+{
+    const struct json *verified = json_member(claims, "email_verified");
+    return !json_bool(verified, true) || text_is_one_of("false", json_text(verified));
+}
+
+bool session_claims_is_unverified(const char *name, const struct json *token,
+                                  const struct json *userinfo)
+{
+    return !strcmp(name, claim_names[CLAIM_EMAIL]) &&
+           (denies_verification(token) || denies_verification(userinfo));
+}
 
 /* Returns whether any of the identity's policies uses the claim. */
 static bool uses(const struct account *identity, enum claim claim)
@@ -64,6 +79,8 @@ void session_claims_write(struct buf *text, const struct account *identity,
         if (json_is_absent(value) &&
             !strcmp(string_member(userinfo, "sub"), string_member(token, "sub")))
             value = json_member(userinfo, claim_names[claim]);
+        if (session_claims_is_unverified(claim_names[claim], token, userinfo))
+            value = NULL;
 
         if (claim == CLAIM_GROUPS && json_is_list(value))
             add_groups(&values, identity, value);

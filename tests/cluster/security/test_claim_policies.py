@@ -78,6 +78,27 @@ class ClaimPolicies(WebIdentityTest):
                 self.expect(other.get("/home/ann/a/b"), 403)
                 self.expect(other.get("/home", prefix="ann/a/"), 403)
 
+    def test_an_unverified_email_address_counts_as_missing(self):
+        self.set_home_policy(statement("*", "*", Condition={"StringLike": {"jwt:email": "*@example.com"}}))
+
+        for verified, abilities in (True, "rw"), (None, "rw"), (False, ""), ("false", ""):
+            with self.subTest(verified):
+                session = self.session(groups=["home"], email="ann@example.com", email_verified=verified)
+                self.assertEqual(self.abilities(session), abilities)
+
+        with self.subTest("from userinfo"):
+            for verified, status in (True, 200), (False, 403):
+                self.issuer.person |= {"email": "ann@example.com", "email_verified": verified}
+                session = self.sign_in_at_console(id_token_lacks=["email", "email_verified"])
+                self.expect(session.get("/home/", list=""), status)
+
+    def test_an_unverified_email_address_names_no_policy(self):
+        self.restart(*self.issuer.options("--oidc-claim", "email", "--oidc-policies", "readonly"))
+
+        self.assertEqual(self.abilities(self.session(email="readonly", email_verified=True)), "r")
+        refusal = self.exchange(self.token(email="readonly", email_verified=False))
+        self.sts_refused(refusal, 403, "AccessDenied", "has not verified the email address")
+
     def test_the_console_asks_userinfo_only_if_the_id_token_lacks_a_claim(self):
         self.set_home_policy(*HOME_FOLDERS)
 
