@@ -1,10 +1,12 @@
 """`larder offsite setup --passphrase-file` encrypts a TARGET, and no mistake mixes two kinds of copy."""
 from copy_reader import current_objects
 from copy_target import TargetTest, commands_of
+from harness import build_release
 from offsite_drill import Host, needs_rclone, new_directory
 from supervised import snapshot
 
 PASSPHRASE = "correct hörse $taple"
+RELEASE_1_8 = "3ec691d9"
 
 
 @needs_rclone
@@ -58,6 +60,16 @@ class Encrypted(TargetTest):
         self.assert_refused_unchanged("inside another copy", "setup", self.target / "second", host=fresh)
         self.assert_refused_unchanged("it is empty", "setup", self.disk / "new", self.option_with("\n"),
                                       host=fresh, exit_status=2)
+
+    def test_only_a_new_copy_refuses_a_passphrase_that_cannot_be_typed_again(self):
+        option = self.option_with("correct\u00a0horse")
+        self.assert_refused_unchanged("has an invisible character", "setup", self.target, option)
+
+        self.host.run(build_release(RELEASE_1_8) + "/larder", "offsite", "setup", self.target, "--nightly",
+                      option)
+
+        self.offsite("setup", self.target, option)
+        self.offsite("check", self.target, option, host=self.other_machine())
 
     def test_a_job_never_changes_between_plain_and_encrypted(self):
         """Two machines use one path, at which their disks take turns."""

@@ -59,6 +59,8 @@ BAD_ROOT_KEYS = {
     "user too long": BadSettings(
         env=root_variables(("a" * 600, "hidden")), message="LARDER_ROOT_USER is not valid"),
     "tab in the password": BadSettings(env=root_variables(("app", "hidden\twords")), message="tabs"),
+    "separate accent in the password": BadSettings(
+        env=root_variables(("app", "hidden-cafe\u0301")), message="has a combining character"),
     "line break in the password": BadSettings(
         env=root_variables(("app", "hidden\nx y admin")), message="line breaks"),
     "quoted password": BadSettings(env=root_variables(("app", '"hidden"')), message="without quotes"),
@@ -112,6 +114,14 @@ class RootKeyTest(AccountChecks, ServerTest):
 
         self.assertEqual(self.buckets(store, OWNER), [*MANY_BUCKETS, "one", "two"])
         store.await_banner()
+
+    def test_a_separate_accent_still_works_for_minio_and_in_an_existing_store(self):
+        store, account = self.local_machine(), Account("app", "cafe\u0301")
+
+        for prefix in "MINIO", "LARDER":
+            store.start("a", env=root_variables(account, buckets="one", prefix=prefix))
+            self.assertEqual(self.buckets(store, account), ["one"])
+            store.stop()
 
     def test_the_status_reports_settings_that_are_not_confirmed_yet(self):
         store = self.local_machine()

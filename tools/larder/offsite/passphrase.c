@@ -17,7 +17,8 @@ enum { FILE_MAX = 4 * PASSPHRASE_MAX };
 
 static char given[PASSPHRASE_MAX + 1], saved[PASSPHRASE_MAX + 1], saved_location[PATH_MAX];
 
-/* Returns NULL if a user could type this text again on another machine, and otherwise why not. */
+/* Returns NULL if the text is one line that can open a TARGET, and otherwise why not. A new TARGET
+ * demands more (terminal/typed_secret.h). */
 static const char *find_flaw(const char *text, size_t len)
 {
     if (!len)

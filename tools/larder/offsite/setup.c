@@ -17,6 +17,7 @@
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/typed_secret.h"
 
 struct setup {
     const struct offsite_options *options;
@@ -81,6 +82,10 @@ static bool examine_target(struct setup *setup)
     if (!offsite_target_open(&setup->target, setup->options->argument))
         return false;
     if (setup->target.has_reserved && !copy_open(&setup->copy, &setup->target))
+        return false;
+
+    const char *passphrase = passphrase_for(setup->target.location.data);
+    if (!setup->target.has_reserved && !typed_secret_check(passphrase, "the passphrase"))
         return false;
 
     const struct target_check check = {.target = &setup->target,

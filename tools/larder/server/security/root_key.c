@@ -31,6 +31,7 @@
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
+#include "tools/larder/terminal/typed_secret.h"
 
 #define PASSWORD_FILE "--root-password-file"
 #define LAST_KEY_FILE "security/last-root-key"
@@ -221,7 +222,8 @@ bool root_key_choose(struct machine *machine)
         options->root_user || options->root_password_file || is_any_set(values, &own_variables);
     bool has_minio = is_any_set(values, &minio_variables);
 
-    if (machine->is_new && !machine->token.store[0])
+    bool creates_store = machine->is_new && !machine->token.store[0];
+    if (creates_store)
         members->minio_root = has_minio && !has_own;
     if (has_minio && (has_own || !members->minio_root))
         output_error("%s and %s are ignored, because %s", origin_of(values, minio_variables.user),
@@ -238,6 +240,11 @@ bool root_key_choose(struct machine *machine)
                                  !founding_is_cofounder(machine);
     members->secured = true;
     if (!read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key))
+        return false;
+
+    /* MinIO's variables must work unchanged, because clients already have that secret key. */
+    const char *password = buf_text(&machine->root_key.secret);
+    if (creates_store && has_own && !typed_secret_check(password, "the root password"))
         return false;
     return check_own_file(machine);
 }

@@ -1,0 +1,17 @@
+/*
+ * Checks a secret that a person records, and must type again after a loss, such as a passphrase.
+ * The typed secret would be wrong if the original had anything that the person could not see.
+ *
+ * Check a secret only when something new is created with it, so that whatever exists keeps opening.
+ */
+#ifndef LARDER_TOOLS_TYPED_SECRET_H
+#define LARDER_TOOLS_TYPED_SECRET_H
+
+#include "common/base/attr.h"
+
+/* Returns NULL, or why the secret could not be typed again. The text does not reveal the secret. */
+const char *typed_secret_flaw(const char *secret) MUST_CHECK;
+/* Prints an error and returns false if the secret has a flaw. `name` says which secret it is. */
+bool typed_secret_check(const char *secret, const char *name) MUST_CHECK;
+
+#endif
