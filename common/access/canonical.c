@@ -131,19 +131,27 @@ static void add_values(struct buf *out, const struct http_head *head, const char
     }
 }
 
+/* Appends the path with canonical percent-encoding. Returns false if an escape is invalid. */
+static bool add_path(struct buf *out, const struct http_head *head)
+{
+    char path[HTTP_URI_MAX];
+    long len = key_decode(path, sizeof path, head->path, head->path_len);
+    if (len < 0)
+        return false;
+
+    key_encode(out, path, (size_t)len);
+    return true;
+}
+
 /*
  * Appends the canonical path, a newline, and the canonical query without the signature itself.
  * Returns false if the path or the query is invalid.
  */
 static bool add_target(struct buf *out, const struct http_head *head)
 {
-    char path[HTTP_URI_MAX];
     struct query query;
-    long len = key_decode(path, sizeof path, head->path, head->path_len);
-    if (len < 0 || !parse_query(&query, head))
+    if (!parse_query(&query, head) || !add_path(out, head))
         return false;
-
-    key_encode(out, path, (size_t)len);
     buf_addc(out, '\n');
 
     for (size_t i = 0, added = 0; i < query.count; i++) {
@@ -229,14 +237,14 @@ static bool could_hide_parameter(const struct http_header *parameter)
 }
 
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
-                         const char *host_bucket, bool slash)
+                         const char *host_bucket, enum v2_form form)
 {
     struct query query;
     if (!parse_query(&query, head))
         return ST_BAD_REQUEST;
 
-    const char *md5 = http_head_header(head, "Content-MD5");
-    const char *type = http_head_header(head, "Content-Type");
+    const char *md5 = form == V2_LINK ? NULL : http_head_header(head, "Content-MD5");
+    const char *type = form == V2_LINK ? NULL : http_head_header(head, "Content-Type");
     buf_addf(out, "%s\n%s\n%s\n%s\n", head->method_name, md5 ? md5 : "", type ? type : "", date);
 
     /* Add the x-amz- headers in sorted order. A presigned URL may carry them as parameters. */
@@ -262,8 +270,12 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
 
     if (host_bucket)
         buf_addf(out, "/%s", host_bucket);
-    buf_add(out, head->path, head->path_len);
-    bool lacks_slash = slash && !host_bucket && head->path_len > 1 &&
+    if (form != V2_LINK)
+        buf_add(out, head->path, head->path_len);
+    else if (!add_path(out, head))
+        return ST_BAD_REQUEST;
+
+    bool lacks_slash = form == V2_BUCKET_SLASH && !host_bucket && head->path_len > 1 &&
                        !memchr(head->path + 1, '/', head->path_len - 1);
     if (lacks_slash)
         buf_addc(out, '/');

@@ -19,12 +19,19 @@ struct buf;
 enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
                          const char *body_hash, bool as_sent) MUST_CHECK;
 
+enum v2_form {
+    V2_AS_SENT,
+    V2_BUCKET_SLASH, /* A path that names only a bucket gets a final '/', as botocore signs it. */
+    /* A lasting link covers the key instead of its spelling, which proxies change. It does not
+     * cover Content-Type and Content-MD5, which mean nothing in a download. */
+    V2_LINK
+};
+
 /* Appends the StringToSign of a version 2 signature. `host_bucket` is the bucket in the host name,
- * or NULL. If `slash` is set, a path that names only a bucket gets a final '/', which is how
- * botocore signs it. Returns ST_BAD_REQUEST if the query is invalid, is ambiguous or has more than
- * 100 parameters. May also return ST_NO_MEMORY. */
+ * or NULL. Returns ST_BAD_REQUEST for an invalid escape, or if the query is ambiguous or has more
+ * than 100 parameters. May also return ST_NO_MEMORY. */
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
-                         const char *host_bucket, bool slash) MUST_CHECK;
+                         const char *host_bucket, enum v2_form form) MUST_CHECK;
 
 /* Returns whether a version 2 signature covers the query parameter with this name. */
 bool canonical_v2_covers(const char *parameter) MUST_CHECK;

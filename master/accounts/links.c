@@ -317,7 +317,7 @@ static enum status report_link(const char *entry, const struct account_text *lin
     buf_adds(&target, change->path);
     if (*change->version)
         url_put_text(&target, "versionId", change->version);
-    signature_presign_v2(&target, entry, buf_text(&link->secret), link->expires_ms);
+    signature_presign_link(&target, entry, buf_text(&link->secret), link->expires_ms);
 
     added->links = wire_allocate(&added->memory, 1, sizeof *added->links);
     if (!added->links || !buf_ok(&target))

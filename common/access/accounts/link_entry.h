@@ -26,6 +26,12 @@ struct buf;
 /* Returns the name of the link that an entry holds, or NULL if it holds something else. */
 const char *link_entry_name(const char *entry_name);
 
+/* Appends the access key of a link as its URL spells it, which is with unreserved characters only.
+ * For example, "shared-link#a&b" becomes "shared-link-a~26b". */
+void link_spelling_add(struct buf *out, const char *entry_name);
+/* Reverses link_spelling_add() in place. Returns false if `text` is not spelt in that way. */
+bool link_spelling_decode(char *text) MUST_CHECK;
+
 /* Appends a random secret key for a link. On failure, marks `out` as failed. */
 void link_secret_add(struct buf *out, const char *creator_secret);
 /* Returns whether link_secret_add() has made `secret` from this secret key of the creator. */

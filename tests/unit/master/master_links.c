@@ -15,6 +15,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/accounts/link_entry.h"
 #include "common/access/accounts/revision_line.h"
+#include "common/access/signature.h"
 #include "common/base/json.h"
 #include "master/accounts/links.h"
 #include "tests/unit/master/policy_parser_fixture.h"
@@ -90,14 +91,46 @@ static enum status revoke_auditor(uint64_t expires_ms)
     return links_revoke(&table, &change, &why);
 }
 
-static bool auditor_works(void)
+/* Returns the accounts that a master would build from the table. */
+static struct credentials *build_accounts(void)
 {
     SCOPED_BUF lines = BUF_INIT;
     struct credentials *set = credentials_new(NULL);
-    struct account *link;
     account_table_add_lines(&table, false, &lines);
     ck_assert(credentials_replace(set, &lines, NULL));
     credentials_set_time(set, accounts.now_ms);
+    return set;
+}
+
+/* Checks the signature of a GET. `header` is the name of its only header. */
+static enum status authenticate(const char *path, const char *query, const char *header)
+{
+    struct credentials *set = build_accounts();
+    struct signer signer;
+    const struct http_head head = {.method_name = "GET",
+                                   .path = path,
+                                   .path_len = strlen(path),
+                                   .query = query,
+                                   .query_len = strlen(query),
+                                   .headers = {{header, "value"}},
+                                   .header_count = 1};
+
+    enum status st =
+        signature_check(set, &head, &(struct signature_context){.now_ms = NOW_MS}, &signer);
+    account_release(signer.account);
+    credentials_free(set);
+    return st;
+}
+
+static const char *query_of_new_link(void)
+{
+    return strchr(list.links[0].target, '?') + 1;
+}
+
+static bool auditor_works(void)
+{
+    struct credentials *set = build_accounts();
+    struct account *link;
 
     bool works = credentials_find(set, AUDITOR, &link) && !credentials_have_expired(set, link, 0);
     account_release(link);
@@ -158,6 +191,67 @@ TEST(the_policy_for_a_version_allows_no_other)
     ck_assert(auditor_may(ACTION_GetObjectVersion, "/b/a", "versionId=null"));
     ck_assert(!auditor_may(ACTION_GetObjectVersion, "/b/a", "versionId=other"));
     ck_assert(!auditor_may(ACTION_GetObject, "/b/a", ""));
+}
+
+TEST(the_signature_covers_the_key_and_not_its_spelling)
+{
+    static const struct {
+        const char *name, *path, *header, *more_query;
+        enum status expected;
+    } rows[] = {
+        {"as it was made", "/b/x/%281%29%2B%2541", "Host", "", ST_OK},
+        {"fewer escapes", "/b/x/(1)+%2541", "Host", "", ST_OK},
+        {"more escapes", "/%62/x%2f%281%29%2b%2541", "Host", "", ST_OK},
+        {"a type", "/b/x/(1)+%2541", "Content-Type", "", ST_OK},
+        {"a digest", "/b/x/(1)+%2541", "Content-MD5", "", ST_OK},
+        {"a tracking parameter", "/b/x/(1)+%2541", "Host", "&utm_source=mail", ST_OK},
+        {"decoded twice", "/b/x/(1)+%41", "Host", "", ST_SIGNATURE},
+        {"a space for the plus", "/b/x/(1)%20%2541", "Host", "", ST_SIGNATURE},
+        {"another slash", "/b/x//(1)+%2541", "Host", "", ST_SIGNATURE},
+        {"an invalid escape", "/b/x/(1)+%", "Host", "", ST_BAD_REQUEST},
+        {"a header of S3", "/b/x/(1)+%2541", "x-amz-acl", "", ST_SIGNATURE},
+        {"a version", "/b/x/(1)+%2541", "Host", "&versionId=null", ST_SIGNATURE},
+        {"an override", "/b/x/(1)+%2541", "Host", "&response-content-type=a", ST_SIGNATURE},
+    };
+    ck_assert_int_eq(add("auditor", "/b/x/%281%29%2B%2541", ""), ST_OK);
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF query = BUF_INIT;
+        buf_addf(&query, "%s%s", query_of_new_link(), row->more_query);
+        ck_row(authenticate(row->path, buf_text(&query), row->header) == row->expected);
+    }
+}
+
+TEST(the_query_needs_no_escape_whatever_the_name)
+{
+    static const struct {
+        const char *name, *query;
+    } rows[] = {
+        {"Tax-2030_a.b", "AWSAccessKeyId=shared-link-Tax-2030_a.b&"},
+        {"a&b=c+d", "AWSAccessKeyId=shared-link-a~26b~3Dc~2Bd&"},
+        {"%41", "AWSAccessKeyId=shared-link-~2541&"},
+        {"~41", "AWSAccessKeyId=shared-link-~7E41&"},
+    };
+
+    FOR_EACH (row, rows) {
+        ck_row(add(row->name, "/b/a", "") == ST_OK);
+        const char *query = query_of_new_link();
+
+        ck_row(strstr(query, row->query) == query && !strchr(query, '%'));
+        ck_row(authenticate("/b/a", query, "Host") == ST_OK);
+    }
+}
+
+TEST(an_access_key_that_is_spelt_like_a_link_keeps_its_own_urls)
+{
+    add_auditor();
+    account_table_set(&table, "shared-link-auditor", "shared-link-auditor secret read");
+
+    /* Python's hmac module has computed this signature. */
+    const char *query = "AWSAccessKeyId=shared-link-auditor&Expires=2000000000&Signature="
+                        "Dx6pYIpUzOpyQfH8OZpqrwUUKaA%3D";
+    ck_assert_int_eq(authenticate("/b/a", query, "Host"), ST_OK);
+    ck_assert_int_eq(authenticate("/b/report", query_of_new_link(), "Host"), ST_OK);
 }
 
 TEST(an_invalid_request_adds_nothing)
