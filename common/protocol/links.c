@@ -17,6 +17,7 @@ static void wire_links(struct wire *wire, struct link_list *list)
         wire_text(wire, "key", &link->key);
         wire_text_if_any(wire, "version", &link->version);
         wire_uint(wire, "expires_ms", &link->expires_ms);
+        wire_uint_if_any(wire, "creator_expires_ms", &link->creator_expires_ms);
         wire_text_if_any(wire, "target", &link->target);
         wire_close(wire);
     }

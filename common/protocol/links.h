@@ -15,8 +15,16 @@ struct link {
     const char *key;     /* It is percent-encoded, and begins with '/'. */
     const char *version; /* A version ID, or "" for whichever version is current. */
     uint64_t expires_ms;
+    uint64_t creator_expires_ms; /* 0 if the creator never expires. Only a listed link has it. */
     const char *target; /* The signed path and query for the S3 endpoint. Only a new link has it. */
 };
+
+/* Returns when the link stops working. Its creator may have been given an earlier expiry time. */
+static inline uint64_t link_end_ms(const struct link *link)
+{
+    bool ends_early = link->creator_expires_ms && link->creator_expires_ms < link->expires_ms;
+    return ends_early ? link->creator_expires_ms : link->expires_ms;
+}
 
 struct link_list {
     struct link *links; /* The oldest link comes first. */

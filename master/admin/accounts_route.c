@@ -229,6 +229,16 @@ static void show_export(const struct master *master, struct http_request *req)
     respond(req, &out);
 }
 
+static void add_expiry_of_creators(struct credentials *credentials, struct link_list *list)
+{
+    for (size_t i = 0; credentials && i < list->count; i++) {
+        struct account *creator;
+        if (credentials_find(credentials, list->links[i].creator, &creator))
+            list->links[i].creator_expires_ms = account_expires_ms(creator);
+        account_release(creator);
+    }
+}
+
 static void show_links(const struct master *master, struct http_request *req)
 {
     struct stored_accounts stored = {0};
@@ -238,6 +248,7 @@ static void show_links(const struct master *master, struct http_request *req)
     const char *why = accounts_read_stored(master, &stored);
     accounts_remove_ended_links(master, &stored.table);
     links_list(&stored.table, &list);
+    add_expiry_of_creators(master->credentials, &list);
     link_list_write(&out, &list);
     out.failed |= stored.table.failed;
 

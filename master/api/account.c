@@ -177,7 +177,8 @@ static void describe(const struct master *master, struct http_request *req,
         .has_s3_direct = master->config->s3_url && account_may(account, RIGHT_READ, "/", 1),
         .s3_direct = url,
         .has_name = named,
-        .name = named ? account_name(account) : ""};
+        .name = named ? account_name(account) : "",
+        .expires_ms = named ? account_expires_ms(account) : 0};
 
     report.may = permissions_for(&report.memory, &sender, prefix);
 

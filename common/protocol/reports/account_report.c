@@ -25,6 +25,7 @@ static void wire_report(struct wire *wire, struct account_report *report)
         wire_text(wire, "s3_direct", &report->s3_direct);
     if (wire_optional(wire, "name", &report->has_name))
         wire_text(wire, "name", &report->name);
+    wire_uint_if_any(wire, "expires_ms", &report->expires_ms);
 
     report->prefixes = wire_open_list(wire, "prefixes", report->prefixes, &report->prefix_count,
                                       sizeof *report->prefixes);

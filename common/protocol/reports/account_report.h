@@ -28,6 +28,7 @@ struct account_report {
     const char *s3_direct;
     bool has_name; /* This is false for an anonymous caller, and in a store without credentials. */
     const char *name;
+    uint64_t expires_ms; /* When the access key expires, or 0 if it never does. */
     /* The prefixes that the account or its policies name. */
     struct prefix_permissions *prefixes;
     size_t prefix_count;

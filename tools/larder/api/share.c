@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/access/signature.h"
 #include "common/base/json.h"
@@ -166,6 +167,12 @@ bool share_is_lasting(const struct share *share)
     return share->name || share->seconds > SHARE_SECONDS_MAX;
 }
 
+bool share_follows_name(const struct share *share)
+{
+    /* Without versioning, each upload replaces the null version. */
+    return share->version.kind == VERSION_NONE || share->version.kind == VERSION_NULL;
+}
+
 static bool make_lasting_link(struct share *share, const char *endpoint)
 {
     char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
@@ -199,7 +206,23 @@ static bool make_lasting_link(struct share *share, const char *endpoint)
     return is_added;
 }
 
-static bool make_url(struct share *share, const char *endpoint, bool is_open)
+/* Signs the URL, so that it expires no later than the access key. */
+static void sign_url(struct share *share, struct buf *target, const char *host,
+                     const struct account_report *account)
+{
+    uint64_t now_s = loop_wall_ms() / 1000, end_s = now_s + share->seconds;
+    share->ends_early = account->expires_ms && account->expires_ms / 1000 < end_s;
+    if (share->ends_early)
+        end_s = MAX(account->expires_ms / 1000, now_s + 1);
+
+    signature_presign(target, share->access_key, share->secret_key, share->session_token, host,
+                      (unsigned)(end_s - now_s), now_s * 1000);
+    share->expires_ms = end_s * 1000;
+}
+
+/* `account` is NULL if the URL needs no signature. */
+static bool make_url(struct share *share, const char *endpoint,
+                     const struct account_report *account)
 {
     char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
     if (!begin_url(share, endpoint, host))
@@ -210,12 +233,8 @@ static bool make_url(struct share *share, const char *endpoint, bool is_open)
     if (share->version.kind)
         url_put_text(&target, "versionId", version_id_text(share->version, id));
 
-    if (!is_open) {
-        uint64_t now_ms = loop_wall_ms();
-        signature_presign(&target, share->access_key, share->secret_key, share->session_token, host,
-                          share->seconds, now_ms);
-        share->expires_ms = (now_ms / 1000 + share->seconds) * 1000;
-    }
+    if (account)
+        sign_url(share, &target, host, account);
 
     buf_adds(&share->url, buf_text(&target));
     if (!buf_ok(&target) || !buf_ok(&share->url))
@@ -255,7 +274,7 @@ static bool share_as(struct share *share, const struct account_report *account)
         return false;
     if (share_is_lasting(share))
         return make_lasting_link(share, endpoint);
-    return make_url(share, endpoint, is_open);
+    return make_url(share, endpoint, is_open ? NULL : account);
 }
 
 bool share_make(struct share *share)

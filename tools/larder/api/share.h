@@ -31,13 +31,17 @@ struct share {
     /* When the URL expires. It is 0 if the store has no credentials, so that the URL is unsigned
      * and never expires. */
     uint64_t expires_ms;
-    bool loopback;  /* The URL works only on the machine that it names. */
-    struct buf why; /* The reason for a failure, as from client_why(). */
+    bool ends_early; /* The access key expires before `seconds` have passed, and so does the URL. */
+    bool loopback;   /* The URL works only on the machine that it names. */
+    struct buf why;  /* The reason for a failure, as from client_why(). */
 };
 
 /* Returns whether the URL is to be a *lasting link*, which the master stores and signs
  * (common/access/accounts/link_entry.h). The cluster secret may then replace the access key. */
 bool share_is_lasting(const struct share *share) MUST_CHECK;
+
+/* Returns whether the URL serves whichever object has the key at the time of a download. */
+bool share_follows_name(const struct share *share) MUST_CHECK;
 
 /* Checks that the object exists and that the access key may read it, and sets `url`. The caller
  * must call share_free() even if this returns false. */

@@ -15,6 +15,7 @@
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/object_properties.h"
 #include "tools/larder/console/objects/folder_list.h"
+#include "tools/larder/console/objects/lasting_links.h"
 #include "tools/larder/console/objects/preview.h"
 #include "tools/larder/console/objects/seen.h"
 #include "tools/larder/console/objects/selection.h"
@@ -138,6 +139,7 @@ struct deletion {
     char bucket[KEY_BUCKET_MAX + 1]; /* If the folder is a bucket, its name. */
     struct seen seen;                /* What the confirmation covers. */
     const struct json *examples;     /* The first objects of the folder, from a listing. */
+    struct shown_links links;        /* The links to what the confirmation covers. */
     /* These members describe a deletion in progress. */
     uint64_t until_ms; /* No object that was stored later may be deleted. */
     uint64_t deleted;
@@ -164,6 +166,7 @@ struct version_page {
     struct permissions may;
     struct json *list; /* The response to ?list&versions. */
     struct json *live; /* A listing of current objects, from the first folder in `list`, or NULL. */
+    struct shown_links links;
 };
 
 void page_add_versions(struct console_page *page, const struct version_page *versions);
@@ -202,7 +205,7 @@ struct object_page {
 void page_describe_tags(struct buf *out, const struct object_properties *properties);
 void page_object(struct console_page *page, const struct object_page *object);
 /* Says that there is no such object, below the links to its folders. */
-void page_missing_object(struct console_page *page, const char *key);
+void page_missing_object(struct console_page *page, const struct version_page *versions);
 void page_share(struct console_page *page, const struct share *share);
 
 /* --- Buckets (bucket_pages.c) --- */

@@ -36,6 +36,10 @@ static void print_notes(const struct share *share)
     if (!share->expires_ms) {
         output_error("warning: the store has no credentials, so the URL is not signed and never "
                      "expires. Whoever can reach it can read and change every object");
+    } else if (share->ends_early) {
+        output_error("warning: the URL works only until %s, when the access key '%s' expires. To "
+                     "share for longer, use another access key",
+                     account_text_time(share->expires_ms, time), share->access_key);
     } else if (share->link_name.len && output_is_terminal()) {
         buf_addf(&line,
                  "The link works until %s, unless the access key '%s' ends or is rotated. To end "
@@ -48,6 +52,10 @@ static void print_notes(const struct share *share)
                  account_text_time(share->expires_ms, time), share->access_key);
         output_note(buf_text(&line));
     }
+
+    if (share_follows_name(share) && output_is_terminal())
+        output_note("It follows the name: if the object is replaced, or deleted and uploaded "
+                    "again, it serves the new object.");
 }
 
 /* Lets the cluster secret sign requests about lasting links only if the user has given no access
@@ -145,7 +153,7 @@ static void print_links(const struct link_list *list)
     say("%-*s  %-20s  %-*s  OBJECT\n", name_width, "NAME", "EXPIRES", creator_width, "CREATOR");
     for (const struct link *link = list->links; link < list->links + list->count; link++)
         say("%-*s  %-20s  %-*s  %s%s%s\n", name_width, link->name,
-            account_text_time(link->expires_ms, time), creator_width, link->creator, link->key,
+            account_text_time(link_end_ms(link), time), creator_width, link->creator, link->key,
             *link->version ? " version " : "", link->version);
 }
 
@@ -209,6 +217,8 @@ static int choose_action(void *arg, char *const *args, int count)
 
 static const char summary[] =
     "Prints a presigned S3 URL, with which anyone can download the object until the URL expires.\n"
+    "The URL follows the name, so it also serves a later object with the same KEY. To share only\n"
+    "the present content, turn on versioning and use --version-id.\n"
     "It is signed with your access key, and stops working if that is removed, rotated or expired.\n"
     "On a machine of the store, the default is the admin's access key. The cluster secret never\n"
     "signs a URL.\n"

@@ -121,6 +121,7 @@ void page_confirm_delete(struct console_page *page, const struct deletion *delet
     }
 
     html(out, "<p>$t</p>", deletion_consequence(deletion));
+    shown_links_add_warning(out, &deletion->links);
     begin_action(page, deletion);
     end_confirmed_action(page, deletion);
     end_with_buttons(page, deletion, "Delete", "Cancel");
@@ -179,6 +180,7 @@ void page_confirm_selection(struct console_page *page, struct selection selectio
 
     html(out, "<p>$t$t</p>", folders ? "Everything in a folder will be deleted. " : "",
          deletion_consequence(deletion));
+    shown_links_add_warning(out, &deletion->links);
 
     begin_selection_action(page, selection);
     end_confirmed_action(page, deletion);

@@ -124,6 +124,14 @@ static bool survey_selection(struct visit *visit, struct selection rows, struct 
     return ok;
 }
 
+static void fetch_links(struct visit *visit, struct shown_links *links)
+{
+    struct permissions may;
+    if (store_permissions(&visit->session, "/", &may))
+        shown_links_fetch(links, visit, &may);
+    permissions_free(&may);
+}
+
 static void ask(struct visit *visit, struct deletion *deletion)
 {
     SCOPED_JSON *first_page = NULL;
@@ -134,10 +142,15 @@ static void ask(struct visit *visit, struct deletion *deletion)
     bool keeps_versions =
         deletion->versioning == BUCKET_VERSIONED || deletion->versioning == BUCKET_SUSPENDED;
     deletion->examples = json_member(first_page, "values");
-    if (*deletion->bucket && deletion->seen.objects && keeps_versions)
+    if (*deletion->bucket && deletion->seen.objects && keeps_versions) {
         refuse_versioned_bucket(visit);
-    else
-        page_confirm_delete(&visit->page, deletion);
+        return;
+    }
+
+    fetch_links(visit, &deletion->links);
+    shown_links_choose(&deletion->links, deletion->key, deletion->folder);
+    page_confirm_delete(&visit->page, deletion);
+    shown_links_free(&deletion->links);
 }
 
 void route_confirm_delete(struct visit *visit)
@@ -167,8 +180,16 @@ static enum bucket_versioning versioning_of(struct client *client, struct select
 static void ask_about_selection(struct visit *visit, struct selection rows)
 {
     struct deletion deletion = {.versioning = versioning_of(visit->session.client, rows)};
-    if (survey_selection(visit, rows, &deletion.seen))
-        page_confirm_selection(&visit->page, rows, &deletion);
+    if (!survey_selection(visit, rows, &deletion.seen))
+        return;
+
+    struct selected row;
+    fetch_links(visit, &deletion.links);
+    for (struct selection all = rows; selection_next(&all, &row);)
+        shown_links_choose(&deletion.links, row.key.bytes, row.folder);
+
+    page_confirm_selection(&visit->page, rows, &deletion);
+    shown_links_free(&deletion.links);
 }
 
 /* Returns whether there are objects, and they differ from those that the question covered. */

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/text.h"
 #include "common/protocol/links.h"
 #include "tools/larder/api/share.h"
 #include "tools/larder/console/html.h"
@@ -46,13 +47,25 @@ static void add_row(struct buf *out, const struct link *link)
     char key[KEY_CAPACITY + 1] = "";
     out->failed |= key_decode(key, KEY_CAPACITY, link->key, strlen(link->key)) < 0;
 
-    html(out, "<tr><td>$t<td class=text><a href='/object?key=$u'>$t</a>", link->name, key, key);
+    html(out, "<tr><td>$t<td class=text data-label=Object><a href='/object?key=$u'>$t</a>",
+         link->name, key, key);
     if (*link->version)
         html(out, " (version $t)", link->version);
     html(out,
-         "<td class=text>$t<td class=text>$d<td class=links><a class=delete "
+         "<td class=text data-label=Creator>$t<td class=text data-label=Expires>$d<td "
+         "class=links><a class=delete "
          "href='/revoke-link?name=$u&amp;expires=$i' aria-label='Revoke $t'>Revoke</a>\n",
-         link->creator, link->expires_ms, link->name, link->expires_ms, link->name);
+         link->creator, link_end_ms(link), link->name, link->expires_ms, link->name);
+}
+
+static void add_table(struct buf *out, const struct link *links, size_t count)
+{
+    html(out, "<section id=lasting-links class='card stacked'><table><thead><tr><th>Name"
+              "<th class=text>Object<th class=text>Creator<th class=text>Expires"
+              "<th aria-label=Actions><tbody>");
+    for (size_t i = 0; i < count; i++)
+        add_row(out, &links[i]);
+    html(out, "</table></section>");
 }
 
 static void page_links(struct console_page *page, const struct link_list *list)
@@ -66,12 +79,8 @@ static void page_links(struct console_page *page, const struct link_list *list)
         return;
     }
 
-    html(out, "<section id=lasting-links class='card stacked'><table><thead><tr><th>Name"
-              "<th class=text>Object<th class=text>Creator<th class=text>Expires"
-              "<th aria-label=Actions><tbody>");
-    for (size_t i = 0; i < list->count; i++)
-        add_row(out, &list->links[i]);
-    html(out, "</table></section></main>\n");
+    add_table(out, list->links, list->count);
+    html(out, "</main>\n");
 }
 
 void route_links(struct visit *visit)
@@ -86,6 +95,71 @@ void route_links(struct visit *visit)
     else
         visit_refuse_with(visit, 502, "The request failed", &why);
     wire_memory_free(&list.memory);
+}
+
+/* --- Naming links on other pages --- */
+
+void shown_links_fetch(struct shown_links *links, struct visit *visit,
+                       const struct permissions *may)
+{
+    if (may->known && may->keys && !share_list(visit->session.client, &links->list, &links->why))
+        links->list.count = 0;
+}
+
+void shown_links_choose(struct shown_links *links, const char *key, bool is_folder)
+{
+    SCOPED_BUF encoded = BUF_INIT;
+    key_encode(&encoded, key, strlen(key));
+    links->why.failed |= !buf_ok(&encoded);
+
+    struct link *all = links->list.links;
+    for (size_t i = links->chosen; i < links->list.count; i++) {
+        const struct link link = all[i];
+        const char *rest = text_after_prefix(link.key, buf_text(&encoded));
+        if (rest && (is_folder || !*rest)) {
+            all[i] = all[links->chosen];
+            all[links->chosen++] = link;
+        }
+    }
+}
+
+void shown_links_free(struct shown_links *links)
+{
+    wire_memory_free(&links->list.memory);
+    buf_free(&links->why);
+}
+
+static void add_failure(struct buf *out, const struct shown_links *links)
+{
+    if (links->why.len)
+        html(out, "<p class='problem care'>Could not check for lasting links: $t</p>",
+             links->why.data);
+    out->failed |= !buf_ok(&links->why);
+}
+
+void shown_links_add_section(struct buf *out, const struct shown_links *links)
+{
+    add_failure(out, links);
+    if (!links->chosen)
+        return;
+
+    html(out, "<h2>Lasting links</h2>");
+    add_table(out, links->list.links, links->chosen);
+}
+
+void shown_links_add_warning(struct buf *out, const struct shown_links *links)
+{
+    add_failure(out, links);
+    if (!links->chosen)
+        return;
+
+    html(out, "<p id=linked class='problem care'>This does not revoke the lasting link$t ",
+         links->chosen > 1 ? "s" : "");
+    for (size_t i = 0; i < links->chosen; i++)
+        html(out, "$t<b>$t</b>", i ? ", " : "", links->list.links[i].name);
+    html(out,
+         ". Unless a link is for one version, it will serve the next object with the same "
+         "name. To prevent that, revoke it in the <a href=/links>list of lasting links</a>.</p>");
 }
 
 /* --- Adding --- */

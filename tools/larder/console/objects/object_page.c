@@ -206,6 +206,7 @@ void page_object(struct console_page *page, const struct object_page *object)
     if (is_in_bucket(object))
         add_tags(page, object);
     html(out, "</div></div>");
+    shown_links_add_section(out, &object->versions.links);
 
     if (object->versions.list) {
         html(out, "<h2>Versions</h2>");
@@ -248,6 +249,12 @@ void page_share(struct console_page *page, const struct share *share)
         html(out, "<p>The store has no access keys, so this link is not signed and does not "
                   "expire.</p>");
 
+    if (share->ends_early && !share->session_token)
+        html(out, "<p class='problem care'>The link ends sooner than you chose, because the access "
+                  "key expires then.</p>");
+    if (share_follows_name(share))
+        html(out, "<p>The link follows the name: if the object is replaced, or deleted and "
+                  "uploaded again, the link serves the new object.</p>");
     if (share->loopback)
         html(out,
              "<p class='problem care'>The link works only on the store's own machine. If the "
@@ -257,9 +264,11 @@ void page_share(struct console_page *page, const struct share *share)
          share->key->bytes);
 }
 
-void page_missing_object(struct console_page *page, const char *key)
+void page_missing_object(struct console_page *page, const struct version_page *versions)
 {
-    page_begin_place(page, NULL, key);
-    html(&page->out, "<p class='card empty'>There is no object with this name. It may have been "
-                     "renamed or deleted.</p></main>\n");
+    page_begin_place(page, NULL, versions->key);
+    html(&page->out, "<section><p class='card empty'>There is no object with this name. It may "
+                     "have been renamed or deleted.</p></section>");
+    shown_links_add_section(&page->out, &versions->links);
+    html(&page->out, "</main>\n");
 }

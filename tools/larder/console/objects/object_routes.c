@@ -108,12 +108,19 @@ static void read_versions(struct visit *visit, struct object_page *object)
         object->versions.list = store_json(&visit->session, path.data);
 }
 
+static void read_links(struct visit *visit, struct version_page *versions)
+{
+    shown_links_fetch(&versions->links, visit, &versions->may);
+    shown_links_choose(&versions->links, visit->key, false);
+}
+
 /* Shows the versions of an object that does not exist, if it has any. */
 static void show_missing(struct visit *visit, struct object_page *object)
 {
     struct listed_object newest;
     object->versioning = settings_versioning(visit->session.client, visit->key);
     read_versions(visit, object);
+    read_links(visit, &object->versions);
 
     const struct json *first = json_item(json_member(object->versions.list, "versions"), 0);
     visit->request->status = 404;
@@ -121,7 +128,7 @@ static void show_missing(struct visit *visit, struct object_page *object)
         visit->page.problem = "This object was deleted or renamed. These are its versions.";
         page_versions(&visit->page, &object->versions);
     } else {
-        page_missing_object(&visit->page, visit->key);
+        page_missing_object(&visit->page, &object->versions);
     }
 }
 
@@ -142,6 +149,7 @@ static void show_object(struct visit *visit, const struct key *key, const struct
         object_properties_fetch(client, key, (struct version_id){VERSION_NONE, 0},
                                 &object.properties);
         read_versions(visit, &object);
+        read_links(visit, &object.versions);
         page_object(&visit->page, &object);
     } else if (visit->session.status == 404) {
         show_missing(visit, &object);
@@ -150,6 +158,7 @@ static void show_object(struct visit *visit, const struct key *key, const struct
     }
 
     object_properties_free(&object.properties);
+    shown_links_free(&object.versions.links);
     permissions_free(&object.versions.may);
     json_free(object.versions.list);
     buf_free(&object.type);
