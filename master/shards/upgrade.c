@@ -3,9 +3,11 @@
 #include "master/shards/upgrade.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/release.h"
+#include "common/format/roster.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
 #include "master/shards/map/state.h"
@@ -26,12 +28,28 @@ static void consider(struct laggard *laggard, enum release release, const char *
     (void)snprintf(laggard->server, sizeof laggard->server, "%s %s", kind, name);
 }
 
-static void consider_volumes(struct laggard *laggard, struct volumes *volumes)
+/* A master forgets the volumes' releases when it restarts, but the roster has those of the
+ * machines. */
+static enum release release_of_volume(struct volumes *volumes, const struct roster *roster,
+                                      const char *name)
+{
+    enum release release = volumes_release(volumes, name);
+    for (size_t i = 0; release == RELEASE_UNKNOWN && roster && i < roster->count; i++) {
+        const struct roster_machine *machine = &roster->machines[i];
+        if (roster_has_volume(machine, name) &&
+            release_of_version(machine->release) == RELEASE_CURRENT)
+            return RELEASE_CURRENT;
+    }
+    return release;
+}
+
+static void consider_volumes(struct laggard *laggard, struct volumes *volumes,
+                             const struct roster *roster)
 {
     for (size_t i = 0; i < volumes_count(volumes); i++) {
         const char *name = volumes_name(volumes, i);
         if (!volumes_is_removed(volumes, name))
-            consider(laggard, volumes_release(volumes, name), "the volume server", name);
+            consider(laggard, release_of_volume(volumes, roster, name), "the volume server", name);
     }
 }
 
@@ -50,9 +68,11 @@ static enum release release_of_shard(const struct peer *peer)
 {
     if (peer->release == RELEASE_REFUSED)
         return RELEASE_REFUSED;
-    if (peer->down)
-        return RELEASE_UNKNOWN;
-    return peer->release == RELEASE_BEHIND ? RELEASE_BEHIND : peer->status.worst_release;
+
+    /* A shard that is down may be upgraded before it returns. */
+    enum release release =
+        peer->release == RELEASE_BEHIND ? RELEASE_BEHIND : peer->status.worst_release;
+    return peer->down && release != RELEASE_CURRENT ? RELEASE_UNKNOWN : release;
 }
 
 static void consider_shards(struct laggard *laggard, struct shards *shards)
@@ -70,10 +90,15 @@ static void consider_shards(struct laggard *laggard, struct shards *shards)
     shards_release(shards);
 }
 
-enum status upgrade_check(struct master *master, struct buf *why)
+enum status upgrade_check(struct master *master, const char *needed, const struct roster *roster,
+                          struct buf *why)
 {
+    /* A master refuses every server that is older than the previous release. */
+    if (strverscmp(needed, RELEASE_PREVIOUS) <= 0)
+        return ST_OK;
+
     struct laggard laggard = {.release = RELEASE_CURRENT};
-    consider_volumes(&laggard, master->volumes);
+    consider_volumes(&laggard, master->volumes, roster);
     consider_masters(&laggard, master->cluster);
     consider_shards(&laggard, master->shards);
 

@@ -1,5 +1,5 @@
 /*
- * Finds out whether every server of the store runs this release. Check that before you use a new
+ * Finds out whether every server of the store has a release. Check that before you use a new
  * feature that the previous release would silently get wrong.
  */
 #ifndef LARDER_MASTER_UPGRADE_H
@@ -10,12 +10,18 @@
 
 struct buf;
 struct master;
+struct roster;
 
 /*
- * Returns ST_OK if all masters and volume servers run this release. Returns ST_CONFLICT if a
- * running server has an earlier release, or ST_UNAVAILABLE if one may have, because it does not
- * respond. It then appends to `why` which server that is, and what to do. Any thread may call this.
+ * Returns ST_OK if all masters and volume servers are known to have the release `needed`, even if
+ * some are down. Write that release as a literal, such as "1.9.0", so that the check ends once it
+ * is RELEASE_PREVIOUS. The roster, which may be NULL, knows the releases of offline disks.
+ *
+ * Returns ST_CONFLICT if a running server has an earlier release, or ST_UNAVAILABLE if one may
+ * have, because it does not respond. It then appends to `why` which server that is, and what to do.
+ * Any thread may call this.
  */
-enum status upgrade_check(struct master *master, struct buf *why) MUST_CHECK;
+enum status upgrade_check(struct master *master, const char *needed, const struct roster *roster,
+                          struct buf *why) MUST_CHECK;
 
 #endif

@@ -288,7 +288,7 @@ static void add_store(struct master *master, struct store_status *status)
     status->volumes = volumes_members(master->volumes);
 
     SCOPED_BUF laggard = BUF_INIT;
-    bool is_unfinished = upgrade_check(master, &laggard) == ST_CONFLICT;
+    bool is_unfinished = upgrade_check(master, LARDER_VERSION, NULL, &laggard) == ST_CONFLICT;
     status->unfinished_upgrade =
         is_unfinished ? wire_copy(&status->memory, buf_text(&laggard)) : "";
 }

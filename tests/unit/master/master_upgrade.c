@@ -10,6 +10,8 @@
 
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/version.h"
+#include "common/format/roster.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
 #include "master/shards/map/state.h"
@@ -29,46 +31,60 @@ static const struct store {
     struct peer shard;
     enum status st;
     const char *why;
+    const char *in_roster; /* The release of the volume's machine, if the store has a roster. */
 } stores[] = {
-    {"all are upgraded", CURRENT, CURRENT, UPGRADED_SHARD, ST_OK, ""},
+    {"all are upgraded", CURRENT, CURRENT, UPGRADED_SHARD, ST_OK, .why = ""},
     {"an old volume server", RELEASE_BEHIND, CURRENT, UPGRADED_SHARD, ST_CONFLICT,
-     "the volume server v:1 still runs the previous release"},
+     .why = "the volume server v:1 still runs the previous release"},
     {"an offline volume server", RELEASE_UNKNOWN, CURRENT, UPGRADED_SHARD, ST_UNAVAILABLE,
-     "the volume server v:1 does not respond"},
+     .why = "the volume server v:1 does not respond"},
+    {"an offline disk of an upgraded machine", RELEASE_UNKNOWN, CURRENT, UPGRADED_SHARD, ST_OK,
+     .why = "", .in_roster = LARDER_VERSION},
+    {"an offline disk of an old machine", RELEASE_UNKNOWN, CURRENT, UPGRADED_SHARD, ST_UNAVAILABLE,
+     .why = "the volume server v:1 does not respond", .in_roster = RELEASE_PREVIOUS},
+    {"a running volume server outranks the roster", RELEASE_BEHIND, CURRENT, UPGRADED_SHARD,
+     ST_CONFLICT, .why = "the volume server v:1 still runs", .in_roster = LARDER_VERSION},
     {"an old master outranks an offline volume server", RELEASE_UNKNOWN, RELEASE_BEHIND,
-     UPGRADED_SHARD, ST_CONFLICT, "the master m:1 still runs"},
+     UPGRADED_SHARD, ST_CONFLICT, .why = "the master m:1 still runs"},
     {"a refused master outranks an old volume server", RELEASE_BEHIND, RELEASE_REFUSED,
-     UPGRADED_SHARD, ST_CONFLICT, "the master m:1 " RELEASE_REFUSAL ": " RELEASE_UPGRADE_STEP},
+     UPGRADED_SHARD, ST_CONFLICT,
+     .why = "the master m:1 " RELEASE_REFUSAL ": " RELEASE_UPGRADE_STEP},
     {"an old shard",
      CURRENT,
      CURRENT,
      {.release = RELEASE_BEHIND},
      ST_CONFLICT,
-     "a master of shard 2 still runs"},
+     .why = "a master of shard 2 still runs"},
     {"a shard with an old follower",
      CURRENT,
      CURRENT,
      {.release = CURRENT, .status.worst_release = RELEASE_BEHIND},
      ST_CONFLICT,
-     "a master of shard 2 still runs"},
+     .why = "a master of shard 2 still runs"},
     {"an old shard that has stopped",
      CURRENT,
      CURRENT,
      {.release = RELEASE_BEHIND, .down = true},
      ST_UNAVAILABLE,
-     "a master of shard 2 does not respond"},
+     .why = "a master of shard 2 does not respond"},
+    {"an upgraded shard that has stopped",
+     CURRENT,
+     CURRENT,
+     {.status.worst_release = CURRENT, .down = true},
+     ST_OK,
+     .why = ""},
     {"a shard that has never responded",
      CURRENT,
      CURRENT,
      {.down = true},
      ST_UNAVAILABLE,
-     "a master of shard 2 does not respond"},
+     .why = "a master of shard 2 does not respond"},
     {"a refused shard",
      CURRENT,
      CURRENT,
      {.release = RELEASE_REFUSED, .down = true},
      ST_CONFLICT,
-     "a master of shard 2 " RELEASE_REFUSAL},
+     .why = "a master of shard 2 " RELEASE_REFUSAL},
 };
 static const struct store *store;
 
@@ -113,23 +129,39 @@ static struct shard_map *two_shards(void)
     return map;
 }
 
+static enum status check(const struct store *row, const char *needed, struct buf *why)
+{
+    struct peer peers[] = {{.down = false}, row->shard};
+    struct shards shards = {
+        .lock = PTHREAD_RWLOCK_INITIALIZER, .active = true, .map = two_shards(), .peers = peers};
+    struct master master = {.shards = &shards};
+    struct roster_machine machine = {.volumes = "v:1"};
+    const struct roster roster = {.machines = &machine, .count = 1};
+    if (row->in_roster)
+        (void)snprintf(machine.release, sizeof machine.release, "%s", row->in_roster);
+    store = row;
+
+    enum status st = upgrade_check(&master, needed, row->in_roster ? &roster : NULL, why);
+    free(shards.map);
+    return st;
+}
+
 TEST(the_server_with_the_worst_release_is_named)
 {
     FOR_EACH (row, stores) {
-        struct peer peers[] = {{.down = false}, row->shard};
-        struct shards shards = {.lock = PTHREAD_RWLOCK_INITIALIZER,
-                                .active = true,
-                                .map = two_shards(),
-                                .peers = peers};
-        struct master master = {.shards = &shards};
         SCOPED_BUF why = BUF_INIT;
-        store = row;
 
-        enum status st = upgrade_check(&master, &why);
-        free(shards.map);
-
-        ck_row(st == row->st);
+        ck_row(check(row, LARDER_VERSION, &why) == row->st);
         ck_row(*row->why ? strstr(buf_text(&why), row->why) != NULL : !why.len);
+    }
+}
+
+TEST(no_server_blocks_a_feature_of_the_previous_release)
+{
+    FOR_EACH (row, stores) {
+        SCOPED_BUF why = BUF_INIT;
+
+        ck_row(check(row, RELEASE_PREVIOUS, &why) == ST_OK);
     }
 }
 
