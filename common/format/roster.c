@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/hashes/block_digest.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
@@ -73,6 +74,17 @@ struct roster_machine *roster_find(const struct roster *roster, const char *id)
         if (strcmp(roster->machines[i].id, id) == 0)
             return &roster->machines[i];
     return NULL;
+}
+
+void roster_digest_settings(const struct roster *roster, char digest[ROSTER_DIGEST_SIZE])
+{
+    static_assert(ROSTER_DIGEST_SIZE == BLOCK_DIGEST_HEX + 1);
+    SCOPED_BUF text = BUF_INIT;
+    buf_add_number(&text, roster->replicas);
+    for (size_t i = 0; i < ROSTER_OPTIONS; i++)
+        if (roster->options[i])
+            buf_addf(&text, "\n%s=%s", roster_option_names[i], roster->options[i]);
+    block_digest_hash128(buf_text(&text), text.len, digest);
 }
 
 bool roster_has_seat(const struct roster *roster, const char *id)
@@ -270,6 +282,7 @@ static bool read_machine(struct roster *roster, const struct json *json)
                  json_copy_text(json, "etcd", m.etcd, sizeof m.etcd) &&
                  json_copy_text(json, "no_master", m.no_master, sizeof m.no_master) &&
                  json_copy_text(json, "no_etcd", m.no_etcd, sizeof m.no_etcd) &&
+                 json_copy_text(json, "settings", m.settings, sizeof m.settings) &&
                  json_copy_text(json, "set_aside", m.set_aside, sizeof m.set_aside) &&
                  json_copy_text(json, "alert_failure", m.alert_failure, sizeof m.alert_failure);
     if (!valid)
@@ -419,6 +432,7 @@ static void add_machine(struct buf *out, const struct roster_machine *machine)
     add_text(out, "no_etcd", machine->no_etcd);
     add_text(out, "set_aside", machine->set_aside);
     add_text(out, "alert_failure", machine->alert_failure);
+    add_text(out, "settings", machine->settings);
     if (machine->stopped)
         json_put_bool(out, "stopped", true);
 

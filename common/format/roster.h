@@ -28,6 +28,7 @@ enum {
     ROSTER_FORMER_MAX = 8,
     ROSTER_TEXT_MAX = 512 * 1024, /* The JSON must fit into one entry of a cluster's log. */
     ROSTER_VERSION_SIZE = 32,
+    ROSTER_DIGEST_SIZE = 33,
     ROSTER_REASON_SIZE = 400
 };
 
@@ -95,6 +96,8 @@ struct roster_machine {
     char set_aside[ROSTER_REASON_SIZE];
     /* What the machine cannot deliver and why, as in "an alert: REASON", or "". */
     char alert_failure[ROSTER_REASON_SIZE];
+    /* roster_digest_settings() for the settings with which its master runs, or "" if unknown. */
+    char settings[ROSTER_DIGEST_SIZE];
     bool stopped; /* While the cluster dissolves, the machine has stopped its master. */
     /* The settings whose value one of its lines gives. Release 1.7.0 does not keep this. */
     bool names_lines, has_line[SHARED_SETTINGS];
@@ -153,6 +156,10 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine) MUS
 void roster_remove(struct roster *roster, struct roster_machine *machine);
 bool roster_set_option(struct roster *roster, enum roster_option option,
                        const char *value) MUST_CHECK;
+
+/* Writes a digest of the settings that a master needs to restart for. Only digests of the same
+ * release can be compared. */
+void roster_digest_settings(const struct roster *roster, char digest[ROSTER_DIGEST_SIZE]);
 
 bool roster_has_seat(const struct roster *roster, const char *id) MUST_CHECK;
 /* Returns true if the machine could be given a seat. */

@@ -51,11 +51,10 @@ def wipe(directory):
 
 
 def common_part(roster):
-    """Returns a roster without the members that release 1.7.0 drops from its copy."""
+    """Returns a roster without the members that release 1.8.0 drops from its copy."""
     if not roster:
         return roster
-    return roster | {"edits": None, "machines": [entry | {"lines": None} for entry in roster["machines"]],
-                     "options": roster.get("options", {}) | {"allow-unencrypted": None}}
+    return roster | {"machines": [entry | {"settings": None} for entry in roster["machines"]]}
 
 
 class Endpoint(S3):

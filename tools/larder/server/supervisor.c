@@ -79,6 +79,7 @@ struct supervisor {
     unsigned master_replicas; /* The --replicas on the master's command line. */
     bool requested_repair;    /* The master that is running has been asked to repair. */
     enum { IDLE, REBALANCING, OUTDATED } job; /* OUTDATED: the store grew during the rebalance. */
+    unsigned job_replicas; /* The number of replicas with which the rebalance has begun. */
     uint64_t rebalance_due_ms;
     unsigned retry_ms;                  /* The delay after the last failed rebalance, or 0. */
     char removing[VOLUME_NAME_MAX + 1]; /* The volume of the last `larder remove-volume`. */
@@ -230,7 +231,7 @@ static bool rebuild_index(struct supervisor *supervisor)
  * because services_apply() starts the console only when the master is already running. */
 static bool start_service(struct supervisor *supervisor, size_t position, unsigned port)
 {
-    (void)services_apply(&supervisor->services);
+    (void)failover_apply(&supervisor->failover);
     return process_at(supervisor, position)->child.pid && await_port(supervisor, port);
 }
 
@@ -355,18 +356,15 @@ static bool is_changing_mode(const struct roster *roster)
     return roster && (roster->mode == ROSTER_FORMING || roster->mode == ROSTER_DISSOLVING);
 }
 
-/* Returns whether the master runs with the present settings, and the store is not about to gain or
+/* Returns whether all masters run with the present settings, and the store is not about to gain or
  * lose failover because of them. */
 static bool follows_settings(const struct supervisor *supervisor, const struct observation *seen)
 {
-    const struct membership *members = supervisor->machine->members;
-    const struct roster *roster = members->roster;
-    const struct process *master = process_at(supervisor, PROCESS_MASTER);
+    const struct roster *roster = supervisor->machine->members->roster;
     bool will_dissolve =
         roster_is_clustered(roster) && roster->failover == FAILOVER_OFF && seen->all_up;
-    bool will_restart = master->wanted && (master->restarting || supervisor->services.restart_ms);
-    return seen->responded && !will_restart && supervisor->failover.is_settled &&
-           !is_changing_mode(roster) && !will_dissolve;
+    return seen->responded && supervisor->failover.is_settled && !is_changing_mode(roster) &&
+           !will_dissolve && failover_masters_have_settings(&supervisor->failover);
 }
 
 /*
@@ -409,7 +407,8 @@ static struct observation check_store(struct supervisor *supervisor)
     security_refresh(machine);
     in_force_report(machine);
 
-    if (!is_starting && follows_settings(supervisor, &seen))
+    bool has_request = request_exists(directories_home(machine)->fd);
+    if (has_request && !is_starting && follows_settings(supervisor, &seen))
         request_finish(machine);
     if (!is_starting)
         return seen;
@@ -463,7 +462,8 @@ static bool await_store(struct supervisor *supervisor)
  * later. After an outdated rebalance, `needs_rebalance` stays set, so that another follows. */
 static void finish_rebalance(struct supervisor *supervisor, const struct child *job)
 {
-    bool outdated = supervisor->job == OUTDATED;
+    bool outdated = supervisor->job == OUTDATED ||
+                    supervisor->job_replicas != supervisor->machine->members->replicas;
     supervisor->job = IDLE;
     if (outdated)
         return;
@@ -483,7 +483,8 @@ static void finish_rebalance(struct supervisor *supervisor, const struct child *
 }
 
 /* Requests a repair and runs a rebalance after disks or replicas were added. The repair adds the
- * replicas that existing objects now lack, and the rebalance moves each disk's share to it. */
+ * replicas that existing objects now lack, and the rebalance moves each disk's share to it. Both
+ * wait for the masters' restarts, because a master with the former number finds nothing to do. */
 static void spread_objects(struct supervisor *supervisor, const struct observation *seen)
 {
     struct machine *machine = supervisor->machine;
@@ -492,7 +493,7 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
         finish_rebalance(supervisor, job);
 
     if (!machine->members->needs_rebalance || !seen->responded || !supervisor->failover.is_leader ||
-        process_at(supervisor, PROCESS_MASTER)->restarting)
+        !failover_masters_have_settings(&supervisor->failover))
         return;
 
     if (!supervisor->requested_repair)
@@ -502,6 +503,7 @@ static void spread_objects(struct supervisor *supervisor, const struct observati
         loop_now_ms() < supervisor->rebalance_due_ms)
         return;
     programs_rebalance(machine, job);
+    supervisor->job_replicas = machine->members->replicas;
     if (child_start(job))
         supervisor->job = REBALANCING;
     else

@@ -91,12 +91,14 @@ static void check_others(const struct membership *members, struct roster *next,
 /*
  * Describes this machine in the roster. Each machine does that for itself.
  *
- * Adds or updates this machine's entry in `next`, once it has a volume in the store. `has_master`
- * says whether its master process exists. Returns false if memory runs out.
+ * Adds or updates this machine's entry in `next`, once it has a volume in the store. Returns false
+ * if memory runs out.
  */
-static bool registration_propose(const struct machine *machine, bool has_master,
-                                 const char *set_aside, struct roster *next)
+static bool registration_propose(const struct failover *failover, struct roster *next)
 {
+    const struct machine *machine = failover->services->machine;
+    const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
+    bool has_master = master->wanted || master->child.pid;
     const struct membership *members = machine->members;
     SCOPED_BUF names = BUF_INIT;
     list_volumes(machine, &names);
@@ -110,8 +112,10 @@ static bool registration_propose(const struct machine *machine, bool has_master,
     memcpy(self.address, machine->own, sizeof self.address);
     memcpy(self.etcd, machine->etcd.version, sizeof self.etcd);
     memcpy(self.no_master, machine->no_master, sizeof self.no_master);
-    memcpy(self.set_aside, set_aside, sizeof self.set_aside);
+    memcpy(self.set_aside, failover->set_aside.patterns, sizeof self.set_aside);
     memcpy(self.alert_failure, machine->alert_failure, sizeof self.alert_failure);
+    if (has_master && !master->restarting)
+        memcpy(self.settings, failover->settings, sizeof self.settings);
 
     (void)snprintf(self.no_etcd, sizeof self.no_etcd, "%s",
                    machine->etcd.problem[0] ? machine->etcd.problem : machine->no_etcd);
@@ -136,7 +140,6 @@ static bool registration_propose(const struct machine *machine, bool has_master,
 static bool change_roster(struct failover *failover, bool has_responded)
 {
     struct machine *machine = failover->services->machine;
-    const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
     const struct roster *roster = machine->members->roster;
 
     /* The planner needs the status only if there are several machines or a cluster. The last
@@ -152,10 +155,8 @@ static bool change_roster(struct failover *failover, bool has_responded)
 
     set_aside_update(&failover->set_aside, machine->members);
     struct roster *next = roster_copy(roster);
-    bool ok = next &&
-              registration_propose(machine, master->wanted || master->child.pid,
-                                   failover->set_aside.patterns, next) &&
-              shared_propose(machine->members, next);
+    bool ok =
+        next && registration_propose(failover, next) && shared_propose(machine->members, next);
     if (!ok) {
         roster_free(next);
         return false;
@@ -239,5 +240,57 @@ bool failover_check(struct failover *failover, const struct observation *seen)
 
     returning_check_volumes(&failover->returning);
     sole_master_restore_minimum(machine, seen->usable);
-    return services_apply(failover->services);
+    return failover_apply(failover);
+}
+
+/* --- The masters' settings --- */
+
+bool failover_apply(struct failover *failover)
+{
+    bool is_starting = services_apply(failover->services);
+    const struct roster *roster = failover->services->machine->members->roster;
+    if (roster && !failover->services->restart_ms)
+        roster_digest_settings(roster, failover->settings);
+    return is_starting;
+}
+
+/* Returns whether this machine's master knows that the one at `address` serves no clients. */
+static bool is_out_of_service(struct machine *machine, const char *address)
+{
+    SCOPED_STATUS status = {0};
+    if (!store_status_take(&status, master_client_get(machine, ROUTE_STATUS)))
+        return false;
+
+    for (size_t i = 0; i < status.availability.machine_count; i++) {
+        const struct status_machine *other = &status.availability.machines[i];
+        if (other->master >= MASTER_DOWN && !other->serves && address_same(other->address, address))
+            return true;
+    }
+    return false;
+}
+
+/* A master that is out of service does not count, because it may stay so. Its machine restarts it
+ * as soon as it has the roster. */
+bool failover_masters_have_settings(const struct failover *failover)
+{
+    struct machine *machine = failover->services->machine;
+    const struct roster *roster = machine->members->roster;
+    const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
+    if (master->wanted && (master->restarting || failover->services->restart_ms))
+        return false;
+    if (!roster)
+        return true;
+
+    char wanted[ROSTER_DIGEST_SIZE];
+    roster_digest_settings(roster, wanted);
+    for (size_t i = 0; i < roster->count; i++) {
+        const struct roster_machine *other = &roster->machines[i];
+        bool is_behind = strcmp(other->id, machine->members->machine) != 0 &&
+                         roster_runs_master(roster, other) &&
+                         strcmp(other->release, LARDER_VERSION) == 0 &&
+                         strcmp(other->settings, wanted) != 0;
+        if (is_behind && !is_out_of_service(machine, other->address))
+            return false;
+    }
+    return true;
 }

@@ -23,6 +23,8 @@ struct failover {
     bool is_follower; /* This machine's master was ready in the last round, but did not lead. */
     bool is_leader;   /* This machine had the sole master or the leader in the last round. */
     bool is_settled;  /* The roster has this machine, and no change of mode is due. */
+    /* roster_digest_settings() for the master's present command line. */
+    char settings[ROSTER_DIGEST_SIZE];
     /* The roster whose consequences the operator has been told, and the files reflect. */
     uint64_t log, revision;
     enum roster_mode mode;
@@ -31,5 +33,11 @@ struct failover {
 /* Follows the roster, adds this machine's entry to it, and makes the programs match. Returns true
  * if the master is starting, so that `seen` is out of date. */
 bool failover_check(struct failover *failover, const struct observation *seen) MUST_CHECK;
+
+/* Makes the programs match the roster, like services_apply(), and notes the master's settings. */
+bool failover_apply(struct failover *failover);
+/* Returns whether every master that serves clients has restarted with the roster's settings. The
+ * machines of another release do not count. */
+bool failover_masters_have_settings(const struct failover *failover) MUST_CHECK;
 
 #endif
