@@ -28,7 +28,7 @@ class Etcd(Server):
         """Publishes a position for a master that has not started yet. The leader would otherwise trim the
         log after a few seconds, and a master that starts later than that needs a checkpoint."""
         entry = {"key": base64_of(("%s/positions/%s" % (prefix, master.address)).encode()),
-                 "value": base64_of(b"0 release=1.7.0")}
+                 "value": base64_of(b"0 release=1.8.0")}
         answer = fetch("POST", self.url + "/v3/kv/put", json.dumps(entry).encode())
         assert answer.status == 200, answer
 

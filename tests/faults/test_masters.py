@@ -117,7 +117,7 @@ class ReadsTest(SeveralTest):
 
     def test_one_master_of_the_previous_release(self):
         """The masters lead in turn, so the old one is both a leader and a follower of new ones."""
-        programs = build_release("92c5e61c")
+        programs = build_release("3ec691d9")
         rounds, store = means.rounds(4, 30), self.new_several()
         old = store.masters[0]
         old.stop()
@@ -127,7 +127,7 @@ class ReadsTest(SeveralTest):
             for number in range(rounds):
                 self.make_leader(store, store.masters[(number + 1) % 3])
                 load.more(100, 30)
-        self.end(store, "several masters: reads with changes of leader, and a master of 1.7.0", rounds)
+        self.end(store, "several masters: reads with changes of leader, and a master of 1.8.0", rounds)
 
 
 class BlindTest(SeveralTest):

@@ -23,7 +23,7 @@ from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, S3Masters, ShardedS3Test, credentials
 from waiting import wait_for
 
-RELEASE_1_7 = "92c5e61c"
+RELEASE_1_7, RELEASE_1_8 = "92c5e61c", "3ec691d9"
 PUBLIC = json.dumps(policy(statement("Allow", "GetObject", "docs/*", Principal="*"))).encode()
 PUBLIC_FOLDER = json.dumps(policy(statement("Allow", "GetObject", "docs/open/*", Principal="*"))).encode()
 
@@ -256,6 +256,18 @@ class Removals(ImportTest, ShardedS3Test):
         self.expect(self.s3.head("/deleted"), 404)
 
         self.run_import("--copy-deleted", "deleted", copied=1)
+
+    def test_the_record_and_the_journal_of_release_1_8_are_read(self):
+        self.start_destination()
+        self.put_at_source("/docs/deleted", b"x")
+        self.run_import(programs=build_release(RELEASE_1_8), copied=1)
+        self.expect(self.s3.delete("/docs/deleted"), 204)
+        self.put_at_source("/docs/new", b"x")
+
+        output = self.run_import(status=1, copied=1, kept=1)
+
+        self.assertIn("kept /docs/deleted: it was deleted in larder", output)
+        self.assert_arrived("/docs/new")
 
     def test_a_bucket_with_only_objects_of_its_own_gets_the_sources_objects(self):
         self.start_destination()

@@ -12,7 +12,7 @@ import unittest
 from pathlib import Path
 
 from command_runner import run_command
-from harness import ClusterTest
+from harness import ClusterTest, build_release
 from waiting import wait_for
 
 SIZE = 256 << 10  # The MD5 of a smaller file is not remembered.
@@ -55,8 +55,9 @@ class RememberedMd5Test(ClusterTest):
         self.file.parent.mkdir()
         self.file.write_bytes(os.urandom(SIZE))
 
-    def larder(self, *args):
-        return self.cluster.run_larder(*args, variables={"HOME": str(self.home), "XDG_CACHE_HOME": None})
+    def larder(self, *args, **how):
+        variables = {"HOME": str(self.home), "XDG_CACHE_HOME": None}
+        return self.cluster.run_larder(*args, variables=variables, **how)
 
     def sync(self, *options):
         """Returns the keys that were uploaded."""
@@ -83,6 +84,12 @@ class RememberedMd5Test(ClusterTest):
             with self.subTest(command.__name__):
                 self.assertFalse(self.reads_the_file(command))
                 self.assertTrue(self.reads_the_file(command, "--read-all"))
+
+    def test_the_cache_of_release_1_8_is_used(self):
+        wait_until_settled(self.file)
+        self.larder("sync", self.file.parent, self.prefix, programs=build_release("3ec691d9"))
+
+        self.assertFalse(self.reads_the_file(self.sync))
 
     def test_sync_uploads_a_changed_file_with_the_same_size_and_time(self):
         self.sync_and_remember()

@@ -9,7 +9,7 @@ from harness import ClusterTest, build_release
 from http_relay import HttpRelay, Response
 from waiting import wait_for
 
-PREVIOUS_RELEASE = "92c5e61c"  # release 1.7.0
+PREVIOUS_RELEASE = "3ec691d9"  # release 1.8.0
 PAGE = 1000  # The number of objects in a page of a listing.
 # A folder's files sort after "a-" and "a.", but before "a0". The last name is not valid UTF-8.
 AWKWARD_NAMES = ["a-", "a.", "a/a", "a/b/c", "a0", "b %41&+", "line\nend", "z", os.fsdecode(b"\xff")]

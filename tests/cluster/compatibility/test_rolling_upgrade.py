@@ -11,7 +11,7 @@ from masters import Load, MastersTest
 from shards import Groups, ShardsTest
 from waiting import wait_for
 
-PREVIOUS_RELEASE = "92c5e61c"  # release 1.7.0
+PREVIOUS_RELEASE = "3ec691d9"  # release 1.8.0
 WRITES_PER_STEP = 10
 
 

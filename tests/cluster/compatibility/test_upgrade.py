@@ -368,3 +368,9 @@ class OffsiteUpgradeTest(CodingUpgradeTest):
 
 class NightsUpgradeTest(CodingUpgradeTest):
     EARLIER = "92c5e61c"  # release 1.7.0
+
+
+class BackupUpgradeTest(CodingUpgradeTest):
+    """test_backup_release.py covers this release's offsite copy, links, alerts and secrets."""
+
+    EARLIER = "3ec691d9"  # release 1.8.0

@@ -96,7 +96,7 @@ class Upgrade(ShardsTest):
         follower.stop()
         for master in (leader, other_shard):
             master.stop()
-            master.argv = from_release(build_release("92c5e61c"), master.argv)
+            master.argv = from_release(build_release("3ec691d9"), master.argv)
             master.start()
         self.assertIs(store.writer(), leader)
         follower.start()

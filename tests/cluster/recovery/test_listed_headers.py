@@ -19,7 +19,7 @@ from s3_stores import S3Masters
 from shards import ShardsTest
 from supervised import Endpoint, ServerTest
 
-PREVIOUS_RELEASE = "92c5e61c"  # release 1.7.0
+PREVIOUS_RELEASE = "3ec691d9"  # release 1.8.0
 OWNER = "owner", "pw"
 
 
@@ -179,16 +179,12 @@ class SeveralMasters(ShardsTest, MastersTest):
         second_shard.stop()
         self.expect(job.get("/", list="", versions="", headers=""), 503)
 
-    def test_a_shard_of_the_previous_release_omits_nothing_unnoticed(self):
+    def test_a_shard_of_the_previous_release_lists_the_same_headers(self):
         cluster, second_shard = self.two_shards(release=build_release(PREVIOUS_RELEASE))
         cluster.master.stop()
         cluster.master.argv = from_release(BIN, cluster.master.argv)
         cluster.master.start()
         cluster.wait_connected()
 
-        # The upgraded shard gets all headers from the other.
-        self.check_listing(self.job_at(cluster.master))
-
-        # The other shard's own page does not claim to have headers.
-        page = succeeded(Endpoint(second_shard.url, OWNER).get("/", list="", versions="", headers=""))
-        self.assertNotIn(b"has_headers", page.body)
+        for master in cluster.master, second_shard:
+            self.check_listing(self.job_at(master))

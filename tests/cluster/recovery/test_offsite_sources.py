@@ -18,7 +18,7 @@ from s3_stores import S3Masters
 from shards import ShardsTest
 from supervised import objects
 
-PREVIOUS_RELEASE = "92c5e61c"  # release 1.7.0
+RELEASE_1_7 = "92c5e61c"
 OWNER = "owner", "pw"
 
 
@@ -155,15 +155,15 @@ class Stores(CodedTest, ShardsTest, MastersTest):
         self.assert_copy_has(stored)
 
     @needs_rclone
-    def test_a_master_of_the_previous_release_fails_the_night_before_the_conversion(self):
-        release = build_release(PREVIOUS_RELEASE)
+    def test_a_master_of_release_1_7_fails_the_night_before_the_conversion(self):
+        release = build_release(RELEASE_1_7)
         cluster = self.start_s3_store(volumes=1, release=release)
         stored = self.store_objects(self.s3, {self.bucket + "/a": b"content"})
         self.host.env["LARDER_MASTER"] = cluster.url
         self.host.run(release + "/larder", "offsite", "setup", self.target, "--nightly")
         mirror = tree_below(self.target)
 
-        self.assertRegex(self.offsite("run", "--once", exit_status=1), "could not list the store.*[Uu]pgrade")
+        self.assertRegex(self.offsite("run", "--once", exit_status=1), "runs larder 1.7.0.*To upgrade")
         self.assertEqual(tree_below(self.target), mirror)
 
         cluster.restart_as(BIN)

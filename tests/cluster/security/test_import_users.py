@@ -297,13 +297,9 @@ class Groups(ImportCase, ClusterTest):
                  "group_mappings": {"staff": {"policy": "app"}}}
         self.run_import(export(**parts, groups={"staff": group()}), programs=earlier)
         root = dict(zip(("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY"), ROOT), LARDER_MASTER=self.master.url)
-        run_larder("key", "group", "remove", "staff", variables=root)
+        run_larder("key", "group", "remove", "staff", variables=root, programs=earlier)
         self.accounts(action="remove", policy="spare")
         path = export(**parts, groups={"staff": group("bob")}, **users(ann="app", bob=""))
-
-        # That master does not list its removals, so the import creates nothing.
-        self.assertIn("--add-missing-users", self.run_import(path, status=1))
-        self.assert_rights(ann="", bob="")
 
         # After the upgrade, only the new user who is not in the removed group arrives.
         cluster.restart_as(BIN)

@@ -18,7 +18,7 @@ from shards import ShardsTest
 from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
-EARLIER = "92c5e61c"  # 1.7.0
+EARLIER = "3ec691d9"  # 1.8.0
 EVERYTHING = policy(statement("s3:*", "*"))
 READING = policy(statement("s3:GetObject", "*"))
 

@@ -253,6 +253,7 @@ class CodedMachine(EarlierStore, ServerTest):
 
 class ThreeMachines(EarlierStore, FailoverTest):
     EARLIER = "86706ca"  # release 0.1.0
+    LATER_LINES = ()  # The lines that the master's configuration file has during the upgrade.
 
     def upgrade(self, machines):
         self.upgrade_together(machines, "a")
@@ -272,7 +273,7 @@ class ThreeMachines(EarlierStore, FailoverTest):
 
         # The roster has taken over the master's option, so later starts need no settings.
         first.env = []
-        first.more["master"] = []
+        first.more["master"] = list(self.LATER_LINES)
         before = roster(first)
         self.assertEqual(before["options"]["repair-share"], "50")
         self.assertEqual(first.record()["format"], 2)  # This marks the record of a machine in a cluster.
@@ -314,9 +315,14 @@ class OffsiteReleaseMachines(EncryptingMachines):
 
 
 class NightsReleaseMachines(EncryptingMachines):
+    EARLIER = "92c5e61c"  # release 1.7.0
+
+
+class BackupReleaseMachines(EncryptingMachines):
     """Only the previous release can run beside this one."""
 
-    EARLIER = "92c5e61c"  # release 1.7.0
+    EARLIER = "3ec691d9"  # release 1.8.0
+    LATER_LINES = ("--repair-share=50",)  # Since this release, deleting the line resets the setting.
 
     @contextlib.contextmanager
     def writing(self, machine):

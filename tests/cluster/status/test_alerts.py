@@ -24,7 +24,7 @@ from supervised import LARDER, ServerTest, objects, snapshot, wipe
 from timing import racing, real_timeouts
 from waiting import wait_for
 
-RELEASE_1_7 = "92c5e61c"
+RELEASE_1_8 = "3ec691d9"
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-long-root-password"]
 SECRET = "hush-hush"  # Each URL has this text.
 MINUTE = 60
@@ -100,8 +100,9 @@ class Alerting:
 
 
 class OneMachine(Alerting, ServerTest):
-    def start_store(self, *disks):
+    def start_store(self, *disks, program=LARDER):
         store = self.local_machine()
+        store.program = program
         store.env = list(ROOT_KEY)
         self.use_clock(store)
         store.start(*disks)
@@ -150,6 +151,21 @@ class OneMachine(Alerting, ServerTest):
         self.await_heartbeat(self.target)
         self.assertEqual(summaries(self.target)[:3], [TEST, BEGUN, WORSE])
         self.assert_is_secret(store)
+
+    def test_the_url_and_the_reported_problem_of_release_1_8_survive_the_upgrade(self):
+        store = self.start_store("a", program=build_release(RELEASE_1_8) + "/larder")
+        self.target = WebTarget(self)
+        self.set_alert(store, self.target.url)
+        self.add_backup_key(store)
+        self.report_night(store, "failing")
+        self.await_message(BEGUN)
+        wait_for("the state is saved", (store / "a/alerts.json").exists)
+
+        self.upgrade_together([store], "a")
+        self.report_night(store, "age=0")
+
+        self.await_end()
+        self.assertEqual(summaries(self.target), [TEST, BEGUN, OVER])
 
     def test_a_restart_does_not_resume_the_heartbeat(self):
         """The alert is never delivered, so each attempt shows that the store has been checked."""
@@ -356,21 +372,3 @@ class ThreeMachines(Alerting, FailoverTest):
         self.await_end()
         self.assertEqual(summaries(self.target), [TEST, BEGUN, OVER])
         second.stop()
-
-    def test_the_setting_waits_for_the_end_of_an_upgrade(self):
-        first, second = self.new_hosts(2)
-        first.program = second.program = build_release(RELEASE_1_7) + "/larder"
-        self.found_store(first)
-        self.join(second, first)
-        self.target = WebTarget(self, SWITCH_HOST)
-
-        first.program = LARDER
-        first.restart("a")
-        refusal = first.run_larder("config", "set", "alert", self.target.url, exit_status=1).stderr
-        self.assertIn("Upgrade all machines first", refusal)
-        self.assertEqual(self.target.messages, [])
-
-        second.program = LARDER
-        second.restart("a")
-        self.set_alert(first, self.target.url)
-        self.assertEqual(summaries(self.target), [TEST])

@@ -5,7 +5,7 @@ Each loopback address stands for a machine. In a key's record, "volumes" is wher
 """
 import shutil
 
-from harness import ClusterTest, build_release, from_release, start_together
+from harness import BIN, ClusterTest, build_release, from_release, start_together
 from waiting import wait_for
 
 MACHINES = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
@@ -84,17 +84,14 @@ class HostZones(ClusterTest):
         volumes = [self.add_server(store, host) for host in MACHINES * 3]
         store.master = store.new_master()
 
-        # Only the volume servers of the first machine have been upgraded so far.
-        for server in [store.master, *volumes[1::3], *volumes[2::3]]:
+        for server in store.master, *volumes:
             server.argv = from_release(earlier, server.argv)
         start_together(volumes)
         store.start_master()
         keys = self.put_objects(store)
         self.assertLess(self.fewest_machines(store, keys), 3)
 
-        store.master.stop()
-        store.master = store.new_master()
-        store.start_master()
+        store.restart_as(BIN)
         store.run_larder("repair", "--wait")
 
         self.assertEqual(self.fewest_machines(store, keys), 3)

@@ -245,6 +245,7 @@ TEST(a_follower_that_misses_entries_loads_a_checkpoint)
 /* The positions that each release writes, after it has synced the change 1. */
 #define POSITION_1_5 "1 versions leases skips deposits fragments conditions if-match client-keys"
 #define POSITION_1_7 POSITION_1_5 " caller-arns"
+#define POSITION_1_8 POSITION_1_7 " release=1.8.0"
 #define POSITION_NOW POSITION_1_7 " release=" LARDER_VERSION
 #define RUNNING      "{\"role\":\"follower\"}"
 
@@ -266,8 +267,9 @@ TEST(only_a_running_master_is_called_old)
         {"0.1.0", "1", true, RELEASE_REFUSED},
         {"1.5.0", POSITION_1_5, true, RELEASE_REFUSED},
         {"1.5.0, offline", POSITION_1_5, false, RELEASE_UNKNOWN},
-        {"1.7.0", POSITION_1_7, true, RELEASE_BEHIND},
-        {"1.7.0, offline", POSITION_1_7, false, RELEASE_UNKNOWN},
+        {"1.7.0", POSITION_1_7, true, RELEASE_REFUSED},
+        {"1.8.0", POSITION_1_8, true, RELEASE_BEHIND},
+        {"1.8.0, offline", POSITION_1_8, false, RELEASE_UNKNOWN},
         {"this release", POSITION_NOW, true, RELEASE_CURRENT},
         {"this release, offline", POSITION_NOW, false, RELEASE_CURRENT},
         {"a later release without the old words", "1 release=99.0.0", true, RELEASE_CURRENT},
@@ -326,7 +328,7 @@ TEST(a_leader_of_a_refused_release_that_starts_later_gets_no_requests)
 TEST(a_master_runs_beside_the_previous_release_and_announces_what_that_needs)
 {
     prepare();
-    put("/positions/b:1", POSITION_1_7, NO_LEASE);
+    put("/positions/b:1", POSITION_1_8, NO_LEASE);
     put("/members/b:1", RUNNING, OTHER_LEASE);
 
     start_as_follower();

@@ -161,6 +161,23 @@ TEST(a_mark_is_added_once_and_removed_without_touching_a_longer_one)
     }
 }
 
+TEST(the_marks_of_release_1_8_are_read)
+{
+    SCOPED_BUF marks = BUF_INIT;
+    buf_adds(&marks, "replace = /a b\n"
+                     "remove = /a\n"
+                     "old-machine = 2001:db8::1\n"
+                     "take-over = store2\n"
+                     "secrets = 0123456789abcdef\n");
+
+    ck_assert(unfinished_check(&marks, UNFINISHED_FILE));
+    ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REPLACE, "/a b"), 1);
+    ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REMOVE, "/a"), 1);
+    ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_OLD_MACHINE, "2001:db8::1"), 1);
+    ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_TAKE_OVER, "store2"), 1);
+    ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_SECRETS, "0123456789abcdef"), 1);
+}
+
 TEST(the_comments_of_earlier_releases_become_marks)
 {
     static const struct {
