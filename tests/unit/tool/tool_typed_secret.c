@@ -9,12 +9,12 @@ TEST(a_secret_has_only_characters_that_can_be_seen)
 {
     static const struct {
         const char *name, *secret;
-        const char *flaw; /* A word of the explanation, or nullptr if the secret is accepted. */
+        const char *flaw; /* A word of the explanation, or NULL if the secret is accepted. */
     } cases[] = {
-        {"no secret", "", nullptr},
-        {"ASCII with spaces", "correct horse $t@ple~", nullptr},
-        {"accented letters", "caf\u00e9 S\u00c3O \u00df", nullptr},
-        {"other scripts", "\u043f\u0430 \u5bc6\u7801 \ud55c\uae00", nullptr},
+        {"no secret", "", NULL},
+        {"ASCII with spaces", "correct horse $t@ple~", NULL},
+        {"accented letters", "caf\u00e9 S\u00c3O \u00df", NULL},
+        {"other scripts", "\u043f\u0430 \u5bc6\u7801 \ud55c\uae00", NULL},
         {"a tab", "a\tb", "invisible"},
         {"DEL", "a\x7f", "invisible"},
         {"a no-break space", "a\u00a0b", "invisible"},

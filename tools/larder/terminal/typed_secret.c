@@ -1,49 +1,42 @@
 /* Finds the characters of a secret that look like others, or like nothing. */
 #include "tools/larder/terminal/typed_secret.h"
 
-#include <stdint.h>
-#include <unictype.h>
-#include <uninorm.h>
-#include <unistr.h>
+#include <string.h>
 
+#include "common/base/text.h"
+#include "common/format/objects/name_filter.h"
 #include "tools/larder/terminal/output.h"
 
-enum { BRAILLE_BLANK = 0x2800, REPLACEMENT_CHARACTER = 0xfffd };
+#define BRAILLE_BLANK         "\u2800"
+#define REPLACEMENT_CHARACTER "\ufffd"
 
-/* Returns whether the two characters are what Latin-1 makes of one of its own letters or signs in
- * UTF-8, as when an editor has encoded a file twice. */
-static bool is_encoded_twice(ucs4_t first, ucs4_t second)
+/* Returns whether the text has what an editor makes of an accented letter if it reads UTF-8 as
+ * Latin-1, and saves that as UTF-8: U+00C2 or U+00C3, and then a character below U+00C0. */
+static bool is_encoded_twice(const char *text)
 {
-    return (first == 0xc2 || first == 0xc3) && second >= 0x80 && second <= 0xbf;
+    return strstr(text, "\u00c2\xc2") || strstr(text, "\u00c3\xc2");
 }
 
-/* Category C has the control, formatting, private and unassigned characters, and Z the spaces. */
-static bool is_invisible(ucs4_t c)
+static bool has_invisible_character(const char *text)
 {
-    return c != ' ' &&
-           (uc_is_general_category_withtable(c, UC_CATEGORY_MASK_C | UC_CATEGORY_MASK_Z) ||
-            uc_is_property_default_ignorable_code_point(c) || c == BRAILLE_BLANK);
-}
-
-/* Korean letters combine into a syllable although they are no marks. */
-static bool combines(ucs4_t previous, ucs4_t c)
-{
-    return uc_is_general_category_withtable(c, UC_CATEGORY_MASK_M) || uc_composition(previous, c);
+    for (const char *at = text; *at;) {
+        size_t len = *at == ' ' ? 1 : name_visible_character(at);
+        if (!len)
+            return true;
+        at += len;
+    }
+    return strstr(text, BRAILLE_BLANK) != NULL;
 }
 
 const char *typed_secret_flaw(const char *secret)
 {
-    const uint8_t *at = (const uint8_t *)secret;
-    for (ucs4_t previous = 0, c; *at; previous = c) {
-        at = u8_next(&c, at);
-        if (!at || c == REPLACEMENT_CHARACTER || is_encoded_twice(previous, c))
-            return "a wrongly encoded character";
-        if (is_invisible(c))
-            return "an invisible character, such as a tab or a no-break space";
-        if (combines(previous, c))
-            return "a combining character, such as an accent that is separate from its letter";
-    }
-    return nullptr;
+    if (!text_is_utf8(secret) || strstr(secret, REPLACEMENT_CHARACTER) || is_encoded_twice(secret))
+        return "a wrongly encoded character";
+    if (has_invisible_character(secret))
+        return "an invisible character, such as a tab or a no-break space";
+    if (name_has_combining_character(secret))
+        return "a combining character, such as an accent that is separate from its letter";
+    return NULL;
 }
 
 bool typed_secret_check(const char *secret, const char *name)

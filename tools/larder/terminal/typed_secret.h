@@ -7,6 +7,8 @@
 #ifndef LARDER_TOOLS_TYPED_SECRET_H
 #define LARDER_TOOLS_TYPED_SECRET_H
 
+#include <stdbool.h>
+
 #include "common/base/attr.h"
 
 /* Returns NULL, or why the secret could not be typed again. The text does not reveal the secret. */
