@@ -6,9 +6,12 @@
  *    some volumes. Otherwise a crash during step 2 could leave only those files, and a rebuild of
  *    the index would make the overwritten version current again.
  * 2. erase() deletes the garbage that is due. Files of the current version must first pass
- *    check_surplus().
+ *    check_surplus(). If step 1 has found no holder, as on full disks, erase() leaves a "shield":
+ *    one readable form of the last version, which outranks the overwritten ones in a rebuild.
  * 3. If garbage remains and the key has a tombstone without holders, mark() writes the tombstone.
- * 4. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
+ *    It may now fit into the space that step 2 has freed.
+ * 4. erase() deletes the shield as soon as there is a holder, or the overwritten files are gone.
+ * 5. If no garbage remains, unmark() removes the tombstone from all holders and maybes.
  *
  * Every step is idempotent, so it can be repeated after a crash.
  *
@@ -49,6 +52,7 @@ struct purge {
     struct record *rec;    /* The caller's record, which the purge changes. */
     bool careful;          /* See purge_start(). */
     bool has_erased;       /* Step 2 is over. */
+    bool has_shield;       /* The last erase() has left a shield. */
     size_t old_maybes;     /* The number of maybes before mark() added any. */
     /* The targets of the requests in progress. They are copies, because the record changes while
      * the responses are processed. */
@@ -118,6 +122,52 @@ static bool needs_mark(const struct purge *purge)
     return rec->garbage.count && rec->has_tombstone && !rec->holder_count && !covers_current;
 }
 
+/* The shield consists of the garbage of this generation, from the position `first` in the list. */
+struct shield {
+    bool is_needed;
+    uint64_t generation;
+    size_t first;
+};
+
+/* Finds the files that must stay, so that a rebuild cannot return to an overwritten version. The
+ * last version is the one that is listed last (record_mark_deleted()), whereas a higher generation
+ * may be a failed write without files. A file on an unavailable volume may be lost, so it does not
+ * count. */
+static struct shield find_shield(const struct purge *purge)
+{
+    const struct record *rec = purge->rec;
+    struct shield shield = {};
+    if (!needs_mark(purge))
+        return shield;
+
+    struct label labels[RECORD_REPLICAS_MAX];
+    size_t count = 0;
+    for (size_t i = rec->garbage.count; i-- > 0 && count < RECORD_REPLICAS_MAX;) {
+        const struct garbage_entry *file = &rec->garbage.list[i];
+        bool is_wanted =
+            count ? file->generation == shield.generation : file->generation <= rec->tombstone;
+        if (!is_wanted ||
+            !volume_erasable(volumes_state(purge->worker->master->volumes, file->location)))
+            continue;
+
+        shield.generation = file->generation;
+        shield.first = i;
+        labels[count++] = file->label;
+        if (form_is_readable(labels, count, ALL_FILES))
+            break;
+    }
+
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        shield.is_needed |= rec->garbage.list[i].generation < shield.generation;
+    return shield;
+}
+
+/* Returns true if erase() has left a shield that is no longer needed. */
+static bool may_erase_shield(const struct purge *purge)
+{
+    return purge->has_shield && !find_shield(purge).is_needed;
+}
+
 /* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
  * to write or remove tombstones. */
 static enum status send_deletes(struct purge *purge, const char *header, fanout_done *done)
@@ -164,9 +214,9 @@ static void forget_removed(struct purge *purge)
             record_drop_holder(rec, rec->maybes[i]);
 }
 
-/* Adds the garbage that is due to the targets: either the surplus files (surplus.h), or all others.
- * A careful purge skips the volumes that have come up only recently. */
-static enum status add_due(struct purge *purge, bool surplus)
+/* Adds the garbage that is due to the targets: either the surplus files (surplus.h), or all others
+ * except the shield. A careful purge skips the volumes that have come up only recently. */
+static enum status add_due(struct purge *purge, bool surplus, struct shield shield)
 {
     struct volumes *volumes = purge->worker->master->volumes;
     const struct garbage_list *garbage = &purge->rec->garbage;
@@ -179,7 +229,9 @@ static enum status add_due(struct purge *purge, bool surplus)
             !garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->location)))
             continue;
         bool must_wait = purge->careful && !volumes_settled(volumes, copy->location);
-        if (!must_wait)
+        bool is_shield =
+            shield.is_needed && copy->generation == shield.generation && i >= shield.first;
+        if (!must_wait && !is_shield)
             st = add_target(purge, garbage_file(copy), copy->generation, copy->naming);
     }
     return st;
@@ -189,10 +241,18 @@ static enum status add_due(struct purge *purge, bool surplus)
  * targets, because the following steps must run in any case. */
 static enum status erase(struct purge *purge)
 {
-    enum status st = add_due(purge, false);
+    struct shield shield = find_shield(purge);
+    purge->has_shield = shield.is_needed;
+    enum status st = add_due(purge, false, shield);
     if (st)
         return st;
     return send_deletes(purge, NULL, purge_erased);
+}
+
+static enum status erase_shield(struct purge *purge)
+{
+    purge->count = 0;
+    return erase(purge);
 }
 
 /* Keeps only the targets that may be removed, and continues with erase(). */
@@ -216,7 +276,7 @@ static enum status check_surplus(struct purge *purge)
 {
     purge->count = 0;
     if (purge->careful) {
-        enum status st = add_due(purge, true);
+        enum status st = add_due(purge, true, (struct shield){});
         if (st)
             return st;
     }
@@ -301,7 +361,9 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
     }
 
     enum status st = ST_OK;
-    if (needs_mark(purge))
+    if (may_erase_shield(purge))
+        st = erase_shield(purge);
+    else if (needs_mark(purge))
         st = mark(purge);
     else if (rec->garbage.count == 0 && rec->holder_count + rec->maybe_count)
         st = unmark(purge);
@@ -311,16 +373,17 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
         purge_fail(purge, st);
 }
 
-/* Continues after mark(). The garbage is removed even if no volume has stored the tombstone,
- * because deletes must still work if the disks or the index are full. */
+/* Continues after mark(). All garbage but the shield is removed even if no volume has stored the
+ * tombstone, because deletes must still free space if the disks or the index are full. */
 static void continue_after_mark(struct purge *purge)
 {
-    if (purge->has_erased) {
+    enum status st = ST_OK;
+    if (!purge->has_erased)
+        st = check_surplus(purge);
+    else if (may_erase_shield(purge))
+        st = erase_shield(purge);
+    else
         purge_finish(purge);
-        return;
-    }
-
-    enum status st = check_surplus(purge);
     if (st)
         purge_fail(purge, st);
 }

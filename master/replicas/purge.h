@@ -23,8 +23,8 @@ struct worker;
  *
  * If garbage remains and the key has a tombstone, the tombstone is written to available volumes, so
  * that a rebuilt index has it too. If the garbage includes an overwritten version, the purge tries
- * that first, but deletes the replicas even if it fails. If no garbage remains, the tombstone is
- * removed from the volumes.
+ * that first. If it fails, one readable form of the last version stays until the overwritten files
+ * are gone. If no garbage remains, the tombstone is removed from the volumes.
  *
  * `key` and `rec` must stay valid until `done` is called, which happens once. If this function
  * returns an error, `done` is not called.

@@ -1,6 +1,8 @@
 """Full disks, no inodes, read-only disks, few descriptors, little memory, small files only."""
 import os
+import pathlib
 import random
+import shutil
 import tempfile
 import unittest
 
@@ -120,6 +122,51 @@ class SpaceTest(FaultTest):
         refused = self.fill_and_free(store, rounds, True)
         self.end(store, "no inodes left on the volumes, and freed again", rounds,
                  "%d PUTs refused" % refused)
+
+    def overwrite_and_fill(self, replicas):
+        """Returns a store in which the last volume is offline, and has missed an overwrite of /k. Another
+        program has filled the other volumes."""
+        names = [f"volume{number + 1}" for number in range(replicas)]
+        store, disks = self.tiny_store(dict.fromkeys(names, "size=12m"), volumes=replicas,
+                                       replicas=replicas, master_options=["--min-replicas", "1"],
+                                       volume_options=["--reserve", "0"])
+        self.assertEqual(store.put("/k", b"overwritten").status, 201)
+        store.volumes[-1].stop()
+        poll("the object is overwritten", 30, lambda: store.put("/k", b"last").status in (201, 204))
+        poll("only the offline volume has the first version", 30, lambda: len(store.places_with("/k")) == 1)
+
+        for name in names[:-1]:
+            with self.assertRaisesRegex(OSError, "No space"):
+                pathlib.Path(disks.mounted_at(name), "filler").write_bytes(bytes(12 << 20))
+        return store
+
+    def rebuild_with_all_volumes(self, store):
+        store.client.close()
+        store.master.kill()
+        shutil.rmtree(store.master.dir)
+        store.volumes[-1].start()
+        store.rebuild()
+        store.master.start()
+        store.wait_master_ready()
+
+    def test_a_failed_delete_on_full_disks_revives_no_overwritten_version(self):
+        store = self.overwrite_and_fill(replicas=2)
+
+        self.assertEqual(store.delete("/k").status, 503)
+        self.rebuild_with_all_volumes(store)
+        self.assertEqual(store.get("/k").body, b"last")
+
+        # With all volumes online, the object can be deleted although a disk is full.
+        poll("the object is deleted", 30, lambda: store.delete("/k").status in (204, 404))
+        poll("its files are gone", 30, lambda: not any(store.all_files().values()))
+
+    def test_a_delete_on_full_disks_frees_one_replica_to_make_space_for_its_tombstone(self):
+        store = self.overwrite_and_fill(replicas=3)
+
+        self.assertEqual(store.delete("/k").status, 204)
+        self.assertEqual([store.files(volume) for volume in store.volumes[:-1]], [[], []])
+        self.rebuild_with_all_volumes(store)
+        self.assertEqual(store.get("/k").status, 404)
 
     def test_full_index(self):
         """The index's disk is full of something else, then it is not."""

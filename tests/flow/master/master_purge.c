@@ -277,7 +277,9 @@ TEST(an_overwritten_version_is_removed_if_no_volume_has_space_for_the_tombstone)
     start_purge(FOR_CLIENT);
     index_commits();
     volumes_all_answer("507");
-    volumes_answer("204 204");
+    volumes_answer("204");
+    volumes_answer("204");
+    ck_assert_ptr_nonnull(strstr(trace, "ask:DELETE(v1:1@5) ask:DELETE(v2:1@7) "));
     volumes_all_answer("404"); /* No volume has a tombstone to drop. */
 
     ck_assert_uint_eq(purges_ended, 1);
@@ -292,8 +294,9 @@ TEST(an_overwritten_version_is_removed_if_the_index_is_full)
 
     start_purge(FOR_CLIENT);
     index_commits();
-    ck_trace("commit ask:DELETE(v1:1@5,v2:1@7) ");
-    volumes_answer("204 204");
+    volumes_answer("204");
+    ck_trace("commit ask:DELETE(v1:1@5) ask:DELETE(v2:1@7) ");
+    volumes_answer("204");
 
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 0);
@@ -307,12 +310,80 @@ TEST(a_second_attempt_to_send_the_tombstone_repeats_the_failed_commit)
 
     start_purge(FOR_CLIENT);
     index_commits();
-    volumes_answer("500 204");
-    ck_trace("commit ask:DELETE(v1:1@5,v2:1@7) commit ");
+    volumes_answer("500");
+    ck_trace("commit ask:DELETE(v1:1@5) commit ");
 
     index_commits();
-    ck_index("", "W1;tombstone 7;garbage 5 larder v1:1;maybe v1:1;maybe v2:1;maybe v3:1;");
+    ck_index("", "W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;"
+                 "maybe v1:1;maybe v2:1;maybe v3:1;");
+    volumes_all_answer("507");
+}
+
+/* In each case, v6 is down, and no volume has space for the tombstone. */
+static const struct full_case {
+    const char *name, *work;
+    const char *erased; /* The files that are deleted nevertheless. */
+    size_t left;
+} full_cases[] = {
+    {"one replica stays",
+     "W1;tombstone 7;garbage 5 larder v6:1;garbage 7 larder v1:1;garbage 7 larder v2:1;",
+     "ask:DELETE(v1:1@7) ", 2},
+    {"the only replica stays", "W1;tombstone 7;garbage 5 larder v6:1;garbage 7 larder v1:1;",
+     "ask:DELETE() ", 2},
+    {"an unavailable replica does not count",
+     "W1;tombstone 7;garbage 5 larder v6:1;garbage 7 larder v1:1;garbage 7 larder v6:1;",
+     "ask:DELETE() ", 3},
+    {"a later write that has failed does not count",
+     "W1;tombstone 9;garbage 5 larder v6:1;garbage 9 larder v2:1;garbage 7 larder v1:1;",
+     "ask:DELETE(v2:1@9) ", 2},
+    {"a write after the deletion does not count",
+     "W1;tombstone 7;garbage 5 larder v6:1;garbage 7 larder v1:1;garbage 9 larder v2:1;",
+     "ask:DELETE(v2:1@9) ", 2},
+    {"the versions in between go",
+     "W1;tombstone 7;garbage 5 larder v6:1;garbage 6 larder v1:1;garbage 7 larder v1:1;",
+     "ask:DELETE(v1:1@6) ", 2},
+    {"enough fragments stay",
+     "W2;tombstone 7;garbage 5 larder replica@v6:1;garbage 7 larder 1of2+1@v1:1;"
+     "garbage 7 larder 2of2+1@v2:1;garbage 7 larder 3of2+1@v3:1;",
+     "ask:DELETE(v1:1@7) ", 3},
+};
+
+LOOP_TEST(the_last_version_stays_readable_while_an_overwritten_one_could_return,
+          ROW_COUNT(full_cases))
+{
+    const struct full_case *row = &full_cases[_i];
+    record_is(row->work);
+    fake_volumes[V6].state = VOLUME_DOWN;
+
+    start_purge(FOR_CLIENT);
+    index_commits();
+    trace[0] = '\0';
+    volumes_all_answer("507");
+    ck_trace(row->erased);
     volumes_all_answer("204");
+    volumes_all_answer("507"); /* The tombstone still does not fit. */
+
+    ck_assert_uint_eq(purges_ended, 1);
+    ck_row(rec.garbage.count == row->left);
+}
+
+LOOP_TEST(the_last_replica_goes_once_the_tombstone_fits_into_the_freed_space, ROW_COUNT(both_kinds))
+{
+    record_is("W1;tombstone 7;garbage 5 larder v6:1;garbage 7 larder v1:1;garbage 7 larder v2:1;");
+    fake_volumes[V6].state = VOLUME_DOWN;
+
+    start_purge(both_kinds[_i]);
+    index_commits();
+    volumes_all_answer("507");
+    volumes_answer("204"); /* This frees space on v1. */
+    trace[0] = '\0';
+    volumes_answer("204 507 507");
+    ck_trace("ask:DELETE(v2:1@7) ");
+    volumes_answer("204");
+
+    ck_assert_uint_eq(purges_ended, 1);
+    ck_assert_uint_eq(rec.holder_count, 1);
+    ck_assert_uint_eq(rec.garbage.count, 1);
 }
 
 /* minikeyvalue has stored generation 0 again, and has left the key's work as it was. */
