@@ -2,7 +2,7 @@
  * Asks a master for the MD5 and stored headers of a file that has lost its extended attributes (see
  * lookup.h). Lookups have their own thread pool, so a slow master does not occupy a disk's threads.
  *
- * A file without an MD5 attribute may have been truncated. The response to a GET or HEAD therefore
+ * A file without an MD5 attribute may have been truncated. The response to a server therefore
  * has `Larder-Unverified: size` if no master gave a definite response, or if the index has the MD5
  * but no size and the whole file has not been verified. A HEAD has `Larder-Unverified: seal` if a
  * fragment has not been compared with the manifest that the index supplied.
@@ -33,11 +33,11 @@ enum {
     /* A GET waits for the lookup. The GET may come from another volume, and would time out if this
      * limit were long. */
     TIMEOUT_MS = 2500,
-    QUEUED_MAX_MS = 10000, /* after this wait, the file is served without a lookup */
+    QUEUED_MAX_MS = 10000, /* after this wait, the lookup fails */
     SKIP_MASTER_MS = 10000,
     SKIP_FILE_MS = 60000,
     SKIPS = 64 * 1024,
-    NOT_SUPPORTED = 404 /* also used if no master is known */
+    NOT_SUPPORTED = 404 /* also used if no master is known, or if it is not larder's */
 };
 
 struct lookups {
@@ -168,11 +168,16 @@ static int send_to(const struct master_request *request, const struct http_call_
 
     enum status st = http_fetch(request->fetcher, spec);
     status = st ? 0 : http_fetch_status(request->fetcher);
+
+    /* After a switch back, minikeyvalue has the master's address, and takes the route for a key. */
+    if (status && status < 500 && !http_fetch_header(request->fetcher, HEADER_REQUEST_ID))
+        status = NOT_SUPPORTED;
+
     bool hangs = !status && master_request_hung(request, began);
     if (hangs || status == 401 || status == 403 || status == 404) {
         skip(lookups, hash, SKIP_MASTER_MS, status);
         log_event(LOG_WARN, "lookup",
-                  "url=%.*s status=%d error=\"files without an MD5 attribute are not verified, "
+                  "url=%.*s status=%d error=\"files without an MD5 attribute cannot be verified, "
                   "because the master does not supply their MD5\" advice=\"check that it responds, "
                   "and has the same --secret\"",
                   (int)len, url, status);
@@ -299,8 +304,8 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
     if (lookup->found && http_fetch_header(fetcher, HEADER_UNLINKED))
         lookup->object->attributes.unlinked = true;
 
-    /* 204 means that the master has no MD5 for the file. Like a 4xx status, that is definite. */
-    lookup->failed = !lookup->found && status != 204 && status / 100 != 4;
+    /* 204 means that the index has no MD5 for the file. A refusal says nothing about that. */
+    lookup->failed = !lookup->found && status != 204 && status != NOT_SUPPORTED;
     return_fetcher(lookups, fetcher);
 }
 

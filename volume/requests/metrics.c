@@ -77,7 +77,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                "Reads that were compared with an MD5 or with block checksums.",
                counters->reads_verified);
     add_metric(text, "lookups_failed_total", "counter",
-               "Reads that were served unverified, because no master could be asked for the MD5.",
+               "Reads of files without an MD5 attribute for which no master supplied the MD5.",
                counters->lookups_failed);
     add_metric(text, "reads_damaged_total", "counter",
                "Reads that found a corrupt or unreadable replica.", counters->reads_corrupt);

@@ -7,8 +7,10 @@ whereas SMALL has 20,000 bytes and no such file.
 import json
 import os
 import shutil
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import minikeyvalue
 from access import Secret
@@ -17,6 +19,7 @@ from corruption import (LARGE, SMALL, attributes, flip_in_file, forget_checksums
                         url_of)
 from harness import Cluster, fetch, md5, mkv_path, placement
 from s3 import MIB, S3Test, files_of, with_endpoint
+from s3_stores import credentials
 from shards import Shards
 from waiting import wait_for
 
@@ -231,23 +234,63 @@ class SingleReplicaTest(AttributesTest):
 
         # The volume does not judge the file by the restored index, which may be outdated.
         flip_in_file(path, at=5000)  # It stands for a newer object under the same name.
-        self.ok(fetch("GET", url_of(store, path), follow=False))
+        self.expect(fetch("GET", url_of(store, path), follow=True), 503)
         self.assertEqual(attributes(path), {})
+        self.assertTrue(os.path.exists(path))
+
+        # The file is served again once the index has been repaired.
+        flip_in_file(path, at=5000)
+        store.run_larder("verify", "--repair")
+        store.wait_master_ready()
+        self.assertTrue(self.ok(fetch("GET", url_of(store, path))).body == SMALL)
+
+    def test_no_byte_is_served_while_the_master_is_down(self):
+        store = self.start_s3_store(volumes=1)
+        _, (path,) = self.put_without_attributes(store, "object", SMALL)
+        flip_in_file(path, at=5000)
+        url = url_of(store, path)
+        as_server = {"Larder-Internal": "1"}
+        store.master.stop()
+
+        # A client is sent back to the master, and another server is told why it gets nothing.
+        self.expect(fetch("GET", url, follow=False), 302)
+        self.expect(fetch("HEAD", url, follow=False), 302)
+        self.assertIn(b"cannot be verified", self.expect(fetch("GET", url, headers=as_server), 503).body)
+        self.expect(fetch("GET", url, headers=as_server | {"Range": "bytes=4000-5999"}), 503)
+
+        # A server can still find the file, and read it in order to verify it itself.
+        self.assertEqual(self.ok(fetch("HEAD", url, headers=as_server)).headers["larder-unverified"], "size")
+        self.ok(fetch("GET", url, headers=as_server | {"Larder-Check": "none"}))
+
+    def test_no_byte_is_served_if_the_master_refuses_the_volume_server(self):
+        store = self.start_s3_store(volumes=1)
+        _, (path,) = self.put_without_attributes(store, "object", SMALL)
+        store.master.stop()
+        store.master.argv += [*Secret().options, *credentials(self)]
+        store.master.start()
+
+        self.expect(fetch("GET", url_of(store, path), headers={"Larder-Internal": "1"}), 503)
+        self.assertRegex(store.volumes[0].log_text(), "status=40[13] .* the same --secret")
 
     def test_a_frozen_master_delays_only_the_first_reads(self):
         store = self.start_s3_store(volumes=1)
-        _, (path,) = self.put_without_attributes(store, "object", SMALL)
+        key, (path,) = self.put_without_attributes(store, "object", SMALL)
+        flip_in_file(path, at=5000)
         url = url_of(store, path)
 
         store.master.pause()
         try:
             began = time.monotonic()
             with ThreadPoolExecutor(4) as pool:
-                bodies = list(pool.map(lambda _: self.ok(fetch("GET", url)).body, range(200)))
+                statuses = set(pool.map(lambda _: fetch("GET", url, follow=False).status, range(200)))
             self.assertLess(time.monotonic() - began, 60)  # Waiting for the master each time takes 125 s.
         finally:
             store.master.resume()
-        self.assertTrue(bodies == [SMALL] * 200)
+        self.assertEqual(statuses, {302})  # Each reader was sent back to the master.
+
+        # The volume server avoids the master for a while, and does not serve the file meanwhile either.
+        self.expect(fetch("GET", url, follow=True), 503)
+        self.expect(self.s3.get(key), 503)
 
 
 class OtherStoresTest(AttributesTest):
@@ -289,6 +332,21 @@ class OtherStoresTest(AttributesTest):
         store.wait_idle()
         store.master.stop()
         self.assertEqual(minikeyvalue.read_index(store.path("index")), records)
+
+    def test_files_are_served_after_a_switch_back_to_minikeyvalue(self):
+        class Minikeyvalue(BaseHTTPRequestHandler):
+            def do_PUT(self):
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.send_error(403)  # This is its response for a key that exists.
+
+        store = self.start_s3_store(volumes=1)
+        _, (path,) = self.put_without_attributes(store, "object", SMALL)
+        store.master.stop()
+        old_master = self.enterContext(ThreadingHTTPServer(("127.0.0.1", store.master.port), Minikeyvalue))
+        threading.Thread(target=old_master.serve_forever).start()
+        self.addCleanup(old_master.shutdown)
+
+        self.assertTrue(self.ok(fetch("GET", url_of(store, path), follow=False)).body == SMALL)
 
     def test_a_read_restores_the_attributes_whichever_shard_has_the_key(self):
         store = Shards(shards=2, volumes=1, subvolumes=2)

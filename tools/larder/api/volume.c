@@ -496,11 +496,12 @@ enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_f
 }
 
 enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_file *file,
-                            struct buf *body, char *why)
+                            const char *md5, struct buf *body, char *why)
 {
     SCOPED_BUF url = BUF_INIT;
     enum status st = file_url(&url, file);
-    const struct http_call_spec spec = request("GET", &url);
+    struct http_call_spec spec = request("GET", &url);
+    spec.headers = unchecked;
     if (st)
         return explain(&spec, st, why);
 
@@ -515,8 +516,14 @@ enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_fi
     const char *bytes = http_fetch_body(fetcher, &len);
     buf_clear(body);
     buf_add(body, bytes, len);
-    if (!buf_ok(body))
+    unsigned char digest[MD5_SIZE];
+    if (!buf_ok(body) || md5_pair(bytes, len, "", 0, digest))
         return explain(&spec, ST_NO_MEMORY, why);
+
+    char hex[MD5_HEX + 1];
+    md5_hex(digest, hex);
+    if (md5[0] && strcmp(md5, hex) != 0)
+        return explain(&spec, ST_NOT_FOUND, why);
     return ST_OK;
 }
 

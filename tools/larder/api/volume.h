@@ -147,9 +147,10 @@ struct volume_copy {
 enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_file *file,
                              bool promptly, struct volume_copy *copy, char *why) MUST_CHECK;
 
-/* Reads a small file into `body`. Returns ST_NOT_FOUND if it is missing or corrupt. */
+/* Reads a small file into `body`, and verifies it unless `md5` is "". That needs no master, even if
+ * the file has lost its attributes. Returns ST_NOT_FOUND if it is missing or corrupt. */
 enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_file *file,
-                            struct buf *body, char *why) MUST_CHECK;
+                            const char *md5, struct buf *body, char *why) MUST_CHECK;
 
 /* Like volume_file_head(), but reads the entire file, and computes the size and MD5 from the data.
  * `on_read`, which may be NULL, is called for each part that arrives, and may sleep to limit the

@@ -97,7 +97,7 @@ static bool fetch_properties(struct buf *lines, struct http_fetcher *fetcher,
                                         REPLICA_LABEL};
     for (size_t i = 0; i < record->location_count; i++) {
         inventory_address(inventory, record->locations[i], address);
-        if (!volume_file_get(fetcher, &replica, lines, why))
+        if (!volume_file_get(fetcher, &replica, record->md5, lines, why))
             return true;
     }
     return false;

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/hashes/md5.h"
 #include "common/base/json.h"
 #include "common/format/index_keys.h"
 #include "common/http/client/http_fetch.h"
@@ -56,17 +55,11 @@ void stored_settings_free(struct stored_settings *settings)
 static struct json *read_replica(struct stored_settings *settings, const struct key *key,
                                  const struct scan_file *file, const char *md5, struct buf *text)
 {
-    char address[INVENTORY_LOCATION], why[VOLUME_WHY], hex[MD5_HEX + 1];
-    unsigned char digest[MD5_SIZE];
+    char address[INVENTORY_LOCATION], why[VOLUME_WHY];
     inventory_address(settings->inventory, file->location, address);
     const struct volume_file replica = {address, key, file->generation, file->naming,
                                         REPLICA_LABEL};
-    if (volume_file_get(settings->fetcher, &replica, text, why) ||
-        md5_pair(buf_text(text), text->len, "", 0, digest))
-        return NULL;
-
-    md5_hex(digest, hex);
-    if (md5[0] && strcmp(md5, hex) != 0)
+    if (volume_file_get(settings->fetcher, &replica, md5, text, why))
         return NULL;
 
     struct json *json = json_parse(buf_text(text), text->len, NULL);
