@@ -1,6 +1,7 @@
 /*
- * Sets aside the files of changes that a takeover has abandoned. Such a file is intact, and may be
- * the only copy of an upload, so it is not deleted. It moves to
+ * Sets aside the files that the index does not know, such as those of changes that a takeover has
+ * abandoned. Such a file is intact, and may be the only copy of an upload, so it is not deleted. It
+ * moves to
  *
  *   .larder/set-aside/NUMBER/aa/bb/NAME
  *

@@ -9,7 +9,7 @@
  *   turns up later cannot bring the key back. It then returns 204 even if there is no such object.
  * - With `Larder-Tombstone: drop`, DELETE removes only the tombstone.
  *
- * Two more headers undo the changes that a takeover has abandoned (volume/objects/set_aside.h):
+ * Two more headers undo the changes that the index does not know (volume/objects/set_aside.h):
  *
  * - With `Larder-Set-Aside: NUMBER`, DELETE moves the file instead of removing it.
  * - With `Larder-Unlinked: 0`, UNLINK removes its mark.

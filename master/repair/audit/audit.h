@@ -5,7 +5,7 @@
  *
  * 1. It sends a HEAD request for every file. If one is missing, unsealed or has the wrong MD5, it
  *    flags the key as suspect, and the janitor repairs the key.
- * 2. It lists the directories of every volume, and deletes the files that no record refers to and
+ * 2. It lists the directories of every volume, and removes the files that no record refers to and
  *    that are older than --orphan-after (orphans.h).
  *
  * Call these functions on the worker's event loop unless stated otherwise.

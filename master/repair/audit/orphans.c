@@ -29,6 +29,7 @@
 #include "common/format/objects/version.h"
 #include "common/http/client/http_client.h"
 #include "common/http/conditions.h"
+#include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "master/config.h"
 #include "master/index/clock.h"
@@ -87,7 +88,8 @@ struct orphans {
     size_t branch_count, branch_capacity, next_branch;
     struct lister listers[LISTERS_MAX];
     size_t lister_count;
-    bool checking; /* A request for the current file is in progress. */
+    uint64_t began_ms; /* The Unix time, which names the directory of the files set aside. */
+    bool checking;     /* A request for the current file is in progress. */
     /* The next six members describe the current file. */
     struct locked_record file;
     struct locked_record version; /* The file's version key, which may have the record instead. */
@@ -206,24 +208,41 @@ void orphans_continue(struct orphans *orphans)
     check_listings(orphans);
 }
 
-/* Returns true if a DELETE of the current file was started. */
-static bool start_delete(struct orphans *orphans)
+/* Returns true if a DELETE of the current file was started. `header` may be NULL. The key is
+ * logged, because the file may be the last trace of an upload. */
+static bool start_delete(struct orphans *orphans, const char *event, const char *header)
 {
     const struct fanout_item item = {.location = orphans->found.location,
                                      .generation = orphans->found.generation,
                                      .naming = orphans->found.naming,
-                                     .label = orphans->found.label};
+                                     .label = orphans->found.label,
+                                     .header = header};
     if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
                      file_done, orphans))
         return false;
 
     orphans->counts.orphans++;
-    log_event(LOG_WARN, "audit", "event=orphan place=%s generation=%" PRIu64,
-              orphans->found.location, orphans->found.generation);
+    SCOPED_BUF key = BUF_INIT;
+    key_encode(&key, orphans->file.key.bytes, orphans->file.key.len);
+    log_event(LOG_WARN, "audit", "event=%s place=%s generation=%" PRIu64 " key=%s", event,
+              orphans->found.location, orphans->found.generation, buf_text(&key));
     return true;
 }
 
-/* Deletes the orphan if the volumes have confirmed the current version of its key. */
+/* Returns true if a request to set the current file aside was started. A volume server without
+ * that feature would delete the file, so it is not asked. */
+static bool start_set_aside(struct orphans *orphans)
+{
+    if (!volumes_support(orphans->worker->master->volumes, orphans->found.location,
+                         FEATURE_SET_ASIDE))
+        return false;
+
+    char header[64];
+    (void)snprintf(header, sizeof header, HEADER_SET_ASIDE ": %" PRIu64, orphans->began_ms);
+    return start_delete(orphans, "set-aside", header);
+}
+
+/* Sets the orphan aside if the volumes have confirmed the current version of its key. */
 static void current_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
 {
     struct orphans *orphans = arg;
@@ -231,12 +250,12 @@ static void current_checked(void *arg, const struct fanout_response *response, s
 
     if (!orphans->stopped &&
         superseded_confirms_current(&orphans->file.rec, orphans->asked, response))
-        has_started = start_delete(orphans);
+        has_started = start_set_aside(orphans);
     if (!has_started)
         file_done(orphans, NULL, 0);
 }
 
-/* Deletes a locked orphan, once the volumes have confirmed any current version of its key. In a
+/* Sets a locked orphan aside, once the volumes have confirmed any current version of its key. In a
  * copy of a running store, that version may be missing, and the orphan is then the object's only
  * file. Returns true if a request was started. */
 static bool remove_orphan(struct orphans *orphans)
@@ -244,7 +263,7 @@ static bool remove_orphan(struct orphans *orphans)
     struct worker *worker = orphans->worker;
     const struct record *rec = &orphans->file.rec;
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
-        return start_delete(orphans);
+        return start_set_aside(orphans);
 
     orphans->asked = evidence_files_on(worker->master->volumes, rec, volume_readable);
     if (!orphans->asked)
@@ -261,7 +280,7 @@ static void unlisted_checked(void *arg, enum unlisted_result result)
 
     bool has_started = false;
     if (result == UNLISTED_REMOVABLE && orphans->may_remove && !orphans->stopped)
-        has_started = start_delete(orphans);
+        has_started = start_delete(orphans, "orphan", NULL);
     if (!has_started)
         file_done(orphans, NULL, 0);
 }
@@ -293,12 +312,12 @@ static bool remove_if_superseded(struct orphans *orphans, const struct json *ent
                              superseded_removed, orphans) == ST_OK;
 }
 
-/* Deletes the current file unless a record needs it. Returns true if work was started, in which
+/* Removes the current file unless a record needs it. Returns true if work was started, in which
  * case file_done() unlocks the key later.
  *
  * unlisted.h handles a file of a version that still exists, whatever its age, because the object
- * may need it. Any other file is removed as an orphan if may_be_orphan() allows that, and otherwise
- * only if it is superseded. */
+ * may need it. Any other file is deleted if it is superseded, and is otherwise set aside if
+ * may_be_orphan() allows that. */
 static bool check_file(struct orphans *orphans, const struct json *entry)
 {
     /* A scan takes hours, so the volume may have been replaced or removed since it was listed. */
@@ -310,10 +329,10 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
     if (found != UNLISTED_NO_VERSION)
         return found == UNLISTED_STARTED;
 
-    if (!orphans->may_remove)
-        return remove_if_superseded(orphans, entry);
+    bool has_started = remove_if_superseded(orphans, entry);
+    if (has_started || !orphans->may_remove)
+        return has_started;
 
-    bool has_started = false;
     if (lock_orphan(orphans))
         has_started = remove_orphan(orphans);
     if (!has_started)
@@ -397,7 +416,7 @@ static bool visit_entry(struct lister *lister, const struct json *entry)
     return check_file(orphans, entry);
 }
 
-/* Goes through the listings that have arrived. Orphans are rare, so they are deleted one at a time,
+/* Goes through the listings that have arrived. Orphans are rare, so they are removed one at a time,
  * and file_done() calls this function again after each. */
 static void check_listings(struct orphans *orphans)
 {
@@ -672,6 +691,7 @@ struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ende
     orphans->unlisted = (struct unlisted){
         .entry = &orphans->file, .file = &orphans->found, .done = unlisted_checked, .arg = orphans};
     orphans->lister_count = 1;
+    orphans->began_ms = loop_wall_ms();
     orphans->counts.slice = slice;
     orphans->ended = ended;
     orphans->arg = arg;

@@ -1,7 +1,11 @@
 /*
- * Scans the directories of all volumes and deletes orphans. An orphan is a replica or fragment that
+ * Scans the directories of all volumes and removes orphans. An orphan is a replica or fragment that
  * no record refers to. Orphans are left by uploads that complete after the master has given up on
- * them, and by volumes that were offline for a long time.
+ * them, and by disks that were rolled back.
+ *
+ * An orphan may also be an acknowledged upload, because a copy of the index from just before a
+ * crash can pass for the original (larder-protocol(7), 'Owners'). An orphan is therefore deleted
+ * only if the index has its version or a later write. Any other is set aside on its disk.
  *
  * The scan keeps files that are younger than --orphan-after, files whose names do not belong to any
  * key, and files of objects that are short of replicas or unreadable. A file that its object needs

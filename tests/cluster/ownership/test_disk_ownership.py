@@ -9,6 +9,7 @@ its volumes.
 """
 import json
 import os
+import pathlib
 import shutil
 import unittest
 
@@ -166,6 +167,40 @@ class OwnersTest(ClusterTest):
         cluster.master.stop()
         self.start_master_again(cluster)
         self.assert_intact(cluster, values)
+
+    def test_a_copy_that_passes_for_the_index_sets_the_newer_files_aside(self):
+        cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
+        [volume] = cluster.volumes
+        values = self.put_objects(cluster, folder="before", count=3)
+        cluster.settle()
+        cluster.master.pause()
+        shutil.copytree(cluster.path("index"), cluster.path("copy"))
+        cluster.master.resume()
+        owners = {path: path.read_bytes() for path in pathlib.Path(volume.dir).rglob(".larder/owner")}
+
+        # A power failure comes before the disks have recorded how far the index has advanced.
+        newer = self.put_objects(cluster, folder="after", count=3)
+        cluster.master.kill()
+        volume.kill()
+        for path in pathlib.Path(volume.dir).rglob(".larder/owner"):
+            path.unlink()
+        for path, line in owners.items():
+            path.write_bytes(line)
+        volume.start()
+
+        # The copy is accepted, and its audit finds files that it does not know.
+        shutil.rmtree(cluster.path("index"))
+        os.rename(cluster.path("copy"), cluster.path("index"))
+        self.start_master_again(cluster)
+        self.expect(cluster.get("/after/0"), 404)
+        self.run_audit(cluster.master)
+        self.assertEqual(len(cluster.files(volume)), len(values))
+        self.assertRegex(cluster.master.log_text(), "event=set-aside .* key=/after/0")
+
+        # The operator brings the objects back.
+        directories = pathlib.Path(volume.dir).rglob(".larder/set-aside")
+        cluster.run_larder("recover", "--all-unknown", *directories)
+        self.assert_intact(cluster, values | newer)
 
     def test_a_copy_of_the_current_index_refuses_writes(self):
         """A master starts on a copy of the current index while the first master is running."""

@@ -20,7 +20,8 @@ generator    0.04 cores used by 1 threads
 """
 SCRUB_REPORT = """\
 volumes: 4 replicas read (24 bytes), 0 corrupt
-index: 2 keys compared, 0 with a missing or wrong replica; 4 files checked, 0 unreferenced and removed
+index: 2 keys compared, 0 with a missing or wrong replica; 4 files checked, \
+0 unreferenced and removed or set aside
 """
 
 

@@ -19,6 +19,9 @@ enum { AFTER_MS = 10000, BORN_MS = WALL_MS - 100000, STORED_MS = WALL_MS - 50000
 #define ONE_FILE        "[{\"name\":\"" NAME "\",\"type\":\"file\",\"created\":1699950000}]"
 #define DIRECTORY(name) "[{\"name\":\"" name "\",\"type\":\"directory\"}]"
 
+/* The header that makes a DELETE set the file aside. It has the time at which the search began. */
+#define ASIDE "[Larder-Set-Aside: 1700000000]"
+
 static struct orphans *orphans; /* The search in progress. */
 static unsigned ends;
 static struct orphans_progress counts;
@@ -61,13 +64,21 @@ static void has_ended(void *arg)
     orphans = NULL;
 }
 
+/* Resets the store to `count` volumes that can set files aside. */
+static void volumes_with_feature(size_t count)
+{
+    volumes_are(count);
+    for (size_t i = 0; i < count; i++)
+        fake_volumes[i].features = FEATURE_SET_ASIDE;
+}
+
 static void setup(void)
 {
     master_is_new();
     fake_config.orphan_after_ms = AFTER_MS;
     fake_config.replicas = 1;
     index_holds("", "");
-    volumes_are(1);
+    volumes_with_feature(1);
     memset(&fake_lock, 0, sizeof fake_lock);
     memset(&questions, 0, sizeof questions);
     calls_forget();
@@ -176,7 +187,11 @@ LOOP_TEST(a_file_in_no_record_is_removed, 6)
     }
 
     /* The file is removed under the key's lock, and the record stays unchanged. */
-    ck_trace(is_live ? "ask:DELETE(v1:1@7) " : "lock ask:DELETE(v1:1@7) ");
+    bool is_surplus = _i == 1;
+    if (is_surplus)
+        ck_trace("ask:DELETE(v1:1@7) ");
+    else
+        ck_trace(is_live ? "ask:DELETE(v1:1@7" ASIDE ") " : "lock ask:DELETE(v1:1@7" ASIDE ") ");
     volumes_answer(_i ? "204" : "-");
     ck_trace("unlock ");
     ck_index(records[_i][0], records[_i][1]);
@@ -334,7 +349,7 @@ TEST(a_scan_resumes_at_a_slice)
 /* Both volumes have an orphan of the same key. */
 TEST(volumes_are_listed_together_and_checked_in_turn)
 {
-    volumes_are(2);
+    volumes_with_feature(2);
     walk();
     listing_is("/?meta", DIRECTORY("54"));
     step();
@@ -354,7 +369,7 @@ TEST(volumes_are_listed_together_and_checked_in_turn)
         listing_is("/54/a9/?meta", ONE_FILE);
     for (int i = 0; i < 2; i++)
         volumes_answer("204");
-    ck_trace("lock ask:DELETE(v1:1@0) unlock lock ask:DELETE(v2:1@0) unlock ");
+    ck_trace("lock ask:DELETE(v1:1@0" ASIDE ") unlock lock ask:DELETE(v2:1@0" ASIDE ") unlock ");
     walk_is_over(2, 2);
 }
 
@@ -375,7 +390,7 @@ LOOP_TEST(too_young_or_older_than_the_index, 8)
 
     walk_to_file(NAME ".7", cases[_i].stored);
     if (cases[_i].removed) {
-        ck_trace("lock ask:DELETE(v1:1@7) ");
+        ck_trace("lock ask:DELETE(v1:1@7" ASIDE ") ");
         volumes_answer("204");
     }
     ck_trace(cases[_i].removed ? "unlock " : "");
@@ -394,7 +409,7 @@ LOOP_TEST(files_of_nobody_stay, 3)
 
     walk_to_listing(text);
     if (_i == 2) { /* The store's own file is removed. */
-        ck_trace("lock ask:DELETE(v1:1@0) ");
+        ck_trace("lock ask:DELETE(v1:1@0" ASIDE ") ");
         volumes_answer("204");
     }
     ck_trace(_i == 2 ? "unlock " : "");
@@ -519,7 +534,7 @@ TEST(subvolumes_are_locations_of_their_own)
                "[{\"name\":\"" NAME ".7\",\"type\":\"file\",\"created\":1699950000},"
                "{\"name\":\"" NAME ".6\",\"type\":\"file\",\"created\":1699950000}]");
     volumes_answer("200");
-    ck_trace("lock ask:HEAD(v1:1/sv01@7) ask:DELETE(v1:1/sv01@6) ");
+    ck_trace("lock ask:HEAD(v1:1/sv01@7) ask:DELETE(v1:1/sv01@6" ASIDE ") ");
     volumes_answer("204");
     ck_trace("unlock ");
     walk_is_over(2, 1);
@@ -556,7 +571,7 @@ LOOP_TEST(stopped, 3)
         orphans_stop(orphans);
     if (_i == 2)
         volumes_answer("204");
-    ck_trace(_i == 2 ? "lock ask:DELETE(v1:1@0) unlock " : "");
+    ck_trace(_i == 2 ? "lock ask:DELETE(v1:1@0" ASIDE ") unlock " : "");
 
     time_passes(0);
     ck_assert_uint_eq(ends, 1);
@@ -589,7 +604,7 @@ static void play_without_memory(unsigned k)
     memory.left = 0;
     ck_assert_uint_eq(ends, started);
     ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    ck_assert_uint_eq(counts.orphans, count_words(trace, "ask:DELETE(v1:1@0)"));
+    ck_assert_uint_eq(counts.orphans, count_words(trace, "ask:DELETE(v1:1@0[Larder-Set-Aside:"));
     ck_assert_ptr_null(fake_timers);
     /* The search counts as complete only if it has listed every directory. */
     ck_assert(!started || !is_complete() || count_words(trace, "GET:v1:1") == 3);
@@ -613,16 +628,18 @@ static const struct stray {
     const char *locked; /* The record by the time that its lock is free, if that takes a while. */
     const char *responses[2];
     uint64_t clock_ahead_ms;
-    bool is_webdav, is_version_locked, is_stopped, is_fragment;
+    bool is_webdav, is_version_locked, is_stopped, is_fragment, cannot_set_aside;
     bool removed, taken_back;
+    bool erased; /* The removed file is deleted, instead of being set aside. */
 } strays[] = {
     {"on WebDAV", "", .is_webdav = true},
+    {"the volume server would delete it", "", .cannot_set_aside = true},
     {"old only by a wrong clock", "", .clock_ahead_ms = 3600000},
     {"a fragment", "", .file = NAME ".7.1of2+1", .is_fragment = true, .removed = true},
     {"a noncurrent version has it", LATER, .version = "L1 live 7 larder - v1:1"},
     {"a noncurrent version may need it", LATER, .version = VALUE, .responses = {"-", "-"}},
     {"a noncurrent version is complete", LATER, .version = VALUE, .responses = {"200"},
-     .removed = true},
+     .removed = true, .erased = true},
     {"the null version is another one", "L1 live 7 larder - v1:1", .version = LATER},
     {"the version key has an intent", "", .version = "",
      .version_work = "W1\ngarbage 7 larder v1:1\n"},
@@ -644,7 +661,11 @@ static const struct stray {
      .responses = {"404", "200"}, .taken_back = true},
     {"a reused name on WebDAV", "HASH" MD5 "v2:1", .file = NAME, .responses = {"404", "200"},
      .is_webdav = true},
-    {"superseded", LATER, .times = WRITTEN(5000, 5), .responses = {"200"}, .removed = true},
+    {"superseded", LATER, .times = WRITTEN(5000, 5), .responses = {"200"}, .removed = true,
+     .erased = true},
+    {"a superseded orphan", "L1 live 1699960000 larder " MD5 " v2:1",
+     .times = "\"created\":1699950000,\"mtime\":\"Tue, 20 Jan 1970 16:12:30 GMT\"",
+     .responses = {"200"}, .removed = true, .erased = true},
     {"created after the current version", LATER, .times = WRITTEN(5001, 4)},
     {"modified after the current version", LATER, .times = WRITTEN(4000, 6)},
     {"no creation time", LATER, .times = WRITTEN(0, 4)},
@@ -662,6 +683,7 @@ static void find_stray(const struct stray *row)
     fake_lock.taken = row->locked != NULL;
     fake_lock.version_taken = row->is_version_locked;
     fake_volumes[0].kind = row->is_webdav ? VOLUME_WEBDAV : VOLUME_LARDER;
+    fake_volumes[0].features = row->cannot_set_aside ? 0 : FEATURE_SET_ASIDE;
     clock_ahead_ms = row->clock_ahead_ms;
     (void)snprintf(text, sizeof text, "[{\"name\":\"%s\",\"type\":\"file\",%s}]",
                    row->file ? row->file : NAME ".7",
@@ -691,7 +713,8 @@ TEST(a_stray_file_goes_only_if_no_version_can_need_it)
         /* The file is removed only under the key's lock. */
         ck_assert_msg(questions.pending == row->removed, "%s: %s", row->name, trace);
         if (row->removed) {
-            ck_assert_msg(strstr(trace, "DELETE(v1:1@7)") && fake_lock.held &&
+            const char *request = row->erased ? "DELETE(v1:1@7)" : "DELETE(v1:1@7[Larder-Set-Aside";
+            ck_assert_msg(strstr(trace, request) && fake_lock.held &&
                               label_is_fragment(questions.label) == row->is_fragment,
                           "%s: %s", row->name, trace);
             volumes_answer("204");

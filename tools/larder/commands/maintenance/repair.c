@@ -493,7 +493,7 @@ static enum wait_result scrub_master(struct repair_task *scrub)
     if (end == WAIT_DONE) {
         progress_print(
             "index: # keys compared, # with a missing or wrong replica; # files checked, "
-            "# unreferenced and removed",
+            "# unreferenced and removed or set aside",
             (uint64_t[]){state.audit_keys, state.audit_suspects, state.audit_files,
                          state.audit_orphans});
         scrub->corrupt += state.audit_suspects;
@@ -650,8 +650,9 @@ int repair_run(int argc, char **argv)
 static const char scrub_summary[] =
     "Makes every volume server read its replicas at full speed and quarantine corrupt ones.\n"
     "The master then compares its index with the volumes, replaces missing replicas, and\n"
-    "deletes unreferenced files that are older than its --orphan-after. The servers also do\n"
-    "this automatically, but more slowly. Interrupting this command does not stop them.\n"
+    "moves unreferenced files that are older than its --orphan-after into the directory\n"
+    ".larder/set-aside of their disk. The servers also do this automatically, but more\n"
+    "slowly. Interrupting this command does not stop them.\n"
     "Exit status: 0 the scrub has started (with --wait: no problems remain), 1 problems remain\n"
     "or the wait was interrupted, 2 usage error, the master cannot be reached, or a volume,\n"
     "disk or file could not be checked.\n\n"
