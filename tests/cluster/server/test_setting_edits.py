@@ -187,7 +187,7 @@ class SeveralMachines(FailoverTest):
 
         # A command that is killed leaves its request, and a second run waits until the change is complete.
         request = {"failover": {"value": "false", "time_ms": int(time.time() * 1000)}}
-        (second / "a/edit.request").symlink_to(json.dumps(request))
+        (second / "a/edit.request").symlink_to(json.dumps(request))  # As in release 1.8.0.
         config(second, "set", "failover", "off")
         self.assertEqual(roster(second)["mode"], "single")
         self.await_sole(first, second, third)

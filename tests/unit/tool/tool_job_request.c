@@ -1,7 +1,11 @@
 /* Tests the rule that decides whether a start of `larder server` accepts a job's request. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -62,6 +66,7 @@ TEST(only_the_request_for_a_replacement_leaves_a_disk_empty)
     } cases[] = {
         {"replace.request", true},
         {"replace.request.new", true},
+        {"replace.request.new-0123456789abcdef0123456789abcdef", true},
         {"replace.request.txt", false},
         {"take-over.request", false},
     };
@@ -104,6 +109,36 @@ TEST(a_restart_is_refused_last_and_only_once)
     job_request_withdraw(dir, JOB_REQUEST_REPLACE);
     ck_assert_int_eq(rmdir(dir), 0);
     ck_assert_str_eq(buf_text(&written), "replace.request restart.request ");
+}
+
+TEST(a_waiting_request_is_replaced_only_on_demand)
+{
+    char path[] = "/tmp/larder-requests.XXXXXX";
+    ck_assert_ptr_nonnull(mkdtemp(path));
+    int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    SCOPED_BUF long_text = BUF_INIT, found = BUF_INIT;
+    buf_addf(&long_text, "%*s", 2 * PATH_MAX, "new");
+
+    /* The waiting request is a link, as in release 1.8.0. */
+    ck_assert_int_eq(symlinkat("old", dir, "edit.request"), 0);
+    ck_assert_int_eq(job_request_write_file(dir, "edit.request", &long_text, false), EEXIST);
+    ck_assert(job_request_read_file(dir, "edit.request", &found));
+    ck_assert_str_eq(buf_text(&found), "old");
+
+    /* The server's user can read the new request, whatever the command's umask is. */
+    struct stat info;
+    mode_t mask = umask(0077);
+    ck_assert_int_eq(job_request_write_file(dir, "edit.request", &long_text, true), 0);
+    (void)umask(mask);
+    ck_assert(job_request_read_file(dir, "edit.request", &found));
+    ck_assert(buf_equal(&found, &long_text));
+    ck_assert_int_eq(fstatat(dir, "edit.request", &info, 0), 0);
+    ck_assert(info.st_mode & S_IROTH);
+
+    /* No draft is left. */
+    ck_assert_int_eq(unlinkat(dir, "edit.request", 0), 0);
+    ck_assert_int_eq(close(dir), 0);
+    ck_assert_int_eq(rmdir(path), 0);
 }
 
 int main(void)

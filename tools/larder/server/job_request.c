@@ -3,8 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -12,13 +15,14 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/output_observer.h"
 
 #define REPLACE_FILE "replace.request"
 
-enum { MINUTE_MS = 60 * 1000 };
+enum { MINUTE_MS = 60 * 1000, REQUEST_MAX = 256 * 1024 };
 
 static const char *const file_names[] = {[JOB_REQUEST_RESTART] = "restart.request",
                                          [JOB_REQUEST_TAKE_OVER] = "take-over.request",
@@ -44,10 +48,65 @@ const char *job_request_find_flaw(const struct job_request *request, const char 
 
 bool job_request_is_on_new_disk(const char *name)
 {
-    return !strcmp(name, REPLACE_FILE) || !strcmp(name, REPLACE_FILE ".new");
+    return !strcmp(name, REPLACE_FILE) || text_after_prefix(name, REPLACE_FILE ".new");
 }
 
 /* --- The files --- */
+
+/* Returns 0 or an errno. The mode ignores the umask, because the server must read a file of root.
+ */
+static int write_draft(int dir, const char *name, const struct buf *text)
+{
+    int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    if (fd < 0)
+        return errno;
+
+    bool ok = !fchmod(fd, 0644) && !durable_write_all(fd, buf_text(text), text->len) && !fsync(fd);
+    int error = ok ? 0 : errno;
+    (void)close(fd);
+    return error;
+}
+
+/* The draft has a random name, because several commands may run at once, and because root must not
+ * open a file that the directory's owner has prepared. */
+int job_request_write_file(int dir, const char *name, const struct buf *text, bool replaces)
+{
+    char id[IDENTITY_SIZE + 1], draft[NAME_MAX + 1];
+    if (!buf_ok(text))
+        return ENOMEM;
+    if (text->len > REQUEST_MAX)
+        return EFBIG;
+    if (durable_new_identity(id))
+        return EIO;
+    (void)snprintf(draft, sizeof draft, "%s.new-%s", name, id);
+
+    int error = write_draft(dir, draft, text);
+    if (!error && (replaces ? renameat(dir, draft, dir, name) : linkat(dir, draft, dir, name, 0)))
+        error = errno;
+    (void)unlinkat(dir, draft, 0);
+    if (!error && fsync(dir))
+        error = errno;
+    return error;
+}
+
+bool job_request_read_file(int dir, const char *name, struct buf *text)
+{
+    /* Up to release 1.8.0, a request of `larder config` was the text of a symbolic link. */
+    int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 && errno != ELOOP)
+        return false;
+
+    buf_clear(text);
+    char *bytes = buf_extend(text, REQUEST_MAX);
+    ssize_t len = -1;
+    if (bytes)
+        len = fd < 0 ? readlinkat(dir, name, bytes, REQUEST_MAX) : read(fd, bytes, REQUEST_MAX);
+    buf_truncate(text, len > 0 ? (size_t)len : 0);
+
+    if (fd >= 0)
+        (void)close(fd);
+    return len > 0;
+}
 
 static const char *find_path(const char *dir, enum job_request_kind kind, struct buf *path)
 {
@@ -59,7 +118,7 @@ static const char *find_path(const char *dir, enum job_request_kind kind, struct
 static struct json *read_request(const char *path)
 {
     SCOPED_BUF text = BUF_INIT;
-    if (durable_read(AT_FDCWD, path, &text))
+    if (!job_request_read_file(AT_FDCWD, path, &text))
         return NULL;
     return json_parse_names(buf_text(&text), text.len, NULL);
 }
@@ -74,7 +133,7 @@ static int write_request(const char *path, const char *member, const char *value
     json_close_object(&text);
 
     const char *slash = strrchr(path, '/');
-    if (!slash || !buf_ok(&text))
+    if (!slash)
         return ENOMEM;
 
     buf_add(&dir, path, (size_t)(slash - path) + 1);
@@ -82,7 +141,7 @@ static int write_request(const char *path, const char *member, const char *value
     if (fd < 0)
         return errno;
 
-    int error = durable_write(fd, slash + 1, buf_text(&text), text.len) ? errno : 0;
+    int error = job_request_write_file(fd, slash + 1, &text, true);
     (void)close(fd);
     return error;
 }

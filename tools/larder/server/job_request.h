@@ -49,6 +49,16 @@ const char *job_request_find_flaw(const struct job_request *request, const char 
 /* Returns whether a directory entry belongs to a request that may be on an empty disk. */
 bool job_request_is_on_new_disk(const char *name) MUST_CHECK;
 
+/* --- The file of any request, including those of `larder config` (settings/request.h) --- */
+
+/* Creates the file atomically and durably. Returns 0 or an errno, which is EEXIST if the file
+ * exists and `replaces` is false. Root may call this and the next function in another user's
+ * directory. */
+int job_request_write_file(int dir, const char *name, const struct buf *text,
+                           bool replaces) MUST_CHECK;
+/* Puts the request into `text`. Returns false if it is missing or unreadable. */
+bool job_request_read_file(int dir, const char *name, struct buf *text) MUST_CHECK;
+
 /* --- For the job --- */
 
 /* Prints an error and returns false on failure. */

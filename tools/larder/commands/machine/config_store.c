@@ -2,21 +2,18 @@
 #include "tools/larder/commands/machine/config_store.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/settings/check.h"
 #include "tools/larder/server/settings/edit_rule.h"
 #include "tools/larder/server/settings/request.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
-
-#define REQUEST_DRAFT REQUEST_FILE ".new"
 
 enum { POLL_MS = 100, QUIET_MS = 10 * 1000, WAIT_MS = 3 * 60 * 1000 };
 
@@ -53,7 +50,7 @@ static bool check_replicas(const struct settings_report *report,
 bool config_store_check(const struct settings_report *report, const struct new_settings *settings)
 {
     bool is_earlier_release =
-        settings_report_is_running(report) && !json_member(report->json, "disks");
+        settings_report_is_running(report) && !json_member(report->json, "release");
 
     for (size_t i = 0; i < settings->count; i++) {
         const struct setting_spec *spec = settings->items[i].spec;
@@ -103,39 +100,27 @@ static void format_request(const struct settings_report *report,
 
 /* Returns 0 or an errno. A supervisor that is running may be reading an earlier request, so that is
  * replaced only while the supervisor is stopped. */
-static int create_link(const struct settings_report *report, const struct new_settings *settings)
+static int create_request(const struct settings_report *report, const struct new_settings *settings)
 {
     bool is_running = settings_report_is_running(report);
     SCOPED_JSON *waiting = is_running ? NULL : request_read(report->dir);
     SCOPED_BUF text = BUF_INIT;
     format_request(report, settings, waiting, &text);
-    if (!buf_ok(&text))
-        return ENOMEM;
-    if (is_running)
-        return symlinkat(text.data, report->dir, REQUEST_FILE) ? errno : 0;
-
-    (void)unlinkat(report->dir, REQUEST_DRAFT, 0);
-    if (symlinkat(text.data, report->dir, REQUEST_DRAFT))
-        return errno;
-    return renameat(report->dir, REQUEST_DRAFT, report->dir, REQUEST_FILE) ? errno : 0;
+    return job_request_write_file(report->dir, REQUEST_FILE, &text, !is_running);
 }
 
 bool config_store_request(const struct settings_report *report, const struct new_settings *settings)
 {
-    int error = create_link(report, settings);
+    int error = create_request(report, settings);
     for (uint64_t until_ms = loop_now_ms() + WAIT_MS;
          error == EEXIST && loop_now_ms() < until_ms;) {
         interrupt_sleep(POLL_MS);
-        error = create_link(report, settings);
+        error = create_request(report, settings);
     }
-    (void)fsync(report->dir);
 
     if (error == EEXIST)
         output_error("nothing was changed, because 'larder server' has not accepted an earlier "
                      "change yet. Its log has the reason");
-    else if (error == ENAMETOOLONG)
-        output_error("nothing was changed, because the values are too long for this command. Write "
-                     "them into the server's configuration file, and restart it");
     else if (error == EACCES)
         output_error("cannot give the change to 'larder server': %s. Run the command %s",
                      strerror(error), local_config_advise_user());

@@ -8,6 +8,7 @@
 
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
+#include "common/base/version.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/options/given.h"
@@ -139,6 +140,7 @@ static void format(const struct machine *machine, const struct buf *previous, st
     const struct json *earlier = json_member(parsed, "settings");
     const struct member_volumes *volumes = &machine->members->volumes;
     json_begin(out);
+    json_put_text(out, "release", LARDER_VERSION);
     json_put_text(out, "home", directories_home(machine)->path);
 
     size_t disks = 0;

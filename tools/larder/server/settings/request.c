@@ -2,39 +2,39 @@
 #include "tools/larder/server/settings/request.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/security/client_conf.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/shared.h"
 #include "tools/larder/terminal/output.h"
 
-static bool has_link(int dir, const char *name)
+static bool has_file(int dir, const char *name)
 {
-    char first;
-    return readlinkat(dir, name, &first, 1) > 0;
+    struct stat info;
+    return fstatat(dir, name, &info, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-static struct json *read_link(int dir, const char *name)
+static struct json *read_file(int dir, const char *name)
 {
-    char text[PATH_MAX];
-    ssize_t len = readlinkat(dir, name, text, sizeof text);
-    return len > 0 ? json_parse(text, (size_t)len, NULL) : NULL;
+    SCOPED_BUF text = BUF_INIT;
+    return job_request_read_file(dir, name, &text) ? json_parse(text.data, text.len, NULL) : NULL;
 }
 
 struct json *request_read(int dir)
 {
-    return read_link(dir, REQUEST_FILE);
+    return read_file(dir, REQUEST_FILE);
 }
 
 void request_warn(int dir)
 {
     SCOPED_JSON *waiting = request_read(dir);
-    SCOPED_JSON *taken = read_link(dir, REQUEST_TAKEN);
+    SCOPED_JSON *taken = read_file(dir, REQUEST_TAKEN);
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
         const char *name = roster_option_names[i];
         if (json_member(waiting, name) || json_member(taken, name))
@@ -48,7 +48,7 @@ void request_warn(int dir)
 /* The order follows that of the steps, so that a rename cannot hide the request. */
 bool request_exists(int dir)
 {
-    return has_link(dir, REQUEST_FILE) || has_link(dir, REQUEST_TAKEN);
+    return has_file(dir, REQUEST_FILE) || has_file(dir, REQUEST_TAKEN);
 }
 
 static bool apply(struct machine *machine, int dir)
@@ -89,7 +89,7 @@ void request_delete_strays(const struct machine *machine)
 void request_take(struct machine *machine)
 {
     int home = directories_home(machine)->fd;
-    if (!has_link(home, REQUEST_FILE) || machine->unsaved_ms || !apply(machine, home))
+    if (!has_file(home, REQUEST_FILE) || machine->unsaved_ms || !apply(machine, home))
         return;
 
     if (!directories_save(machine) || renameat(home, REQUEST_FILE, home, REQUEST_TAKEN))
@@ -104,6 +104,6 @@ void request_take(struct machine *machine)
 void request_finish(const struct machine *machine)
 {
     int home = directories_home(machine)->fd;
-    if (has_link(home, REQUEST_TAKEN) && !shared_is_pending(machine->members))
+    if (has_file(home, REQUEST_TAKEN) && !shared_is_pending(machine->members))
         (void)unlinkat(home, REQUEST_TAKEN, 0);
 }

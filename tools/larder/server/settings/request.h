@@ -1,12 +1,11 @@
 /*
  * Takes the edits of `larder config set` and `unset` to the supervisor, for settings of the store.
  *
- * 1. The command creates REQUEST_FILE in the home directory. That is a symbolic link, because
- *    creating one is atomic and follows no other link. Its text is a JSON object that has the
- * `value` and the `time_ms` of each setting's edit. The value is null for the default.
- * 2. The supervisor saves the edits in the record, and renames the link to REQUEST_TAKEN. A
+ * 1. The command creates REQUEST_FILE in the home directory. It is a JSON object that has the
+ *    `value` and the `time_ms` of each setting's edit. The value is null for the default.
+ * 2. The supervisor saves the edits in the record, and renames the file to REQUEST_TAKEN. A
  *    request for a stopped server waits, and applies from the beginning of the next start.
- * 3. It deletes that link when the roster, its own master and the report have the edits.
+ * 3. It deletes that file when the roster, its own master and the report have the edits.
  */
 #ifndef LARDER_TOOLS_SETTINGS_REQUEST_H
 #define LARDER_TOOLS_SETTINGS_REQUEST_H
