@@ -9,7 +9,7 @@ void health_of_alerts(const struct roster *roster, struct health *health)
         const struct health_label label = {PROBLEM_CODE_ALERTS_FAIL, machine->address, NULL};
         if (machine->alert_failure[0])
             health_add_labeled(health, label, HEALTH_WARNING,
-                               "The machine tries again every minute. Check the target, or give it "
+                               "The machine keeps trying. Check the target, or give it "
                                "a new URL with 'larder config set'",
                                "the machine %s cannot deliver %s", machine->address,
                                machine->alert_failure);

@@ -31,9 +31,11 @@ class _WebHandler(http.server.BaseHTTPRequestHandler):
         pass
 
     def respond(self, status):
+        body = self.server.target.body.encode()
         self.send_response(status)
-        self.send_header("Content-Length", "0")
+        self.send_header("Content-Length", str(len(body)))
         self.end_headers()
+        self.wfile.write(body)
 
     def do_GET(self):
         self.server.target.heartbeats += 1
@@ -53,11 +55,12 @@ class _WebHandler(http.server.BaseHTTPRequestHandler):
 
 
 class WebTarget:
-    """Responds to a POST with `status`. `messages` has the texts that it has accepted, `requests` has the
-    path and the headers of each POST, and `heartbeats` counts the GETs."""
+    """Responds to a POST with `status` and `body`. `messages` has the texts that it has accepted, `requests`
+    has the path and the headers of each POST, and `heartbeats` counts the GETs."""
 
     def __init__(self, test, host="127.0.0.1", certificate=None):
         self.status, self.messages, self.requests, self.heartbeats = 200, [], [], 0
+        self.body = ""
         server = http.server.ThreadingHTTPServer((host, 0), _WebHandler)
         server.target = self
         if certificate:
@@ -97,9 +100,11 @@ class _MailHandler(socketserver.BaseRequestHandler):
             elif line == "AUTH PLAIN":
                 self.say("334 ")
                 target.logins.append(base64.b64decode(self.lines.readline()).decode().split("\0")[1:])
-                self.say("235 Welcome")
+                self.say(target.login_response)
             elif line == "DATA":
                 self.receive_mail()
+                if not target.confirm():
+                    return
                 self.say("250 Queued")
             else:
                 self.say("221 Bye" if line == "QUIT" else "250 OK")
@@ -113,10 +118,12 @@ class _MailHandler(socketserver.BaseRequestHandler):
 
 class MailTarget:
     """With a certificate, it offers STARTTLS, or begins with TLS if `is_smtps` is set. `messages` has the
-    text of each of `mails`, and `logins` has each user with its password."""
+    text of each of `mails`, and `logins` has each user with its password. It calls `confirm` after each
+    mail, and closes the connection without a response if that returns False."""
 
     def __init__(self, test, host="127.0.0.1", certificate=None, is_smtps=False):
         self.messages, self.mails, self.logins, self.commands = [], [], [], []
+        self.login_response, self.confirm = "235 Welcome", lambda: True
         self.tls, self.is_smtps = certificate and _tls_context(certificate), is_smtps
         server = socketserver.ThreadingTCPServer((host, 0), _MailHandler)
         server.target = self

@@ -1,5 +1,6 @@
 /*
- * When the store sends an alert (rule.h), and which URLs it accepts (delivery.h).
+ * When the store sends an alert (rule.h), which URLs it accepts (delivery.h), and how it escapes
+ * texts (escaping.h).
  *
  * A story is a series of checks. Each letter of a check is a problem. 'u' is urgent, and a capital
  * is the same problem with a worse effect. A '?' makes the check incomplete. The store
@@ -18,6 +19,7 @@
 #include "common/protocol/volume_list.h"
 #include "tests/unit/rows.h"
 #include "tools/larder/server/alerts/delivery.h"
+#include "tools/larder/server/alerts/escaping.h"
 #include "tools/larder/server/alerts/findings.h"
 #include "tools/larder/server/alerts/history_file.h"
 #include "tools/larder/server/alerts/rule.h"
@@ -308,6 +310,65 @@ TEST(a_heartbeat_cannot_go_by_mail)
     SCOPED_BUF why = BUF_INIT;
     ck_assert(!delivery_check_url("smtp://mail.example?to=a@b.c", false, &why));
     ck_assert_str_eq(buf_text(&why), "the scheme must be https or http");
+}
+
+TEST(a_chat_shows_a_path_as_text)
+{
+    const struct {
+        const char *name, *text, *expected;
+    } rows[] = {
+        {"plain text", "Mount /mnt/[a] & 'b'.\n", "Mount /mnt/[a] & 'b'.\n"},
+        {"a mention", "/mnt/@all", "/mnt/@\u200ball"},
+        {"a mention for Slack", "/mnt/<!channel>", "/mnt/\uff1c!channel>"},
+        {"a link in Markdown", "[here](https://a.example)", "[here]\u200b(https://a.example)"},
+    };
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF out = BUF_INIT;
+        escape_chat_text(&out, row->text);
+        ck_row(strcmp(buf_text(&out), row->expected) == 0);
+    }
+}
+
+TEST(a_subject_is_encoded_if_necessary)
+{
+    const struct {
+        const char *name, *text, *expected;
+    } rows[] = {
+        {"ASCII", "larder on nas: a test.\nDetails", "larder on nas: a test."},
+        {"an umlaut", "b\u00fcro\nDetails", "=?utf-8?B?YsO8cm8=?="},
+        {"what looks encoded", "=?a", "=?utf-8?B?PT9h?="},
+        {"a character at a word's limit", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa\u00fc",
+         "=?utf-8?B?YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE=?=\r\n =?utf-8?B?w7w=?="},
+    };
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF out = BUF_INIT;
+        escape_mail_subject(&out, row->text);
+        ck_row(strcmp(buf_text(&out), row->expected) == 0);
+    }
+}
+
+TEST(a_quoted_response_reveals_no_secret)
+{
+    const char *url = "https://me:pass%40word@chat.example/v1/hush-hush?token=s3cret&from=me";
+    const struct {
+        const char *name, *response, *expected;
+    } rows[] = {
+        {"two lines", "Use https from now on\r\nThanks", "Use https from now on"},
+        {"the path", "Cannot POST /v1/hush-hush?token=s3cret",
+         "Cannot POST /v1/*********?*****=******"},
+        {"the password", "pass@word is wrong", "********* is wrong"},
+        {"a colour code", "\x1b[31mNo", "?[31mNo"},
+        {"HTML", "<!DOCTYPE html>", ""},
+        {"nothing", "", ""},
+    };
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF out = BUF_INIT;
+        escape_response(&out, row->response, url);
+        ck_row(strcmp(buf_text(&out), row->expected) == 0);
+    }
 }
 
 int main(void)

@@ -7,13 +7,13 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/files/durable.h"
 #include "common/base/text.h"
 #include "tools/larder/server/alerts/delivery.h"
 #include "tools/larder/server/settings/encrypted.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
-/* Both URLs must fit into one request (server/settings/request.h) after their encryption. */
 enum { URL_MAX = 1024 };
 
 static bool is_alert(const struct new_setting *setting)
@@ -21,38 +21,99 @@ static bool is_alert(const struct new_setting *setting)
     return strcmp(setting->spec->name, "alert") == 0;
 }
 
-static void read_input(struct new_setting *setting)
+static bool reads_input(const struct new_setting *setting)
+{
+    return setting && strcmp(buf_text(&setting->value), "-") == 0;
+}
+
+/* Appends the next URL of standard input, after a newline if `urls` has one already. Returns false
+ * at the end of the input, which on a terminal is an empty line. */
+static bool read_url(const char *prompt, struct buf *urls)
 {
     char line[2 * URL_MAX];
-    char *typed = isatty(STDIN_FILENO)
-                      ? getpass(is_alert(setting) ? "URL for alerts: " : "URL for the heartbeat: ")
-                      : fgets(line, sizeof line, stdin);
+    bool is_terminal = isatty(STDIN_FILENO);
+    const char *url;
+    do {
+        char *typed = is_terminal ? getpass(prompt) : fgets(line, sizeof line, stdin);
+        if (!typed)
+            return false;
+        url = text_trim(typed);
+    } while (!*url && !(is_terminal && urls->len));
+
+    if (*url)
+        buf_addf(urls, "%s%s", urls->len ? "\n" : "", url);
+    return *url;
+}
+
+/* Reads one URL more than is allowed, so that check_urls() notices an excess. */
+static void read_input(struct new_setting *setting, bool takes_one)
+{
+    const char *prompt = is_alert(setting) ? "URL for alerts: " : "URL for the heartbeat: ";
+    unsigned left = takes_one ? 1 : DELIVERY_URLS_MAX + 1;
     buf_clear(&setting->value);
-    buf_adds(&setting->value, typed ? text_trim(typed) : "");
+    while (left-- && read_url(prompt, &setting->value))
+        prompt = "Another URL, or only Enter to finish: ";
+}
+
+/* Appends "the URL", or "URL 2" if the setting has several. */
+static const char *name_url(const struct new_setting *setting, unsigned number, struct buf *out)
+{
+    if (strchr(buf_text(&setting->value), '\n'))
+        buf_addf(out, "URL %u", number);
+    else
+        buf_adds(out, "the URL");
+    return buf_text(out);
+}
+
+static bool check_urls(const struct new_setting *setting)
+{
+    const char *name = setting->spec->name;
+    SCOPED_BUF urls = BUF_INIT, why = BUF_INIT, which = BUF_INIT;
+    buf_assign(&urls, &setting->value);
+    if (!urls.len) {
+        output_error("cannot use the URL for %s: it is empty. To turn it off, run 'larder config "
+                     "unset %s'",
+                     name, name);
+        return false;
+    }
+
+    char *rest = urls.data;
+    for (unsigned number = 1; rest; number++) {
+        const char *url = strsep(&rest, "\n");
+        if (number > DELIVERY_URLS_MAX)
+            buf_addf(&why, "the limit is %d URLs", DELIVERY_URLS_MAX);
+        else if (strlen(url) > URL_MAX)
+            buf_addf(&why, "it is longer than %d characters", URL_MAX);
+        else if (delivery_check_url(url, is_alert(setting), &why))
+            continue;
+
+        output_error("cannot use %s for %s: %s", name_url(setting, number, &which), name,
+                     buf_text(&why));
+        return false;
+    }
+    return true;
 }
 
 bool config_alerts_read(struct new_settings *settings)
 {
+    bool share_pipe = !isatty(STDIN_FILENO) && reads_input(new_settings_find(settings, "alert")) &&
+                      reads_input(new_settings_find(settings, "heartbeat"));
     for (size_t i = 0; i < settings->count; i++) {
         struct new_setting *setting = &settings->items[i];
-        const char *name = setting->spec->name;
-        SCOPED_BUF why = BUF_INIT;
         if (!setting->spec->is_secret)
             continue;
 
-        if (strcmp(buf_text(&setting->value), "-") == 0)
-            read_input(setting);
-
-        if (!setting->value.len)
-            buf_addf(&why, "it is empty. To turn it off, run 'larder config unset %s'", name);
-        else if (setting->value.len > URL_MAX)
-            buf_addf(&why, "it is longer than %d characters", URL_MAX);
-        else if (delivery_check_url(buf_text(&setting->value), is_alert(setting), &why))
-            continue;
-        output_error("cannot use the URL for %s: %s", name, buf_text(&why));
-        return false;
+        if (reads_input(setting))
+            read_input(setting, share_pipe);
+        if (!check_urls(setting))
+            return false;
     }
-    return true;
+
+    SCOPED_BUF excess = BUF_INIT;
+    if (share_pipe && read_url("", &excess))
+        output_error("standard input has more than one URL each for alert and heartbeat. To give a "
+                     "setting several URLs, change it in a command of its own");
+    return !excess.len;
 }
 
 static bool load_secret(const char *dir, const char *name)
@@ -93,29 +154,45 @@ bool config_alerts_encrypt(struct new_settings *settings, const char *dir)
     return true;
 }
 
-bool config_alerts_test(const struct new_settings *settings)
+/* Sends the message to each URL of the setting, or a heartbeat if the message is NULL. */
+static bool test_urls(const struct new_setting *setting, const struct message *message)
 {
-    char host[HOST_NAME_MAX + 1] = "";
-    SCOPED_BUF message = BUF_INIT;
-    (void)gethostname(host, sizeof host - 1);
-    buf_addf(&message, "larder on %s: this is a test.\nThe store will report its problems here.\n",
-             host);
+    const char *what = message ? "a test message" : "a first heartbeat";
+    SCOPED_BUF urls = BUF_INIT;
+    buf_assign(&urls, &setting->value);
 
-    for (size_t i = 0; i < settings->count; i++) {
-        const struct new_setting *setting = &settings->items[i];
-        const char *text = is_alert(setting) ? buf_text(&message) : NULL;
-        const char *what = text ? "a test message" : "a first heartbeat";
-        SCOPED_BUF why = BUF_INIT;
-        if (!setting->spec->is_secret)
-            continue;
-
-        if (!delivery_send(buf_text(&setting->value), text, NULL, &why)) {
-            output_error("nothing was changed, because %s could not be delivered: %s. Check the "
-                         "URL for %s",
-                         what, buf_text(&why), setting->spec->name);
+    char *rest = urls.data;
+    for (unsigned number = 1; rest; number++) {
+        SCOPED_BUF why = BUF_INIT, which = BUF_INIT;
+        const char *name = name_url(setting, number, &which);
+        if (delivery_send(strsep(&rest, "\n"), message, NULL, &why) != DELIVERY_DONE) {
+            output_error("nothing was changed, because %s could not be delivered: %s. Check %s for "
+                         "%s",
+                         what, buf_text(&why), name, setting->spec->name);
             return false;
         }
-        say("The target has accepted %s.\n", what);
+        say("The target of %s has accepted %s.\n", name, what);
+    }
+    return buf_ok(&urls);
+}
+
+bool config_alerts_test(const struct new_settings *settings)
+{
+    char host[HOST_NAME_MAX + 1] = "", id[IDENTITY_SIZE + 1];
+    SCOPED_BUF text = BUF_INIT;
+    (void)gethostname(host, sizeof host - 1);
+    buf_addf(&text, "larder on %s: this is a test.\nThe store will report its problems here.\n",
+             host);
+    if (durable_new_identity(id)) {
+        output_error("the kernel provides no random numbers");
+        return false;
+    }
+
+    const struct message message = {buf_text(&text), id};
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct new_setting *setting = &settings->items[i];
+        if (setting->spec->is_secret && !test_urls(setting, is_alert(setting) ? &message : NULL))
+            return false;
     }
     return true;
 }

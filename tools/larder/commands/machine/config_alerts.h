@@ -7,7 +7,7 @@
 
 #include "tools/larder/commands/machine/new_settings.h"
 
-/* Reads each URL that was given as "-" from standard input, and checks the form of all. */
+/* Replaces the value "-" with the URLs of standard input, and checks the form of all URLs. */
 bool config_alerts_read(struct new_settings *settings) MUST_CHECK;
 /* Makes `normal` the encrypted URL. `dir` is a directory of the store, or "" if it has not run. */
 bool config_alerts_encrypt(struct new_settings *settings, const char *dir) MUST_CHECK;

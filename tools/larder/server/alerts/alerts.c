@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/beat.h"
+#include "common/base/files/durable.h"
 #include "common/base/json.h"
 #include "common/base/thread.h"
 #include "common/format/network/url.h"
@@ -30,6 +31,24 @@ enum { CHECK_MS = 60 * 1000, STATUS_MS = 10 * 1000 };
  * follower, and its failure to deliver then has to reach the status. */
 enum { STANDBY_MS = 3 * ALERT_AFTER_MS };
 
+/* How many checks a URL sits out after DELIVERY_MUST_WAIT, unless there is a new message. */
+enum { WAIT_CHECKS = 60 };
+
+/* What the attempts at one URL have achieved. */
+struct target {
+    bool is_done;
+    unsigned checks_to_wait;
+    /* Why the present series of failures began. A later reason is ignored, so that a changing
+     * reason does not rewrite the roster. */
+    struct buf error;
+};
+
+/* The URLs of one setting. */
+struct targets {
+    struct buf encrypted;
+    struct target list[DELIVERY_URLS_MAX];
+};
+
 /* What the supervisor tells the thread for one check. */
 struct order {
     struct buf alert, heartbeat; /* The encrypted URLs. Each is empty if it is not set. */
@@ -51,10 +70,11 @@ struct alerts {
     struct alert_history history;
     struct alert_history saved; /* What the file has. */
     bool was_leaderless; /* This machine sent the last message while the store had no leader. */
-    struct buf unsent;   /* The message that the target has yet to accept. */
-    struct buf standby;  /* The message that the leader should have sent. */
-    struct buf alert_error, heartbeat_error; /* Why the present series of failures began. */
-    uint64_t heartbeat_ms;                   /* When the heartbeat's failures began. */
+    struct buf unsent;   /* The message that a target has yet to accept. */
+    char unsent_id[IDENTITY_SIZE + 1]; /* This is "" until the first attempt. */
+    struct buf standby;                /* The message that the leader should have sent. */
+    struct targets alert, heartbeat;
+    uint64_t heartbeat_ms; /* When the heartbeat's failures began. */
 };
 
 static void free_order(struct order *order)
@@ -152,22 +172,84 @@ static void save_history(struct alerts *alerts)
     history_file_save(alerts->file, &alerts->saved);
 }
 
-/* Sends `text`, or a heartbeat if that is NULL. `error` keeps the first reason of a series of
- * failures, so that a changing reason does not rewrite the roster. */
-static bool deliver(struct alerts *alerts, const struct buf *encrypted, const char *text,
-                    struct buf *error)
+static void clear_targets(struct targets *targets)
 {
-    SCOPED_BUF url = BUF_INIT, why = BUF_INIT;
-    if (!encrypted_setting_read(buf_text(encrypted), &url)) {
-        buf_adds(&why, "its URL is encrypted with another cluster secret");
-    } else if (delivery_send(buf_text(&url), text, &alerts->thread, &why)) {
-        buf_clear(error);
-        return true;
+    buf_free(&targets->encrypted);
+    for (size_t i = 0; i < DELIVERY_URLS_MAX; i++)
+        buf_free(&targets->list[i].error);
+    *targets = (struct targets){0};
+}
+
+/* Makes every URL due for the next message, or the next heartbeat. */
+static void make_due(struct targets *targets)
+{
+    for (size_t i = 0; i < DELIVERY_URLS_MAX; i++) {
+        targets->list[i].is_done = false;
+        targets->list[i].checks_to_wait = 0;
+    }
+}
+
+/* Returns why the first of the failing URLs fails, or NULL. */
+static const char *find_error(const struct targets *targets)
+{
+    for (size_t i = 0; i < DELIVERY_URLS_MAX; i++)
+        if (targets->list[i].error.len)
+            return buf_text(&targets->list[i].error);
+    return NULL;
+}
+
+/* Makes an attempt if one is due. `number` names the URL in an error, unless it is 0. */
+static void attempt(struct alerts *alerts, struct target *target, const char *url, unsigned number,
+                    const struct message *message)
+{
+    if (target->checks_to_wait)
+        target->checks_to_wait--;
+    if (target->is_done || target->checks_to_wait)
+        return;
+
+    SCOPED_BUF why = BUF_INIT;
+    if (number)
+        buf_addf(&why, "for URL %u, ", number);
+    enum delivery_result result = delivery_send(url, message, &alerts->thread, &why);
+    target->is_done = result == DELIVERY_DONE;
+    target->checks_to_wait = result == DELIVERY_MUST_WAIT ? WAIT_CHECKS : 0;
+
+    if (target->is_done)
+        buf_clear(&target->error);
+    else if (!target->error.len)
+        buf_assign(&target->error, &why);
+}
+
+/* Sends the message, or a heartbeat if that is NULL. Returns whether all URLs have it now. */
+static bool deliver(struct alerts *alerts, struct targets *targets, const struct buf *encrypted,
+                    const struct message *message)
+{
+    if (!buf_equal(encrypted, &targets->encrypted)) {
+        clear_targets(targets);
+        buf_assign(&targets->encrypted, encrypted);
     }
 
-    if (!error->len)
-        buf_assign(error, &why);
-    return false;
+    SCOPED_BUF urls = BUF_INIT;
+    if (!encrypted_setting_read(buf_text(encrypted), &urls)) {
+        buf_clear(&targets->list[0].error);
+        buf_adds(&targets->list[0].error, "its URL is encrypted with another cluster secret");
+        return false;
+    }
+
+    bool are_several = strchr(buf_text(&urls), '\n') != NULL, are_done = true;
+    char *rest = urls.data;
+    for (unsigned i = 0; rest && i < DELIVERY_URLS_MAX; i++) {
+        attempt(alerts, &targets->list[i], strsep(&rest, "\n"), are_several ? i + 1 : 0, message);
+        are_done &= targets->list[i].is_done;
+    }
+    return are_done;
+}
+
+static void drop_unsent(struct alerts *alerts)
+{
+    buf_clear(&alerts->unsent);
+    alerts->unsent_id[0] = 0;
+    make_due(&alerts->alert);
 }
 
 /* Replaces any unsent message with a new one, unless another machine sends that. A machine that has
@@ -177,7 +259,7 @@ static void take_event(struct alerts *alerts, const struct alert_findings *findi
                        enum alert_event event, enum leadership leader)
 {
     bool is_sender = leader != LEADER_ELSEWHERE || alerts->was_leaderless;
-    buf_clear(&alerts->unsent);
+    drop_unsent(alerts);
     buf_clear(&alerts->standby);
     alert_findings_describe(findings, event, alerts->host,
                             is_sender ? &alerts->unsent : &alerts->standby);
@@ -195,8 +277,10 @@ static void review_standby(struct alerts *alerts, const struct alert_findings *f
     if (!alerts->standby.len)
         return;
 
-    if (findings->has_failing_sender)
+    if (findings->has_failing_sender) {
+        drop_unsent(alerts);
         buf_assign(&alerts->unsent, &alerts->standby);
+    }
     bool has_expired =
         findings->check.is_complete && now_ms >= alerts->history.sent_ms + STANDBY_MS;
     if (findings->has_failing_sender || has_expired)
@@ -206,13 +290,16 @@ static void review_standby(struct alerts *alerts, const struct alert_findings *f
 static void send_message(struct alerts *alerts, const struct order *order)
 {
     if (!order->alert.len || !alerts->unsent.len) {
-        buf_clear(&alerts->unsent);
-        buf_clear(&alerts->alert_error);
+        drop_unsent(alerts);
+        clear_targets(&alerts->alert);
         return;
     }
 
-    if (deliver(alerts, &order->alert, buf_text(&alerts->unsent), &alerts->alert_error)) {
-        buf_clear(&alerts->unsent);
+    if (!alerts->unsent_id[0] && durable_new_identity(alerts->unsent_id))
+        return;
+    const struct message message = {buf_text(&alerts->unsent), alerts->unsent_id};
+    if (deliver(alerts, &alerts->alert, &order->alert, &message)) {
+        drop_unsent(alerts);
         save_history(alerts);
     }
 }
@@ -220,24 +307,26 @@ static void send_message(struct alerts *alerts, const struct order *order)
 static void send_heartbeat(struct alerts *alerts, const struct order *order, bool is_due)
 {
     if (!order->heartbeat.len || !is_due) {
-        buf_clear(&alerts->heartbeat_error);
+        clear_targets(&alerts->heartbeat);
         return;
     }
 
-    if (!alerts->heartbeat_error.len)
+    if (!find_error(&alerts->heartbeat))
         alerts->heartbeat_ms = loop_wall_ms();
-    (void)deliver(alerts, &order->heartbeat, NULL, &alerts->heartbeat_error);
+    make_due(&alerts->heartbeat);
+    (void)deliver(alerts, &alerts->heartbeat, &order->heartbeat, NULL);
 }
 
 /* A heartbeat's failure must last first, because a change of the roster wakes sleeping disks. */
 static void publish_failure(struct alerts *alerts)
 {
+    const char *alert_error = find_error(&alerts->alert);
+    const char *heartbeat_error = find_error(&alerts->heartbeat);
     char failure[ROSTER_REASON_SIZE] = "";
-    if (alerts->alert_error.len)
-        (void)snprintf(failure, sizeof failure, "an alert: %s", buf_text(&alerts->alert_error));
-    else if (alerts->heartbeat_error.len && loop_wall_ms() - alerts->heartbeat_ms >= ALERT_AFTER_MS)
-        (void)snprintf(failure, sizeof failure, "the heartbeat: %s",
-                       buf_text(&alerts->heartbeat_error));
+    if (alert_error)
+        (void)snprintf(failure, sizeof failure, "an alert: %s", alert_error);
+    else if (heartbeat_error && loop_wall_ms() - alerts->heartbeat_ms >= ALERT_AFTER_MS)
+        (void)snprintf(failure, sizeof failure, "the heartbeat: %s", heartbeat_error);
 
     (void)pthread_mutex_lock(&alerts->thread.lock);
     memcpy(alerts->failure, failure, sizeof failure);
@@ -331,7 +420,7 @@ static void copy_failure(struct alerts *alerts, struct machine *machine)
     (void)pthread_mutex_unlock(&alerts->thread.lock);
 
     if (is_new && machine->alert_failure[0])
-        output_error("cannot deliver %s; trying again every minute", machine->alert_failure);
+        output_error("cannot deliver %s; trying again later", machine->alert_failure);
 }
 
 void alerts_update(struct alerts **alerts, struct machine *machine)
@@ -372,7 +461,7 @@ void alerts_free(struct alerts *alerts)
     free_order(&alerts->order);
     buf_free(&alerts->unsent);
     buf_free(&alerts->standby);
-    buf_free(&alerts->alert_error);
-    buf_free(&alerts->heartbeat_error);
+    clear_targets(&alerts->alert);
+    clear_targets(&alerts->heartbeat);
     free(alerts);
 }
