@@ -46,6 +46,7 @@ struct subvolumes {
     _Atomic(struct subvolume *) table[PATH_SUBVOLUMES];
     atomic_uint end;                  /* see subvolumes_end() */
     atomic_uint_least64_t changed_ns; /* DIR's ctime at the last call of may_have_changed() */
+    atomic_int list_error;            /* the errno of the last discover(), or 0 */
 };
 
 /* Stores a formatted message in *error, and returns `st`. */
@@ -373,9 +374,12 @@ static bool may_have_changed(struct subvolumes *disks)
 static void discover(struct subvolumes *disks)
 {
     DIR *dir = disk_list(disks->home.dir_fd, ".", 0);
+    int error = dir ? 0 : errno;
+    bool is_repeated = atomic_exchange(&disks->list_error, error) == error;
     if (!dir) {
-        log_event(LOG_ERROR, "subvolume", "doing=\"list %s\" error=\"%s\"", disks->dir,
-                  strerror(errno));
+        if (!is_repeated)
+            log_event(LOG_ERROR, "subvolume", "doing=\"list %s\" error=\"%s\"", disks->dir,
+                      strerror(error));
         return;
     }
 

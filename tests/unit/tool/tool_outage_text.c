@@ -31,9 +31,11 @@
     "or see 'Replace a machine' in larder-disks(7) (without systemd: 'The jobs' in "               \
     "larder-by-hand(7))"
 #define START_STORE2 "Start store2, " OR_REPLACE "."
-#define MOUNT_IT     "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)."
+#define IF_BUSY      "If a disk is too busy to unmount, stop larder on that machine first."
+#define MOUNT_IT                                                                                   \
+    "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7). " IF_BUSY
 #define MOUNT_THEM                                                                                 \
-    "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7)."
+    "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7). " IF_BUSY
 
 /* It is 11:00 UTC. A volume that is down has been so for 1140 seconds, which is since 10:41. */
 enum { NOW = 11 * 3600 };
@@ -638,9 +640,9 @@ TEST(coded_objects_may_need_the_old_disks)
                  "read-only.",
         .consequences =
             "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
-        .step = "Remount them and restart their servers, or see 'Replace a disk' in "
-                "larder-disks(7). Keep the old disks until you have run 'larder recover DIR', "
-                "because coded objects may need them.",
+        .step = "Stop their servers, check and remount them, and start the servers, or see "
+                "'Replace a disk' in larder-disks(7). Keep the old disks until you have run "
+                "'larder recover DIR', because coded objects may need them.",
     };
     expect_text(&store, &expected);
 }

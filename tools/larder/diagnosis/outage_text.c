@@ -133,26 +133,31 @@ static void add_machines_down(struct buf *out, const struct writer *writer)
     add_since(out, writer, CAUSE_MACHINE_DOWN);
 }
 
+/* A server keeps a failed disk open if it cannot run without that disk. */
+#define IF_BUSY "If a disk is too busy to unmount, stop larder on that machine first"
+
 /* The texts for each kind of disk failure. Index 0 is for one disk, and index 1 for several. */
 static const struct {
     const char *state[2], *step[2];
     const char *master; /* What the machine's master suffers too. */
 } disk_texts[CAUSE_KINDS] = {
-    [CAUSE_DISK_DOWN] =
-        {{"has been down", "have been down"},
-         {"Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)",
-          "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7)"},
-         "is down too"},
+    [CAUSE_DISK_DOWN] = {{"has been down", "have been down"},
+                         {"Mount it, and larder uses it again, or see 'Replace a disk' in "
+                          "larder-disks(7). " IF_BUSY,
+                          "Mount them, and larder uses them again, or see 'Replace a disk' in "
+                          "larder-disks(7). " IF_BUSY},
+                         "is down too"},
     [CAUSE_DISK_STALLED] =
         {{"hangs", "hang"},
          {"Check the disk and the kernel log there. larder uses it again when it responds",
           "Check the disks and the kernel logs. larder uses them again when they respond"},
          "is down too"},
-    [CAUSE_DISK_READ_ONLY] =
-        {{"is read-only", "are read-only"},
-         {"Remount it and restart its server, or see 'Replace a disk' in larder-disks(7)",
-          "Remount them and restart their servers, or see 'Replace a disk' in larder-disks(7)"},
-         NULL},
+    [CAUSE_DISK_READ_ONLY] = {{"is read-only", "are read-only"},
+                              {"Stop its server, check and remount it, and start the server, or "
+                               "see 'Replace a disk' in larder-disks(7)",
+                               "Stop their servers, check and remount them, and start the servers, "
+                               "or see 'Replace a disk' in larder-disks(7)"},
+                              NULL},
     [CAUSE_DISK_FULL] = {{"is full", "are full"},
                          {"Free up space on it, or see 'Add a disk' in larder-disks(7)",
                           "Free up space on them, or see 'Add a disk' in larder-disks(7)"},

@@ -1,4 +1,4 @@
-/* Probes the disks that are missing, and the home directory if it shows signs of a failure. */
+/* Probes the disks that are missing, and those that show signs of a failure. */
 #include "tools/larder/server/disks/disk_watch.h"
 
 #include <errno.h>
@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/idle.h"
 #include "common/base/loop.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/disks/inspection.h"
@@ -103,20 +104,45 @@ static bool has_failed(const struct machine *machine, const struct disk *home, i
     return has_other;
 }
 
-/* Returns whether the disk is the home directory and shows signs of a failure. Only then is it
- * probed, because a probe writes. */
+/* Closes a failed disk other than the home directory, so that the operator can unmount it. It then
+ * counts as missing, and services_apply() stops its volume server. */
+static void release_disk(struct disk *disk)
+{
+    output_error("the disk of %s has failed, so this machine runs without it. Unmount it, check "
+                 "it, and mount it again, or see larder-disks(7), 'Replace a disk'",
+                 disk->path);
+    (void)close(disk->fd);
+    disk->fd = -1;
+    disk->missing = "gives I/O errors";
+    idle_note_work();
+}
+
+/* Returns whether the kernel has shut the disk's file system down. The record's inode is cached, so
+ * this does not wake a sleeping disk. */
+static bool is_shut_down(const struct disk *disk)
+{
+    int fd = openat(disk->fd, RECORD_FILE, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return probe_is_disk_failure(errno);
+    (void)close(fd);
+    return false;
+}
+
+/* Returns whether the disk shows signs of a failure, and the machine could run without it. Only
+ * then is it probed, because a probe writes. */
 static bool is_suspect(const struct machine *machine, const struct disk *disk,
                        bool has_failing_process)
 {
-    return disk == directories_home(machine) && machine->members->disk_count > 1 &&
-           role_of(machine->members) != ROLE_SOLE && (has_failing_process || !is_in_place(disk));
+    if (disk != directories_home(machine))
+        return directories_uses(disk) && is_shut_down(disk);
+    return machine->members->disk_count > 1 && role_of(machine->members) != ROLE_SOLE &&
+           (has_failing_process || !is_in_place(disk));
 }
 
-bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
-                      bool has_failing_process)
+bool disk_watch_check(struct disk_watch *watch, struct machine *machine, bool has_failing_process)
 {
     for (size_t i = 0; i < machine->members->disk_count; i++) {
-        const struct disk *disk = &machine->members->disks[i];
+        struct disk *disk = &machine->members->disks[i];
         struct probe *probe = &watch->probes[i];
 
         if (probe->pid && probe_poll(probe)) {
@@ -124,8 +150,12 @@ bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
                 note_return(i);
                 return true;
             }
-            if (!disk->missing && has_failed(machine, disk, probe->error))
+
+            bool is_home = disk == directories_home(machine);
+            if (is_home && has_failed(machine, disk, probe->error))
                 return true;
+            if (!is_home && !disk->missing && probe_is_disk_failure(probe->error))
+                release_disk(disk);
         }
 
         if (disk->missing && !watch->due_ms[i])

@@ -2,6 +2,8 @@
  * Notices that a missing disk has appeared, or that a machine without the sole master has lost its
  * home directory. The machine then starts again, so that only a start decides which disks to use.
  * The home directory is the one with the index and DIR/security (directories_home()).
+ *
+ * Any other disk that fails is closed without a restart, and counts as missing from then on.
  */
 #ifndef LARDER_TOOLS_DISK_WATCH_H
 #define LARDER_TOOLS_DISK_WATCH_H
@@ -21,7 +23,7 @@ struct disk_watch {
 
 /* Returns true, after saying why, if the machine must start again. Call it every second or so.
  * `has_failing_process` says that a program with files in the home directory has exited. */
-bool disk_watch_check(struct disk_watch *watch, const struct machine *machine,
+bool disk_watch_check(struct disk_watch *watch, struct machine *machine,
                       bool has_failing_process) MUST_CHECK;
 void disk_watch_free(struct disk_watch *watch);
 

@@ -59,6 +59,17 @@ bool services_start_volume(struct services *services, const struct disk *disk)
     return true;
 }
 
+/* Stops the volume server of each disk that has failed (disk_watch.h), because that server keeps
+ * the disk busy. */
+static void stop_unused_volumes(struct services *services)
+{
+    const struct membership *members = services->machine->members;
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!directories_uses(&members->disks[i]) &&
+            process_at(services, PROCESS_VOLUMES + i)->wanted)
+            (void)!processes_stop_one(services->processes, PROCESS_VOLUMES + i);
+}
+
 /* Restarts the volume servers if they do not know the present master. A volume server needs to know
  * only one master that lasts as long as it does. */
 static void keep_volumes(struct services *services)
@@ -295,6 +306,7 @@ bool services_apply(struct services *services)
 
     if (!role_missing_home(machine->members))
         keep_etcd(services);
+    stop_unused_volumes(services);
     keep_volumes(services);
 
     bool is_starting = false;
