@@ -5,11 +5,14 @@ import time
 
 from alert_targets import MailTarget, WebTarget
 from certificates import Authority
+from command_runner import run_larder
+from harness import build_release
 from postfix import RECIPIENT, Postfix
-from supervised import ServerTest
+from supervised import LARDER, ServerTest
 from test_alerts import BEGUN, OVER, ROOT_KEY, SECRET, TEST, Alerting, status_text, summaries
 from timing import real_timeouts
 
+RELEASE_1_8 = "3ec691d9"
 WEB_TIMEOUT = 20
 
 
@@ -69,7 +72,8 @@ class Setting(DeliveryTest):
         self.target = MailTarget(self, certificate=self.authority.issue())
 
         for login in ("me:a;b;c", "me:a;b;c;AUTH=PLAIN"):
-            self.set_alert(self.store, f"smtp://{login}@{self.target.address}?to=a@b.test", variables=self.trust)
+            url = f"smtp://{login}@{self.target.address}?to=a@b.test"
+            self.set_alert(self.store, url, variables=self.trust)
 
         self.assertEqual(self.target.logins, [["me", "a;b;c"]] * 2)
 
@@ -81,7 +85,8 @@ class Setting(DeliveryTest):
         for command, lines, reason in ((both[:4], [chat.url] * 5, "the limit is 4 URLs"),
                                        (both[:4], [chat.url, "chat.example"], "cannot use URL 2 for alert"),
                                        (both, [chat.url] * 3, "more than one URL each")):
-            self.assertIn(reason, self.store.run_larder(*command, data="\n".join(lines), exit_status=2).stderr)
+            refusal = self.store.run_larder(*command, data="\n".join(lines), exit_status=2)
+            self.assertIn(reason, refusal.stderr)
         self.assertEqual(chat.requests, [])
 
         self.store.run_larder(*both, data=f"\n{chat.url}\r\n\r\n{pulse.url}\n\n")
@@ -89,6 +94,27 @@ class Setting(DeliveryTest):
 
         self.store.run_larder(*both[:4], data="\n\n".join([longest] * 4))
         self.assertEqual(len(chat.messages), 1 + 4)
+
+
+class Upgrade(Alerting, ServerTest):
+    def test_a_url_that_release_1_8_has_queued_gets_the_alerts(self):
+        store, self.target = self.local_machine(), WebTarget(self)
+        store.env, store.program = list(ROOT_KEY), build_release(RELEASE_1_8) + "/larder"
+        self.use_clock(store)
+        store.start("a")
+
+        # The old server would not notice a request of the new command.
+        refusal = run_larder("--store", store.home, "config", "set", "alert", self.target.url, exit_status=1)
+        self.assertIn("still runs the release from before the upgrade", refusal.stderr)
+
+        store.stop()
+        self.set_alert(store, self.target.url)
+        store.program = LARDER
+        store.start("a")
+
+        self.add_backup_key(store)
+        self.report_night(store, "failing")
+        self.await_message(BEGUN)
 
 
 class Retries(DeliveryTest):
