@@ -4,7 +4,6 @@ Each test copies a store with TLS to one TARGET, restores that copy into an empt
 clients see of the two stores. The table is KINDS and ODD_KEYS.
 """
 import contextlib
-import os
 import shutil
 import socket
 import subprocess
@@ -12,12 +11,13 @@ import unittest
 from xml.etree import ElementTree
 
 import kinds
-from block_devices import can_mount, works
+from block_devices import can_mount
 from command_runner import run_command
 from harness import BIN, free_port
 from kinds import succeeded
+from loop_disk import LoopDisk, needs_fuse
 from offsite_drill import Host, needs_rclone, new_directory
-from s3 import MIB, texts
+from s3 import texts
 from supervised import Endpoint, ServerTest
 from waiting import wait_for
 
@@ -112,33 +112,6 @@ def observe(host, samples):
 def can_connect(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
-def needs_fuse(*programs):
-    is_possible = can_mount() and os.path.exists("/dev/fuse") and all(map(shutil.which, programs))
-    return unittest.skipUnless(is_possible, f"needs root, loop devices, FUSE and {programs[-1]}")
-
-
-class LoopDisk:
-    """A new file system, which the command `make` creates and the command `mount` mounts on `path`."""
-
-    def __init__(self, test, make, mount):
-        folder = new_directory(test)
-        self.test, self.mount, self.path = test, mount, folder / "disk"
-        self.path.mkdir()
-        with open(folder / "image", "wb") as image:
-            image.truncate(128 * MIB)
-
-        self.device = run_command("losetup", "--find", "--show", folder / "image").stdout.strip()
-        test.addCleanup(works, "losetup", "--detach", self.device)
-        run_command(*make, self.device)
-        test.assertTrue(works(*mount, self.device, self.path))
-        test.addCleanup(works, "umount", "--lazy", self.path)
-
-    def mount_again(self):
-        """Makes the next listing show the names as the disk has stored them."""
-        wait_for("the disk is unmounted", lambda: works("umount", self.path))
-        wait_for("the disk is mounted", lambda: works(*self.mount, self.device, self.path))
 
 
 class Media(ServerTest):

@@ -64,6 +64,14 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
         return should_continue(batch);
     }
 
+    const struct batch_plan *plan = batch->plan;
+    if (plan->admits && !plan->admits(plan->arg, object)) {
+        batch->results[BATCH_FAILED]++;
+        if (batch->progress)
+            progress_add(batch->progress, plan->moves_bytes ? object->size : 1);
+        return should_continue(batch);
+    }
+
     size_t size = strlen(path) + 1;
     struct item *item = malloc(sizeof *item + size);
     if (item) {

@@ -68,6 +68,9 @@ struct batch_plan {
     /* Calls batch_add() for each item. On a terminal it is called twice, first to compute the
      * total. */
     void (*list)(void *arg, struct batch *batch);
+    /* If this is not NULL, it is asked about each item, in their order and by one thread. If it
+     * returns false, it has printed why, and the item counts as failed. */
+    bool (*admits)(void *arg, const struct listed_object *object);
     /* Processes one item. Many threads call it concurrently. */
     enum batch_result (*work)(void *arg, struct batch_job *job);
     void *arg;

@@ -10,6 +10,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
 #include "tools/larder/api/upload.h"
+#include "tools/larder/files/name_claims.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/restore/saved_file.h"
@@ -108,7 +109,7 @@ static enum attempt write_file(void *arg, const struct saved_file *file)
     struct destination output;
     enum attempt attempt = ATTEMPT_FAILED;
     if (destination_open(&output, buf_text(&path), place->dir, place->name)) {
-        /* Two keys can have one name in a file system that ignores case. */
+        /* Keep a file that has appeared since examine_place(). */
         output.only_creates = !place->is_taken;
         attempt = fill(file, &output);
     }
@@ -208,9 +209,25 @@ static bool restore_key(void *arg, unsigned thread UNUSED, const struct key_task
 
 /* --- All keys --- */
 
+/* Returns whether the key has its file to itself, and otherwise reports the failure. */
+static bool claim_file(struct source *source, struct name_claims *claims,
+                       const struct key_lines *lines)
+{
+    SCOPED_BUF why = BUF_INIT;
+    if (name_claims_add(claims, lines->key.bytes, &why))
+        return true;
+
+    summary_fail(&source->summary, lines, lines->lines, buf_text(&why));
+    return false;
+}
+
 /* Counts the selected objects. A dry run also names those that it knows would fail. */
 static bool count_objects(struct source *source, uint64_t *count)
 {
+    struct name_claims claims = {0};
+    if (source->options->dry_run)
+        claims.rules = name_rules_probe(source->options->to);
+
     struct key_lines lines = {0};
     uint64_t bytes = 0;
     enum list_step step;
@@ -223,9 +240,10 @@ static bool count_objects(struct source *source, uint64_t *count)
         bytes += line_stored_size(&line->version);
         if (source->options->dry_run && !can_be_path(&lines))
             summary_fail(&source->summary, &lines, line, NO_PATH);
-        else if (source->options->dry_run)
+        else if (source->options->dry_run && claim_file(source, &claims, &lines))
             summary_note(&source->summary, saved_file_fault(source, line), &lines, line);
     }
+    name_claims_clear(&claims);
     key_lines_free(&lines);
     if (step == LIST_BROKE)
         return false;
@@ -244,15 +262,20 @@ static bool count_objects(struct source *source, uint64_t *count)
 
 static bool write_objects(struct tree *tree, uint64_t count)
 {
+    struct name_claims claims = {.rules = name_rules_probe(tree->source->options->to)};
     struct task_batch batch = {tree->source, restore_key, tree,
                                .progress = progress_new("restoring", "objects", count)};
     struct key_task task = {0};
     enum list_step step;
-    while ((step = source_next(tree->source, &task.lines)) == LIST_GOT_ONE)
-        if (key_lines_current(&task.lines) && !task_batch_add(&batch, &task, 1))
+    while ((step = source_next(tree->source, &task.lines)) == LIST_GOT_ONE) {
+        if (!key_lines_current(&task.lines) || !claim_file(tree->source, &claims, &task.lines))
+            continue;
+        if (!task_batch_add(&batch, &task, 1))
             break;
+    }
     bool is_finished = step == LIST_ENDED && task_batch_run(&batch);
 
+    name_claims_clear(&claims);
     key_lines_free(&task.lines);
     task_batch_free(&batch);
     progress_free(batch.progress);
