@@ -41,7 +41,7 @@ class DisasterTest(FollowCase):
         self.follow_until_complete(*args).stop()
 
     def count_copies(self, prefix=""):
-        return len(self.target.list("/photos/" + prefix)["keys"])
+        return len(self.contents(self.target, "/photos/" + prefix))
 
     def assert_logs_without_stamp(self, follower, message, since=1):
         """Waits for the end of the comparison that logs the message, and checks that the stamp is older
@@ -171,7 +171,7 @@ class DisasterTest(FollowCase):
 
         follower = self.follow_until_complete("--allow-deletions", "2", "store:", "copy:")
         self.assertEqual(self.count_copies(), remaining - 2)
-        self.assertIn("event=deleting key=/photos/old/110", follower.log())
+        self.assertIn("event=removing key=/photos/old/110", follower.log())
         follower.stop()
 
     def test_the_history_that_an_earlier_release_has_saved(self):

@@ -7,6 +7,7 @@ file whose time says up to when the copy has every change.
 """
 import hashlib
 import os
+import re
 
 from access import file_with
 from client_keys import OTHER_KEY, sse_c_headers
@@ -121,6 +122,18 @@ class EncryptedTest(FollowCase):
         job.run_rclone("check", "--download", str(local), "store:")
         files = [path for path in local.rglob("*") if path.is_file()]
         self.assertEqual(files, [local / "photos/a/b"])
+
+    def test_a_copy_that_is_moved_aside_can_still_be_restored(self):
+        self.put_photo("plain")
+        self.put_photo("a", b"text", sse_c_headers())
+        self.follow_once("copy:copy", **BACKUP)
+        self.delete_photo("a")
+
+        job = self.follow_once("copy:copy", **BACKUP)
+
+        folder = re.search(r"event=moving folder=(\S+)", job.log())[1]
+        job.run_rclone("copy", "--metadata", "copy:copy/" + folder, "store:")
+        self.assertEqual(self.ok(self.s3.get("/photos/a", sse_c_headers())).body, b"text")
 
     def test_the_stamp_ages_without_the_permission(self):
         self.put_photo("plain")

@@ -116,6 +116,17 @@ class RebootTest(FollowCase):
                        ENCODED_NAME: b"first"})
         follower.stop()
 
+    def test_a_file_that_is_saved_during_the_doubt_is_moved_aside(self):
+        follower = self.start_doubting_follower()
+
+        self.expect(self.target.put("/photos/saved", b"mine"), 201)
+
+        follower.wait("the file is gone", lambda: "saved" not in self.copies())
+        self.assertEqual(follower.run_rclone("cat", "copy:photos/@larder/removed").stdout, "mine")
+        self.assertIn("event=removing key=/photos/saved", follower.log())
+        self.assert_withheld_copies_are_unchanged()
+        follower.stop()
+
     def test_rewriting_every_withheld_key_ends_no_doubt(self):
         follower = self.start_doubting_follower()
 

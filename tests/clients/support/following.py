@@ -10,6 +10,7 @@ import signal
 import subprocess
 import time
 import unittest
+from urllib.parse import unquote
 
 from command_runner import run_command
 from harness import SLOW, patience
@@ -168,8 +169,9 @@ class FollowCase(S3Test, ShardsTest):
 
     def contents(self, store, prefix="/"):
         """Returns the objects by their names after `prefix`. An object that is deleted meanwhile has the
-        text of an error."""
-        return {key[len(prefix):]: store.get(key).body for key in store.list(prefix)["keys"]}
+        text of an error. What the follower has moved aside is left out."""
+        keys = [key for key in store.list(prefix)["keys"] if "/@larder/removed/" not in unquote(key)]
+        return {key[len(prefix):]: store.get(key).body for key in keys}
 
     def put_photo(self, name, value=None, fields=None):
         """Writes an object to the source's bucket photos. By default, it has eight random bytes."""

@@ -32,6 +32,15 @@ class FollowWithTls(ServerTest):
 
         self.assertEqual((self.backup.home / "copy/cat").read_text(), "cat")
 
+    def test_a_key_that_only_reads_suffices_to_move_a_file_aside(self):
+        copy = self.backup.home / "copy"
+        self.follow(copy, "--tls-ca", self.store.ca)
+        (copy / "mine").write_text("mine")
+
+        self.follow(copy, "--tls-ca", self.store.ca)
+
+        self.assertEqual([file.read_text() for file in copy.glob("@larder/removed/*/mine")], ["mine"])
+
     def test_the_target_may_have_another_ca(self):
         site = Host(self).start_store()
         succeeded(site.s3.put("/copy"))

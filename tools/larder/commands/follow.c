@@ -20,19 +20,21 @@ int follow_run(int argc, char **argv)
          "keep FILE's modification time as old as the copy is behind, for monitoring (default: "
          "none)"},
         {"allow-empty", 0, OPTION_FLAG, &given.allow_empty, 0, 0, NULL, NULL,
-         "if SOURCE has no objects, delete all objects in TARGET"},
+         "if SOURCE has no objects, remove all objects from TARGET"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &given.allow_deletions, 0, 0, NULL, "N",
-         "after SOURCE was replaced or restored, delete up to N objects from TARGET, and overwrite "
+         "after SOURCE was replaced or restored, remove up to N objects from TARGET, and overwrite "
          "all that differ; this applies only once (default: 0, which only adds objects)"},
     };
 
     const struct option_program program = {
         "larder follow", "SOURCE TARGET",
-        "Keeps TARGET equal to the store's current objects, until it is stopped. It deletes\n"
-        "everything else in TARGET. Both are paths of rclone 1.60 or later, and SOURCE is an S3\n"
-        "remote for the master's store, as in store:, store:BUCKET or store:BUCKET/FOLDER.\n"
+        "Keeps TARGET equal to the store's current objects, until it is stopped. Both are paths\n"
+        "of rclone 1.60 or later, and SOURCE is an S3 remote for the master's store, as in\n"
+        "store:, store:BUCKET or store:BUCKET/FOLDER.\n"
         "Changes are copied within seconds. Everything is compared at the start, once a day, and\n"
         "if changes were missed. If SOURCE was replaced or restored, objects are only added.\n"
+        "Files that a comparison finds only in TARGET move into its folder @larder/removed, and\n"
+        "are deleted after 30 days.\n"
         "For a backup with earlier states, use 'larder offsite'; see larder-offsite(7).\n"
         "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n"
         "With --once, 0 means that the copy is complete, and withheld changes are a failure.\n\n"

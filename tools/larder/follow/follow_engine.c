@@ -17,6 +17,7 @@
  * (follow_history.h), and a deletion also needs a 404 from the source. Otherwise objects are only
  * added, until a comparison finds that nothing would be lost, or an option allows the loss. If
  * a reboot is the only reason for doubt, that applies only to some keys (follow_withheld.h).
+ * A file whose deletion the watch has not reported is moved aside instead (follow_removed.h).
  *
  * This file uses these terms:
  *
@@ -48,6 +49,7 @@
 #include "tools/larder/follow/follow_engine.h"
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/follow_history.h"
+#include "tools/larder/follow/follow_removed.h"
 #include "tools/larder/follow/follow_source.h"
 #include "tools/larder/follow/follow_withheld.h"
 #include "tools/larder/follow/rclone.h"
@@ -110,6 +112,7 @@ struct follower {
     bool is_starting;        /* The options may still allow a loss. */
     struct follow_history history;
     struct withheld withheld;
+    struct name_claims claims; /* Those of the last survey, and of the events since then. */
     bool listings_disagree;    /* As found by the last survey. */
     bool is_accepted;          /* The source was accepted after that survey. */
     struct news unapplied;     /* The changes that were not made, and the writes since then. */
@@ -386,12 +389,27 @@ static size_t put_withheld_last(const struct withheld *withheld, const char **ev
     return others;
 }
 
+/* Requests a comparison if the event's key may share its file with another key. */
+static void check_claim(struct follower *follower, const char *event)
+{
+    if (!follower->claims.rules.ignores_case)
+        return;
+
+    SCOPED_BUF key = BUF_INIT, why = BUF_INIT;
+    buf_addf(&key, "%s%s", follower->prefix.data, event + 1);
+    bool has_claim = buf_ok(&key) && name_claims_add(&follower->claims, key.data, &why);
+    bool may_free_file = *event == DELETED && follower->has_impossible_key;
+    follower->needs_comparison |= !has_claim || may_free_file;
+}
+
 /* Applies the last event of each key to the target, in batches. */
 static void apply_events(struct follower *follower, const struct news *news)
 {
     const char **events = (const char **)calloc(news->count, sizeof *events);
     size_t count = events ? find_last_events(news, events) : 0;
     follower->needs_comparison |= !events;
+    for (size_t i = 0; i < count; i++)
+        check_claim(follower, events[i]);
 
     interrupt_sleep(SETTLE_MS);
 
@@ -575,7 +593,8 @@ static void find_withheld(struct follower *follower, const struct extras *extras
 static void follow_others(struct follower *follower, const struct extras *extras)
 {
     if (follows_others(follower))
-        (void)!withheld_follow_others(&follower->withheld, extras, &follower->remotes);
+        (void)!withheld_follow_others(&follower->withheld, extras, &follower->remotes,
+                                      &follower->prefix);
     else if (follower->history.is_continued && !follower->listings_disagree)
         find_withheld(follower, extras);
 }
@@ -676,6 +695,13 @@ static bool examine_source(struct follower *follower, struct extras *extras,
     return true;
 }
 
+/* Logs these extras, and moves them aside. */
+static bool move_aside(struct follower *follower, const struct buf *names)
+{
+    extras_log_names(names, &follower->prefix, "removing");
+    return removed_add(&follower->remotes, names);
+}
+
 /* Makes the changes of one comparison. */
 static enum comparison make_equal(struct follower *follower, struct extras *extras,
                                   const struct source_survey *survey)
@@ -716,15 +742,18 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         return accept_source(follower, extras) ? COMPARED : COMPARISON_FAILED;
     }
 
-    if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed) {
-        extras_log_unseen(extras, &follower->prefix, "deleting");
+    if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed)
         extras_log_differing(extras, &follower->remotes, &follower->prefix, "replacing");
-    }
+    bool seen_have_events = !follows_others(follower); /* See saw_deletion(). */
     if (!accept_source(follower, extras))
         return COMPARISON_FAILED;
 
-    bool has_deleted = rclone_delete(&follower->remotes, &extras->seen) &&
-                       rclone_delete(&follower->remotes, &extras->unseen);
+    removed_delete_expired(&follower->remotes, &extras->expired);
+    bool has_deleted = seen_have_events ? rclone_delete(&follower->remotes, &extras->seen)
+                                        : move_aside(follower, &extras->seen);
+    if (has_deleted)
+        has_deleted = move_aside(follower, &extras->unseen);
+
     bool has_copied = true;
     if (!is_empty)
         has_copied = rclone_copy_all(&follower->remotes, RCLONE_OVERWRITE);
@@ -771,7 +800,8 @@ static enum comparison compare(struct follower *follower)
     struct extras extras = {
         .saw_deletion = saw_deletion, .arg = &backlog, .is_whole_store = follower->prefix.len == 1};
     backlog.extras = &extras;
-    struct source_survey survey = {.encrypted = &follower->remotes.encrypted};
+    struct source_survey survey = {.encrypted = &follower->remotes.encrypted,
+                                   .claims = &follower->claims};
     enum comparison result = run_comparison(follower, &extras, &survey);
     buf_free(survey.encrypted);
     extras_free(&extras);
@@ -1021,6 +1051,7 @@ static int follow(struct follower *follower, const char *path, const char *targe
     int result = EXIT_FAILED;
     bool is_ready = buf_ok(&source) && rclone_check_version(&follower->remotes) &&
                     rclone_find_prefix(&follower->remotes, &follower->prefix);
+    follower->claims.rules = follower->remotes.name_rules;
     if (is_ready)
         is_ready =
             follow_history_open(&follower->history, follower->master, &follower->prefix, target);
@@ -1031,6 +1062,7 @@ static int follow(struct follower *follower, const char *path, const char *targe
 
     follow_history_close(&follower->history);
     withheld_forget(&follower->withheld);
+    name_claims_clear(&follower->claims);
     client_free(follower->stream.client);
     watch_stream_free(&follower->stream);
     buf_free(&follower->news.events);

@@ -8,6 +8,7 @@
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
+#include "tools/larder/follow/follow_removed.h"
 #include "tools/larder/follow/rclone_run.h"
 #include "tools/larder/terminal/output.h"
 
@@ -72,15 +73,19 @@ bool extras_both_have(const struct extras *extras, const char *name)
 static void on_target_object(void *arg, const char *name)
 {
     struct extras *extras = arg;
-    if (extras->is_whole_store && text_after_prefix(name, RCLONE_RESERVED "/"))
-        return;
-
     bool *is_common = find(extras, name);
     if (is_common) {
         *is_common = true;
         extras->common_count++;
         return;
     }
+
+    if (rclone_find_removed(name)) {
+        removed_note_expired(&extras->expired, name);
+        return;
+    }
+    if (extras->is_whole_store && text_after_prefix(name, RCLONE_RESERVED "/"))
+        return;
 
     uint64_t hash = hash_bytes(extras->seed, name, strlen(name));
     buf_add(&extras->extra_hashes, &hash, sizeof hash);
@@ -115,14 +120,24 @@ static void log_rest(const char *event, size_t count)
         log_event(LOG_WARN, "follow", "event=%s more_keys=%zu", event, count - KEYS_LOGGED);
 }
 
+/* Logs the first KEYS_LOGGED lines, and returns the number of all lines. */
+static size_t log_first(const struct buf *names, const struct buf *prefix, const char *event)
+{
+    size_t count = 0;
+    for (const char *name = buf_text(names); *name; name += strcspn(name, "\n") + 1)
+        if (++count <= KEYS_LOGGED)
+            log_key(event, prefix, name, strcspn(name, "\n"));
+    return count;
+}
+
+void extras_log_names(const struct buf *names, const struct buf *prefix, const char *event)
+{
+    log_rest(event, log_first(names, prefix, event));
+}
+
 void extras_log_unseen(const struct extras *extras, const struct buf *prefix, const char *event)
 {
-    const char *name = buf_text(&extras->unseen);
-    for (size_t i = 0; i < KEYS_LOGGED && *name; i++) {
-        size_t len = strcspn(name, "\n");
-        log_key(event, prefix, name, len);
-        name += len + 1;
-    }
+    (void)log_first(&extras->unseen, prefix, event);
     log_rest(event, extras->unseen_count);
 }
 
@@ -159,6 +174,7 @@ void extras_free(struct extras *extras)
     free(extras->is_common);
     buf_free(&extras->seen);
     buf_free(&extras->unseen);
+    buf_free(&extras->expired);
     buf_free(&extras->hashes);
     buf_free(&extras->extra_hashes);
 }

@@ -1,6 +1,7 @@
 /*
  * Finds the extras of `larder follow`: the objects that the target has and the source lacks. An
- * extra is "seen" if the watch has reported its deletion.
+ * extra is "seen" if the watch has reported its deletion. The files in RCLONE_REMOVED are no
+ * extras.
  */
 #ifndef LARDER_TOOLS_FOLLOW_EXTRAS_H
 #define LARDER_TOOLS_FOLLOW_EXTRAS_H
@@ -25,6 +26,7 @@ struct extras {
     /* Names for rclone_delete(). `unseen` is complete only if it is allowed, but always has the
      * names for the log. */
     struct buf seen, unseen;
+    struct buf expired; /* For removed_delete_expired(). */
 
     /* The sorted hashes of the source's names. A collision only postpones a deletion. */
     struct buf hashes;
@@ -45,8 +47,9 @@ bool extras_source_has(const struct extras *extras, const char *name) MUST_CHECK
 /* Returns whether both listings have this name. extras_log_differing() makes that unreliable. */
 bool extras_both_have(const struct extras *extras, const char *name) MUST_CHECK;
 
-/* These log the first 100 keys of the unseen extras, or of the objects that differ between the two
- * sides. `prefix` is that of the source's keys. */
+/* These log the first 100 keys of some lines, of the unseen extras, or of the objects that differ
+ * between the two sides. `prefix` is that of the source's keys. */
+void extras_log_names(const struct buf *names, const struct buf *prefix, const char *event);
 void extras_log_unseen(const struct extras *extras, const struct buf *prefix, const char *event);
 void extras_log_differing(struct extras *extras, const struct rclone_remotes *remotes,
                           const struct buf *prefix, const char *event);

@@ -10,6 +10,7 @@
 #include "common/format/bucket_name.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/files/name_claims.h"
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone.h"
 
@@ -89,9 +90,14 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         if (kind == SOURCE_KEY_VERBATIM && object.encrypted_size)
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;
-        if (kind == SOURCE_KEY_IMPOSSIBLE) {
+
+        SCOPED_BUF why = BUF_INIT;
+        bool has_file = kind == SOURCE_KEY_VERBATIM || kind == SOURCE_KEY_ENCODED;
+        bool shares_file = has_file && !name_claims_add(survey->claims, object.key.bytes, &why);
+        if (kind == SOURCE_KEY_IMPOSSIBLE || shares_file) {
             if (survey->impossible_keys < LOGGED_KEYS_MAX)
-                source_log_skipped(prefix, name, SOURCE_RENAME_ADVICE);
+                source_log_skipped(prefix, name,
+                                   shares_file ? buf_text(&why) : SOURCE_RENAME_ADVICE);
             survey->impossible_keys++;
         }
     }
@@ -105,7 +111,8 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
 bool source_survey(const char *masters, const struct buf *prefix, const struct extras *listed,
                    struct source_survey *survey)
 {
-    *survey = (struct source_survey){.encrypted = survey->encrypted};
+    *survey = (struct source_survey){.encrypted = survey->encrypted, .claims = survey->claims};
+    name_claims_clear(survey->claims);
     struct client *client = client_new(masters);
     bool good = client && knows_all_keys(client, prefix);
     if (good)

@@ -11,6 +11,7 @@
 #include "common/format/objects/key.h"
 
 struct extras;
+struct name_claims;
 
 /* In these functions, `prefix` is that of the source's keys, and `name` is the rest of a key. */
 
@@ -30,7 +31,8 @@ void source_log_skipped(const struct buf *prefix, const char *name, const char *
 struct source_survey {
     /* The master and rclone list mostly different keys, so they may not mean the same store. */
     bool disagrees;
-    size_t impossible_keys;
+    size_t impossible_keys;     /* They include the keys whose file another key has claimed. */
+    struct name_claims *claims; /* The caller sets this. The survey replaces its claims. */
     struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
     bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
     struct key clash; /* The first object that has the name of a folder, if `len` is not 0. */

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "tools/larder/follow/follow_extras.h"
+#include "tools/larder/follow/follow_removed.h"
 #include "tools/larder/follow/rclone.h"
 
 /* Adds the key only if both sides have it. A key that the target lacks has no copy to protect, and
@@ -80,21 +81,22 @@ static void on_changed_object(void *arg, const char *name)
 }
 
 bool withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
-                            struct rclone_remotes *remotes)
+                            struct rclone_remotes *remotes, const struct buf *prefix)
 {
     struct others others = {withheld, extras, BUF_INIT};
     SCOPED_BUF name = BUF_INIT;
 
-    /* Delete the seen extras that are not withheld. */
+    /* Remove the seen extras that are not withheld. */
     for (const char *at = buf_text(&extras->seen); *at && buf_ok(&name); at += name.len + 1) {
         buf_clear(&name);
         buf_add(&name, at, strcspn(at, "\n"));
         if (!withheld_has(withheld, buf_text(&name)))
             buf_addf(&others.names, "%s\n", buf_text(&name));
     }
+    extras_log_names(&others.names, prefix, "removing");
     bool has_deleted = false;
     if (buf_ok(&name) && buf_ok(&others.names))
-        has_deleted = rclone_delete(remotes, &others.names);
+        has_deleted = removed_add(remotes, &others.names);
 
     /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);

@@ -38,9 +38,10 @@ void withheld_finish(struct withheld *withheld);
 /* Returns true for every name while the set is not known. */
 bool withheld_has(const struct withheld *withheld, const char *name) MUST_CHECK;
 
-/* Deletes the seen extras and copies the objects that differ, except for the withheld keys. */
+/* Moves the seen extras aside and copies the objects that differ, except for the withheld keys.
+ * `prefix` is that of the source's keys. */
 bool withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
-                            struct rclone_remotes *remotes) MUST_CHECK;
+                            struct rclone_remotes *remotes, const struct buf *prefix) MUST_CHECK;
 
 void withheld_forget(struct withheld *withheld);
 

@@ -118,12 +118,20 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
     if (problem)
         output_error("%s", problem);
 
-    remotes->drops_metadata =
-        !json_bool(json_member(json_member(target, "Features"), "UserMetadata"), false);
-    remotes->is_local = json_bool(json_member(json_member(target, "Features"), "IsLocal"), false);
+    const struct json *features = json_member(target, "Features");
+    const char *root = string_member(target, "Root");
+    remotes->drops_metadata = !json_bool(json_member(features, "UserMetadata"), false);
+    remotes->is_local = json_bool(json_member(features, "IsLocal"), false);
+    remotes->is_root_of_buckets = !*root && json_bool(json_member(features, "BucketBased"), false);
+
+    /* On Linux, rclone assumes that every local file system respects case. */
+    if (remotes->is_local)
+        remotes->name_rules = name_rules_probe(root);
+    remotes->name_rules.ignores_case |= json_bool(json_member(features, "CaseInsensitive"), false);
+
     if (target && needs_staging(target)) {
-        bool is_root = !strcmp(remotes->target + strcspn(remotes->target, ":/"), ":");
-        buf_addf(&remotes->staging, "%s%s" RCLONE_STAGING, remotes->target, is_root ? "" : "/");
+        rclone_add_folder(&remotes->staging, remotes->target);
+        buf_adds(&remotes->staging, RCLONE_STAGING);
     }
 
     return target && !problem && buf_ok(prefix) && buf_ok(&remotes->staging);
@@ -134,8 +142,8 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
 static bool find_marker(const char *remote, bool *is_backup)
 {
     SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
-    bool needs_slash = !strchr(":/", remote[strlen(remote) - 1]);
-    buf_addf(&path, "%s%s" RCLONE_RESERVED "/copy.json", remote, needs_slash ? "/" : "");
+    rclone_add_folder(&path, remote);
+    buf_adds(&path, RCLONE_RESERVED "/copy.json");
 
     struct rclone_run run = {.output = &text, .noise = "directory not found"};
     bool is_read = rclone_run(&run, RCLONE_WORDS("cat", "--head=65536", "--", buf_text(&path)));
@@ -560,6 +568,22 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
                         RCLONE_WORDS("sync", "--ignore-existing", "--metadata",
                                      "--no-unicode-normalization", "--", remotes->source,
                                      remotes->target));
+}
+
+bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const struct buf *names,
+                       const char *folder)
+{
+    SCOPED_BUF source = BUF_INIT, target = BUF_INIT, option = BUF_INIT;
+    buf_addf(&source, "%s%s", remotes->source, base);
+    rclone_add_folder(&target, remotes->target);
+    buf_addf(&option, "--backup-dir=%s%s", buf_text(&target), folder);
+    buf_adds(&target, base);
+    if (!buf_ok(&source) || !buf_ok(&target) || !buf_ok(&option) || !rclone_settle(remotes))
+        return false;
+
+    return run_by_level(remotes, names,
+                        RCLONE_WORDS("sync", "--ignore-existing", "--metadata", option.data,
+                                     "--no-unicode-normalization", "--", source.data, target.data));
 }
 
 /* --- Labels of encrypted objects --- */

@@ -12,6 +12,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
+#include "tools/larder/files/name_claims.h"
 #include "tools/larder/follow/rclone_names.h"
 
 typedef void rclone_listed(void *arg, const char *name);
@@ -31,9 +32,11 @@ struct rclone_remotes {
     /* If rclone would overwrite the target's files in place, this is the path of a folder in the
      * target where new versions are completed first. rclone_find_prefix() sets it. */
     struct buf staging;
-    bool is_settled;     /* That folder is known not to exist. */
-    bool drops_metadata; /* rclone knows that the target keeps no user metadata. */
-    bool is_local;       /* The target is a directory of this machine. */
+    bool is_settled;              /* That folder is known not to exist. */
+    bool drops_metadata;          /* rclone knows that the target keeps no user metadata. */
+    bool is_local;                /* The target is a directory of this machine. */
+    bool is_root_of_buckets;      /* The folders at the top of the target are buckets. */
+    struct name_rules name_rules; /* Those of the target. */
     /* During a comparison, these lines include the names of all encrypted objects in the source. */
     struct buf encrypted;
 };
@@ -66,6 +69,10 @@ enum rclone_existing { RCLONE_OVERWRITE, RCLONE_KEEP };
 bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
                  enum rclone_existing existing) MUST_CHECK;
 bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
+/* Works like rclone_delete() on the names below `base`, which is empty or ends with a slash, but
+ * moves the files into `folder`. Both are relative to the target. */
+bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const struct buf *names,
+                       const char *folder) MUST_CHECK;
 
 /* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
 bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;

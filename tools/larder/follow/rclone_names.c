@@ -46,6 +46,21 @@ bool rclone_is_staging(const char *name)
            !strncmp(name, RCLONE_STAGING "/", sizeof RCLONE_STAGING);
 }
 
+const char *rclone_find_removed(const char *name)
+{
+    if (text_after_prefix(name, RCLONE_REMOVED))
+        return name;
+    const char *slash = strstr(name, "/" RCLONE_REMOVED);
+    return slash ? slash + 1 : NULL;
+}
+
+void rclone_add_folder(struct buf *out, const char *remote)
+{
+    char last = remote[strlen(remote) - 1];
+    bool is_root = last == ':' && remote[strcspn(remote, ":/")] == ':';
+    buf_addf(out, "%s%s", remote, is_root || last == '/' ? "" : "/");
+}
+
 enum rclone_name rclone_classify(const char *name)
 {
     const char *end = name + strlen(name);

@@ -7,6 +7,8 @@
 #define RCLONE_STAGING ".larder-follow-staging"
 /* In a copy of a whole store, `larder offsite` keeps its files here. No bucket has such a name. */
 #define RCLONE_RESERVED "@larder"
+/* See follow_removed.h. */
+#define RCLONE_REMOVED RCLONE_RESERVED "/removed/"
 
 /* What rclone can do with a name, which is a path relative to a remote. */
 enum rclone_name {
@@ -26,5 +28,10 @@ void rclone_spell(struct buf *out, const char *name);
 bool rclone_has_valid_components(const char *name) MUST_CHECK;
 /* Returns whether the name is that of the staging folder, or is inside it. */
 bool rclone_is_staging(const char *name) MUST_CHECK;
+/* Returns where the folder RCLONE_REMOVED begins in the name, or NULL if the name is in none. */
+const char *rclone_find_removed(const char *name) MUST_CHECK;
+
+/* Appends the path of a remote or a directory in a form to which a name can be appended. */
+void rclone_add_folder(struct buf *out, const char *remote);
 
 #endif

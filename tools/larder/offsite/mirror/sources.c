@@ -220,6 +220,8 @@ static bool is_object(struct listing *listing, const char *name)
     buf_add(&folder, name, strcspn(name, "/"));
     if (text_is_one_of(OFFSITE_RESERVED "|" RCLONE_STAGING "|lost+found", buf_text(&folder)))
         return false;
+    if (rclone_find_removed(name))
+        return false;
     if (*mirror->copy_of)
         return true;
 
