@@ -226,7 +226,7 @@ class ConfigTest(ServerTest):
         store.server.pause()
         with subprocess.Popen([LARDER, "config", "--store", store.home, "unset", "zone", "-y"],
                               stdout=subprocess.DEVNULL) as command:
-            wait_for("the request exists", (store / "a/unset.request").is_symlink,
+            wait_for("the request exists", (store / "a/unset.request").exists,
                      every=0.1, ignoring=OSError)
             command.kill()
         store.stop(signal.SIGKILL)

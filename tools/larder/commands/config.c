@@ -12,6 +12,7 @@
 #include "tools/larder/commands/machine/config_set.h"
 #include "tools/larder/commands/machine/config_store.h"
 #include "tools/larder/commands/server.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/server/settings/request.h"
@@ -151,6 +152,7 @@ static bool confirm_default(const struct setting_spec *spec, const struct settin
 /* Returns whether the server could drop the setting now. If not, it prints the reason. */
 static bool can_unset(const struct settings_report *report, const struct setting_row *row)
 {
+    const char *obstacle = settings_report_find_obstacle(report, row->name);
     if (!settings_report_is_running(report))
         output_error("cannot unset %s, because 'larder server' is not running on this disk. Start "
                      "it, and run the command again",
@@ -159,8 +161,8 @@ static bool can_unset(const struct settings_report *report, const struct setting
         output_error("cannot unset %s, because the server was started with it (%s). Remove it "
                      "there, restart the server, and run the command again",
                      row->name, row->place);
-    else if (*row->obstacle)
-        output_error("cannot unset %s, because %s", row->name, row->obstacle);
+    else if (*obstacle)
+        output_error("cannot unset %s, because %s", row->name, obstacle);
     else
         return true;
     return false;
@@ -220,14 +222,18 @@ static bool unset_for_store(struct settings_report *report, const struct setting
     return ok;
 }
 
-/* The request to the server is a symbolic link whose target is the setting's name. */
+/* The request to the server is a file with the setting's name in it. */
 static int drop_from_disks(struct settings_report *report, const char *name)
 {
-    if (symlinkat(name, report->dir, UNSET_REQUEST) == 0)
+    SCOPED_BUF text = BUF_INIT;
+    buf_adds(&text, name);
+    int error = job_request_write_file(report->dir, UNSET_REQUEST, &text, false);
+    if (!error)
         return await_server(report, name);
+
     output_error("cannot ask the server to drop %s: %s", name,
-                 errno == EEXIST ? "it is still dropping another setting. Try again later"
-                                 : strerror(errno));
+                 error == EEXIST ? "it is still dropping another setting. Try again later"
+                                 : strerror(error));
     return EXIT_FAILED;
 }
 

@@ -49,14 +49,9 @@ static bool check_replicas(const struct settings_report *report,
 
 bool config_store_check(const struct settings_report *report, const struct new_settings *settings)
 {
-    bool is_earlier_release =
-        settings_report_is_running(report) && !json_member(report->json, "release");
-
     for (size_t i = 0; i < settings->count; i++) {
         const struct setting_spec *spec = settings->items[i].spec;
-        const char *obstacle = settings_report_row(report, spec->name).obstacle;
-        if (is_earlier_release)
-            obstacle = "'larder server' still runs the release from before the upgrade. Restart it";
+        const char *obstacle = settings_report_find_obstacle(report, spec->name);
         if (setting_belongs_to_store(spec) && *obstacle) {
             output_error("cannot change %s, because %s", spec->name, obstacle);
             return false;

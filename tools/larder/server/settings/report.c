@@ -188,3 +188,10 @@ bool settings_report_is_running(const struct settings_report *report)
     /* A lock that cannot be tested counts as held. */
     return fcntl(report->dir, F_OFD_GETLK, &lock) || lock.l_type != F_UNLCK;
 }
+
+const char *settings_report_find_obstacle(const struct settings_report *report, const char *name)
+{
+    if (settings_report_is_running(report) && !json_member(report->json, "release"))
+        return "'larder server' still runs the release from before the upgrade. Restart it";
+    return settings_report_row(report, name).obstacle;
+}

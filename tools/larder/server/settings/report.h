@@ -72,5 +72,7 @@ void settings_report_close(struct settings_report *report);
 /* The supervisor marks its home directory until it closes it, to show that it is running. */
 void settings_report_mark_running(int home);
 bool settings_report_is_running(const struct settings_report *report) MUST_CHECK;
+/* Returns why the supervisor would not carry out a request for this setting, or "". */
+const char *settings_report_find_obstacle(const struct settings_report *report, const char *name);
 
 #endif

@@ -2,12 +2,14 @@
 #include "tools/larder/server/settings/unset.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/job_request.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/shared.h"
@@ -16,9 +18,10 @@
 
 bool unset_read_request(int dir, char name[SETTING_NAME_SIZE])
 {
-    ssize_t len = readlinkat(dir, UNSET_REQUEST, name, SETTING_NAME_SIZE - 1);
-    name[len > 0 ? len : 0] = 0;
-    return len > 0;
+    SCOPED_BUF text = BUF_INIT;
+    bool exists = job_request_read_file(dir, UNSET_REQUEST, &text);
+    (void)snprintf(name, SETTING_NAME_SIZE, "%s", buf_text(&text));
+    return exists;
 }
 
 const char *unset_find_obstacle(const struct machine *machine, const struct setting_spec *setting)

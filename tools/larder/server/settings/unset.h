@@ -2,10 +2,9 @@
  * Drops a setting that this machine's disks remember, for `larder config unset`. For the settings
  * of the store, see request.h.
  *
- * The command creates UNSET_REQUEST in the home directory. That is a symbolic link whose text is
- * the setting's name, because creating a link is atomic and follows no other link. The machine then
- * starts again as if it had been given the default. It deletes the request when the record has
- * the change, so a start after a crash continues the job.
+ * The command creates UNSET_REQUEST in the home directory, with the setting's name as its content.
+ * The machine then starts again as if it had been given the default. It deletes the request when
+ * the record has the change, so a start after a crash continues the job.
  */
 #ifndef LARDER_TOOLS_UNSET_H
 #define LARDER_TOOLS_UNSET_H
