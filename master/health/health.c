@@ -528,7 +528,8 @@ static const struct {
      "HOST:PORT/svXX'"},
     {ROOT_DOWN, "down",
      "The volume server is running, but its directory is missing, emptied or unreadable. Mount the "
-     "disk again. If it is lost, run 'larder disk replace DIR' or 'larder disk remove DIR' on its "
+     "disk again; if it is too busy to unmount, stop larder on its machine first. If it is lost, "
+     "run 'larder disk replace DIR' or 'larder disk remove DIR' on its "
      "machine; see larder-disks(7)",
      NULL},
     {STALLED, "stalled because syncs do not complete",
