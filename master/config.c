@@ -102,7 +102,7 @@ static const struct option_spec specs[] = {
     {"voltimeout", 0, OPTION_DURATION, &parsed.voltimeout_ms, 1, 600000, NULL, "TIME",
      "timeout for one health check of a volume (default: 1s)"},
     {"orphan-after", 0, OPTION_DURATION, &parsed.orphan_after_ms, 1, 0xffffffff, NULL, "TIME",
-     "age at which unreferenced files may be deleted (default: 1h)"},
+     "age at which unreferenced files are set aside (default: 1h)"},
     {"audit-days", 0, OPTION_UNSIGNED, &parsed.audit_days, 0, 3650, NULL, "DAYS",
      "compare the whole index with the volumes once in this many days; 0 means only on request "
      "(default: 30)"},

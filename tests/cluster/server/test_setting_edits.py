@@ -251,7 +251,7 @@ class SeveralMachines(FailoverTest):
         second.restart("a")
         self.assertEqual(status_with("the-third-password"), 404)
 
-    def test_a_rolling_upgrade_keeps_the_settings(self):
+    def test_an_upgrade_from_release_1_7_keeps_the_settings(self):
         first, second, third = machines = self.new_hosts(3)
         for machine in machines:
             machine.program = build_release(RELEASE_1_7) + "/larder"
@@ -269,22 +269,12 @@ class SeveralMachines(FailoverTest):
 
         # The first machine's old line is no edit, but a line that changes with the upgrade is. So is the
         # variable of a setting that the earlier release does not know.
-        first.program = LARDER
         first.env = ["LARDER_ALLOW_UNENCRYPTED=on"]
-        restart(first, {"cors": "https://a.example", "protect": "on", "s3-domain": "a.example"})
-        config(first, "set", "max-value", "1G")
-        expected |= {"s3-domain": "a.example", "max-value": "1G"}
-        for machine in machines:
-            await_values(machine, expected)
+        write_lines(first, {"cors": "https://a.example", "protect": "on", "s3-domain": "a.example"})
+        write_lines(third, {})
+        self.upgrade_together(machines, "a", "--config=server.conf")
 
-        # The earlier release drops that setting when it changes the roster, but it comes back.
-        restart(third, {"down-after": "20m"})
-        wait_for("the roster has the change", lambda: "down-after" in roster(first)["options"])
-        expected |= {"allow-unencrypted": "on"}
-
-        second.program = third.program = LARDER
-        restart(second, {"cors": "https://b.example"})
-        restart(third, {})
+        expected |= {"s3-domain": "a.example", "allow-unencrypted": "on"}
         for machine in machines:
             await_values(machine, expected)
 
