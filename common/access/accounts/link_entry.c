@@ -3,6 +3,7 @@
  * the creator's secret key under that identity. */
 #include "common/access/accounts/link_entry.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 

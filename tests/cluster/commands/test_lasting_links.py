@@ -195,10 +195,11 @@ class MissingDisk(ServerTest):
 
 @unittest.skipUnless(shutil.which("nginx") and shutil.which("haproxy"), "needs nginx and haproxy")
 class Proxies(ServerTest):
-    """The proxies run the package's recipes, in front of a store with TLS. An object's content is its name."""
+    """The package's recipes stand in front of a store with TLS. An object's content is its name."""
 
     NAMES = ("report (1).pdf", "a+b c", "a&b=c;d,e", "it's $5 @ 9:30!*", "100%", "%41", "A", "a%2Fb", "a/b",
-             "why?#1", '"<[{|^`}]>\\', "~x", "日本語/ü", "e\u0301", "tab\tand\nline", " edges ", "dot.", "folder/")
+             "why?#1", '"<[{|^`}]>\\', "~x", "日本語/ü", "e\u0301", "tab\tand\nline", " edges ", "dot.",
+             "folder/")
     # With a final slash in proxy_pass, nginx turns each of these into "a/b", which is another object.
     NAMES_THAT_NGINX_REWRITES = ("a//b", "a/./b", "a/x/../b")
 
@@ -228,7 +229,8 @@ class Proxies(ServerTest):
     def start_nginx(self, proxy_pass):
         port, security = free_port(), f"{self.store.home}/security/"
         replacements = {"listen 443": f"listen {self.store.host}:{port}", "https://larder;": proxy_pass + ";",
-                        "/var/lib/larder/secrets/security/": security, "/mnt/disk1/larder/security/": security}
+                        "/var/lib/larder/secrets/security/": security,
+                        "/mnt/disk1/larder/security/": security}
         template = "daemon off; master_process off; pid nginx.pid; events {} http { access_log off;\n%s}"
         return self.start_proxy("nginx.conf", port, replacements,
                                 ["nginx", "-p", str(self.store.root), "-e", "stderr", "-c"], template)
@@ -248,7 +250,7 @@ class Proxies(ServerTest):
             key = "/docs/" + quote(name)
             self.fill(self.store, {key: name.encode()})
             url = self.store.run_larder("share", key, "--expires", "30d").stdout.strip()
-            self.assertRegex(urlsplit(url).query, r"^([\w.~-]+=[\w.~-]+&?)+$")
+            self.assertRegex(urlsplit(url).query, r"^([\w.~-]+=[\w.~-]+(&|$))+$")
 
             for proxy, address in proxies.items():
                 with self.subTest(name=name, proxy=proxy):
@@ -397,7 +399,8 @@ class SeparateServers(MastersTest, ShardsTest):
         self.expect(root.put("/docs/a/../b", b"dots"), 200)
         old = wait_for("the old master has heard every server's release", lambda: self.share(
             store.master, KEY, "--name", "a&b", programs=release, exit_status=ANY).stdout.strip())
-        old_with_dots = self.share(store.master, "/docs/a/../b", "--name", "b", programs=release).stdout.strip()
+        old_with_dots = self.share(store.master, "/docs/a/../b", "--name", "b",
+                                   programs=release).stdout.strip()
         self.assertIn("=shared-link%23a%26b&", old)
 
         def restart_master(programs):
