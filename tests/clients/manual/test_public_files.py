@@ -38,6 +38,8 @@ CASES = {
     "/missing/": "404",
     # This case prints the content type instead of the status, and only the body's first byte.
     "/docs/ -w '%{content_type}' -r 0-0": "text/html p",
+    # The pages have no sandbox, so this header is empty.
+    "/docs/ -w '%header{content-security-policy}'": "public",
 
     # No request lists the bucket, or passes a query, credentials or a body to the store.
     "'/?list-type=2'": WELCOME,

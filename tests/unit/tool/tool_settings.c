@@ -211,7 +211,8 @@ static bool has_place_in_record_or_roster(const char *name)
     for (enum setting i = 0; i < SETTINGS; i++)
         if (strcmp(setting_names[i], name) == 0)
             return true;
-    return shared_find(name) != SHARED_SETTINGS || strcmp(name, "tls") == 0;
+    return shared_find(name) != SHARED_SETTINGS || strcmp(name, "tls") == 0 ||
+           strcmp(name, "all-users") == 0;
 }
 
 TEST(a_setting_is_remembered_exactly_if_it_has_a_place_in_the_record_or_the_roster)
