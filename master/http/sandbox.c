@@ -36,8 +36,13 @@ void sandbox_response(const struct master *master, struct http_request *req, boo
 {
     /* An open store grants no public read, because any site could then read all its objects. */
     bool asks = master->credentials && asks_for_password && http_request_is_private(req);
-    if (!master->credentials || asks || has_password(req))
-        http_sandbox_add_headers(req);
+    bool may_have_password = asks || (master->credentials && has_password(req));
+    if (!master->credentials || may_have_password)
+        http_sandbox_add_header(req);
+
+    /* Another site must not load a private object as a script, with the remembered password. */
+    if (may_have_password)
+        http_reply_header(req, "X-Content-Type-Options", "nosniff");
     if (asks)
         allow_public_read(master, req);
 }

@@ -1,4 +1,4 @@
-/* Chooses the headers that isolate a response, by the type that the browser will get. */
+/* Decides whether to isolate a response, by the type that the browser will get. */
 #include "common/http/server/http_sandbox.h"
 
 #include <string.h>
@@ -31,11 +31,10 @@ static bool is_passive(const char *type, size_t len)
     return false;
 }
 
-void http_sandbox_add_headers(struct http_request *req)
+void http_sandbox_add_header(struct http_request *req)
 {
     size_t len;
     const char *type = http_reply_find_header(req, "Content-Type", &len);
     if (!type || !is_passive(type, len))
         http_reply_header(req, "Content-Security-Policy", POLICY);
-    http_reply_header(req, "X-Content-Type-Options", "nosniff");
 }

@@ -5,7 +5,7 @@
 
 struct http_request;
 
-/* Adds the headers to a response with stored content. Call it after adding the Content-Type. */
-void http_sandbox_add_headers(struct http_request *req);
+/* Adds the sandbox to a response with stored content. Call it after adding the Content-Type. */
+void http_sandbox_add_header(struct http_request *req);
 
 #endif

@@ -112,6 +112,15 @@ class OpenStoreTest(ClusterTest):
                 self.assertEqual(browser.value("window.origin"), "null")
         self.expect(store.request("GET", "/private/planted"), 404)
 
+    def test_a_page_can_load_a_script_that_has_no_type(self):
+        self.put("/public/app.js", b"document.body.innerText = 'loaded'", "application/octet-stream")
+        self.put("/public/page", b"<body><script src=app.js></script>", "text/html")
+        browser = self.enterContext(Browser(tempfile.mkdtemp(dir=self.cluster.dir)))
+
+        browser.do("url", url=self.s3_url + "/public/page")
+
+        browser.wait_for_text("loaded")
+
     def test_the_type_that_is_sent_decides(self):
         self.put("/public/file", b"x", "application/pdf")
         is_sandboxed_by_url = {self.cluster.url + "/public/file": False, self.s3_url + "/public/file": False,
