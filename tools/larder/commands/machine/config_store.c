@@ -141,7 +141,8 @@ static bool await_supervisor(struct settings_report *report)
 
         if (waited_ms >= WAIT_MS) {
             output_error("the change is not complete yet. The server will complete it once the "
-                         "store accepts writes; see its log, and 'larder status'");
+                         "store accepts writes, and every machine has restarted its master; see "
+                         "'larder status', and the machines' logs");
             return false;
         }
         interrupt_sleep(POLL_MS);
