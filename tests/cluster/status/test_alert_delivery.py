@@ -77,6 +77,15 @@ class Setting(DeliveryTest):
 
         self.assertEqual(self.target.logins, [["me", "a;b;c"]] * 2)
 
+    def test_a_list_on_one_line_reaches_each_url(self):
+        for separator in ",", ", ", " ", ";":
+            with self.subTest(separator):
+                first, second = WebTarget(self), WebTarget(self)
+
+                self.store.run_larder("config", "set", "alert", f"{first.url}/a,b{separator}{second.url}/c")
+
+                self.assertEqual([len(first.requests), len(second.requests)], [1, 1])
+
     def test_no_line_of_the_input_is_dropped(self):
         chat, pulse = WebTarget(self), WebTarget(self)
         longest = f"{chat.url}/".ljust(1024, "x")

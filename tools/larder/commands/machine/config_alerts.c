@@ -55,6 +55,29 @@ static void read_input(struct new_setting *setting, bool takes_one)
         prompt = "Another URL, or only Enter to finish: ";
 }
 
+static bool begins_url(const char *text)
+{
+    size_t len = strcspn(text, ":,; \t");
+    return text_choice("http|https|smtp|smtps", text, len) >= 0 &&
+           text_after_prefix(text + len, "://");
+}
+
+/* Puts each URL of a list such as "URL1, URL2" on a line of its own. The later URLs, and their
+ * secrets, would otherwise be sent to the first one's host. */
+static void split_list(struct buf *urls)
+{
+    SCOPED_BUF lines = BUF_INIT;
+    for (const char *at = buf_text(urls); *at;) {
+        size_t gap = strspn(at, ",; \t"), len = gap ? gap : 1;
+        if (gap && lines.len && begins_url(at + gap))
+            buf_addc(&lines, '\n');
+        else
+            buf_add(&lines, at, len);
+        at += len;
+    }
+    buf_assign(urls, &lines);
+}
+
 /* Appends "the URL", or "URL 2" if the setting has several. */
 static const char *name_url(const struct new_setting *setting, unsigned number, struct buf *out)
 {
@@ -105,6 +128,7 @@ bool config_alerts_read(struct new_settings *settings)
 
         if (reads_input(setting))
             read_input(setting, share_pipe);
+        split_list(&setting->value);
         if (!check_urls(setting))
             return false;
     }
