@@ -69,3 +69,12 @@ class KeysOnExfat(ServerTest):
         for first, second in PAIRS:
             self.assertIn(f'event=skipped key=/photos/{second} why="/photos/{first} has the same', output)
         self.assertIn("the copy is incomplete", output)
+
+    def test_follow_keeps_the_files_of_folders_that_differ_only_in_case(self):
+        self.store.define_remote("store", self.store.s3)
+        self.store.larder("rm", *("photos/" + second for _, second in PAIRS))
+        follow = "follow", "--once", "-m", self.store.server.url, "store:photos", self.exfat / "new"
+
+        for _ in "first run", "repeated run":
+            self.assertNotIn("event=removing", self.store.larder(*follow))
+            self.assert_has_first_of_each_pair(self.exfat / "new")

@@ -103,6 +103,17 @@ bool name_claims_add(struct name_claims *claims, const char *key, struct buf *wh
     return false;
 }
 
+const char *name_claims_find(struct name_claims *claims, const char *key)
+{
+    if (!claims->tree)
+        return NULL;
+
+    SCOPED_BUF folded = BUF_INIT;
+    fold(claims, key, &folded);
+    void *node = buf_ok(&folded) ? tfind(buf_text(&folded), &claims->tree, by_text) : NULL;
+    return node ? *(const char **)node + folded.len + 1 : NULL;
+}
+
 void name_claims_clear(struct name_claims *claims)
 {
     tdestroy(claims->tree, free);

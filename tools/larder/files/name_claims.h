@@ -32,6 +32,9 @@ struct name_claims {
  * memory runs out, it appends the reason to `why`. A key that ends in '/' needs no file. */
 bool name_claims_add(struct name_claims *claims, const char *key, struct buf *why) MUST_CHECK;
 
+/* Returns the key that has claimed the file of `key`, or NULL. */
+const char *name_claims_find(struct name_claims *claims, const char *key) MUST_CHECK;
+
 /* Forgets all claims, and keeps the rules. */
 void name_claims_clear(struct name_claims *claims);
 

@@ -614,7 +614,7 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
             "Either the store has lost them, or clients have deleted them. To bring back a lost "
             "object, run 'larder offsite restore PATH'. Without PATH, deleted objects return too; "
-            "see larder-offsite(7), 'Withheld deletions'. To delete them all, and to overwrite all "
+            "see larder-offsite(7), 'Withheld deletions'. To remove them all, and to overwrite all "
             "that differ, run this command once with --allow-deletions %zu or more\"",
             count, doubt, advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
@@ -695,11 +695,29 @@ static bool examine_source(struct follower *follower, struct extras *extras,
     return true;
 }
 
-/* Logs these extras, and moves them aside. */
-static bool move_aside(struct follower *follower, const struct buf *names)
+/* Returns whether the target's file is the copy of an object whose folder is spelt differently. A
+ * target that ignores case has only one folder for "Trip/a" and "trip/b". */
+static bool is_in_shared_folder(struct follower *follower, const char *name, size_t len)
 {
-    extras_log_names(names, &follower->prefix, "removing");
-    return removed_add(&follower->remotes, names);
+    SCOPED_BUF key = BUF_INIT;
+    buf_addf(&key, "%s%.*s", follower->prefix.data, (int)len, name);
+    const char *owner = buf_ok(&key) ? name_claims_find(&follower->claims, key.data) : NULL;
+    return owner && strcmp(strrchr(owner, '/'), strrchr(key.data, '/')) == 0;
+}
+
+/* Logs these extras, and moves them aside. */
+static bool move_aside(struct follower *follower, const struct buf *extras)
+{
+    SCOPED_BUF names = BUF_INIT;
+    for (const char *name = buf_text(extras); *name;) {
+        size_t len = strcspn(name, "\n");
+        if (!is_in_shared_folder(follower, name, len))
+            buf_add(&names, name, len + 1);
+        name += len + 1;
+    }
+
+    extras_log_names(&names, &follower->prefix, "removing");
+    return buf_ok(&names) && removed_add(&follower->remotes, &names);
 }
 
 /* Makes the changes of one comparison. */
