@@ -9,8 +9,8 @@ void health_of_alerts(const struct roster *roster, struct health *health)
         const struct health_label label = {PROBLEM_CODE_ALERTS_FAIL, machine->address, NULL};
         if (machine->alert_failure[0])
             health_add_labeled(health, label, HEALTH_WARNING,
-                               "The machine keeps trying. Check the target, or give it "
-                               "a new URL with 'larder config set'",
+                               "The machine tries again within an hour. Check the target, and set "
+                               "its URL again with 'larder config set' to test it now",
                                "the machine %s cannot deliver %s", machine->address,
                                machine->alert_failure);
     }

@@ -180,6 +180,9 @@ static bool judge(const struct settings_report *report, const struct new_setting
 
     bool is_hidden = setting->spec->is_secret && !setting->is_unset;
     say("Done: %s is %s.\n", row.name, is_hidden ? "set" : row.value);
+    if (setting->spec->rule == RULE_REPLICAS)
+        say("Existing objects follow in the background. To wait for that, run 'larder repair "
+            "--wait'.\n");
     if (row.origin == FROM_STORE && *row.place)
         say("This machine's own value (%s) no longer applies, so you can remove it.\n", row.place);
     return true;
