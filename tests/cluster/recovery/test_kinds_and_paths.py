@@ -95,6 +95,9 @@ DIFFERENCES = [
                facts=[TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
     Difference(["mirror_and_back"], objects="folder", absent=LEFT_BEHIND),
 
+    # The earlier releases put no sandbox around the objects of a store without access keys.
+    Difference(["upgrade"], objects=ALL_OBJECTS, facts=["content-security-policy"]),
+
     # UploadPartCopy copies only bytes.
     Difference(["upload_part_copy"], objects=ALL_OBJECTS, facts=[HEADERS, TAGS, LOCK, PARTS]),
 
