@@ -111,7 +111,9 @@ class FlippedBitsTest(S3Test):
         self.store_with_flipped_bits()
         self.aws("mv", "--recursive", "s3:/%s/old" % self.bucket, "s3:/%s/new" % self.bucket)
 
-        self.assert_corruption_was_found()
+        # The move may delete a corrupt file before it is quarantined, so the log is the evidence.
+        wait_for("a volume server has refused to copy a corrupt file",
+                 lambda: any("is not sent" in volume.log_text() for volume in self.cluster.volumes))
         self.expect_intact_replicas("new")
         self.add_report_row("aws s3 mv")
 
