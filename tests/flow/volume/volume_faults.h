@@ -69,6 +69,14 @@ static inline void faults_arm(enum fault_kind kind, int err, unsigned at)
     (void)pthread_mutex_unlock(&faults.lock);
 }
 
+/* Makes opening a path with this ending fail with EACCES. */
+static inline void faults_forbid(const char *ending)
+{
+    (void)pthread_mutex_lock(&faults.lock); /* A scrub thread may be using the disk. */
+    faults.locked = ending;
+    (void)pthread_mutex_unlock(&faults.lock);
+}
+
 static inline void faults_disarm(void)
 {
     (void)pthread_mutex_lock(&faults.lock);

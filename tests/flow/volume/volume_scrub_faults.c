@@ -319,7 +319,7 @@ END_TEST
 START_TEST(test_not_ours_to_open)
 {
     begin(NULL);
-    faults.locked = "aa/bb/bad";
+    faults_forbid("aa/bb/bad");
     scrub();
     ck_assert(body_has("\"damaged\":0"));
     ck_assert(body_has("\"values\":1"));
