@@ -48,7 +48,8 @@ class VolumeTest(ClusterTest):
 
         for (name, read), response in zip(reads.items(), batched, strict=True):
             self.assertEqual(response.status, read.status, name)
-            alone = fetch("GET", volume.url + read.path, headers=read.headers)
+            # Only servers send batches, so the single request is a server's too.
+            alone = fetch("GET", volume.url + read.path, headers={**read.headers, "Larder-Internal": "1"})
             for omitted_in_batches in ("server", "date", "larder-request-id"):
                 del alone.headers[omitted_in_batches]
             self.assertEqual(response.headers, alone.headers, name)
