@@ -260,9 +260,7 @@ START_TEST(test_list_of_links)
     ck_assert(body_has("\"linked\", \"type\":\"directory\""));
     ck_assert(body_has("\"nowhere\", \"type\":\"other\""));
 
-    (void)pthread_mutex_lock(&faults.lock);
     faults_forbid("linked");
-    (void)pthread_mutex_unlock(&faults.lock);
     ck_assert_int_eq(ask_plain("GET", "/sv00/?meta"), 500);
     ck_assert(state_is("up")); /* The link's target is not a disk of this volume. */
     end();
