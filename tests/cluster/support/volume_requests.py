@@ -41,8 +41,11 @@ class VolumeTest(ClusterTest):
     """Sends requests straight to a volume server, from the address of its master."""
 
     def start_volume(self, cluster, directory=None):
-        return cluster.new_volume(options=["--master", "127.0.0.1:%d" % cluster.port, "--reserve", "1M"],
-                                  directory=directory)
+        """Waits for the master's claim. A volume that has files before that is foreign, and gets no MD5s."""
+        volume = cluster.new_volume(options=["--master", "127.0.0.1:%d" % cluster.port, "--reserve", "1M"],
+                                    directory=directory)
+        wait_for("the master has claimed the volume", lambda: " owner subvolume=" in volume.log_text())
+        return volume
 
     def path(self, name):
         return file_path("/%s/%s" % (self._testMethodName, name))

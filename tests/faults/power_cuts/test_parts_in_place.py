@@ -48,7 +48,8 @@ def part_path(number, generation=0):
 class InPlace(VolumeTest):
     def setUp(self):
         directory = disks_for(self, "ext4").place("volume", "200M")
-        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
+        self.cluster = self.new_cluster(volumes=1)
+        self.volume = self.start_volume(self.cluster, directory)
 
     def put_part(self, number, data, generation=0):
         self.expect(self.request_as_master("PUT", part_path(number, generation), body=data), 201, 204)
@@ -277,6 +278,7 @@ class InPlace(VolumeTest):
         os.rename(self.volume.dir, self.volume.dir + ".old")
         run_command("cp", "-r", "--sparse=never", self.volume.dir + ".old", self.volume.dir)
         self.volume.start()
+        self.cluster.settle()
 
         self.expect_content(part_path(2), PARTS[1])
         self.join_and_check(parts, PARTS, takes_shared_file=False)
