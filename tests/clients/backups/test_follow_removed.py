@@ -89,6 +89,23 @@ class RemovedTest(FollowCase):
         self.assertNotIn("event=removing", self.follow_once("store:", "copy:"))
         self.assert_restore_gives(["photos/a"], "--from", "copy:")
 
+    def check_own_file_with_the_name_of_an_object(self, target, *options):
+        self.follow_once("store:photos", f"{self.home}/unrelated")
+        self.save(target + "a", "mine")
+        self.put_photo("a", b"the object")
+
+        self.job = self.start_follower("--once", *options, "store:photos", target)
+
+        self.job.assert_exits(0, "event=replacing key=/photos/a")
+        folder = re.search(r"event=moving folder=(\S+)", self.job.log())[1]
+        contents = [self.job.run_rclone("cat", target + path).stdout for path in ("a", folder + "a")]
+        self.assertEqual(contents, ["the object", "mine"])
+
+    def test_allowed_deletions_keep_what_they_overwrite(self):
+        for target in f"{self.home}/copy/", "copy:backup/here/":
+            with self.subTest(target):
+                self.check_own_file_with_the_name_of_an_object(target, "--allow-deletions", "1")
+
     def test_a_deletion_that_the_watch_reports_leaves_nothing(self):
         self.put_photo("b")
         self.job = self.follow_until_complete("store:", "copy:")

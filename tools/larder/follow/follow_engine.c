@@ -17,7 +17,8 @@
  * (follow_history.h), and a deletion also needs a 404 from the source. Otherwise objects are only
  * added, until a comparison finds that nothing would be lost, or an option allows the loss. If
  * a reboot is the only reason for doubt, that applies only to some keys (follow_withheld.h).
- * A file whose deletion the watch has not reported is moved aside instead (follow_removed.h).
+ * A file is moved aside (follow_removed.h) if the watch has not reported its deletion, or if it is
+ * overwritten while the history is in doubt.
  *
  * This file uses these terms:
  *
@@ -622,8 +623,11 @@ static bool add_missing(struct follower *follower, struct extras *extras)
     bool is_same = true;
     if (extras->source_count)
         is_same = rclone_copy_all(&follower->remotes, RCLONE_KEEP);
+
+    SCOPED_BUF differing = BUF_INIT;
     if (!is_same && !interrupt_seen())
-        extras_log_differing(extras, &follower->remotes, &follower->prefix, "differs");
+        (void)!extras_list_differing(extras, &follower->remotes, &differing);
+    extras_log_names(&differing, &follower->prefix, "differs");
     if (!is_same && !count && !interrupt_seen())
         log_event(
             LOG_ERROR, "follow",
@@ -717,7 +721,24 @@ static bool move_aside(struct follower *follower, const struct buf *extras)
     }
 
     extras_log_names(&names, &follower->prefix, "removing");
-    return buf_ok(&names) && removed_add(&follower->remotes, &names);
+    return buf_ok(&names) && removed_add(&follower->remotes, &names, RCLONE_KEEP);
+}
+
+/* Overwrites the files that differ, and moves their present content aside. While the source is in
+ * doubt, such a file may be the user's own, or the last copy of an object. */
+static bool replace_differing(struct follower *follower, struct extras *extras)
+{
+    SCOPED_BUF names = BUF_INIT;
+    bool is_replaced = extras_list_differing(extras, &follower->remotes, &names);
+    if (is_replaced) {
+        extras_log_names(&names, &follower->prefix, "replacing");
+        is_replaced = removed_add(&follower->remotes, &names, RCLONE_OVERWRITE);
+    }
+
+    /* One such file must not keep new objects out of the target. */
+    if (!is_replaced && !interrupt_seen())
+        (void)!rclone_copy_all(&follower->remotes, RCLONE_KEEP);
+    return is_replaced;
 }
 
 /* Makes the changes of one comparison. */
@@ -760,8 +781,8 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
         return accept_source(follower, extras) ? COMPARED : COMPARISON_FAILED;
     }
 
-    if (current_verdict(follower) != HISTORY_UNBROKEN && extras->allowed)
-        extras_log_differing(extras, &follower->remotes, &follower->prefix, "replacing");
+    if (current_verdict(follower) != HISTORY_UNBROKEN && !replace_differing(follower, extras))
+        return COMPARISON_FAILED;
     bool seen_have_events = !follows_others(follower); /* See saw_deletion(). */
     if (!accept_source(follower, extras))
         return COMPARISON_FAILED;

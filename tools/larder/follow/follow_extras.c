@@ -143,9 +143,7 @@ void extras_log_unseen(const struct extras *extras, const struct buf *prefix, co
 
 struct differing {
     struct extras *extras;
-    const struct buf *prefix;
-    const char *event;
-    size_t count;
+    struct buf *names;
 };
 
 static void on_difference(void *arg, const char *name)
@@ -156,17 +154,16 @@ static void on_difference(void *arg, const char *name)
         return;
 
     *is_common = false; /* A name can be reported twice. */
-    if (++differing->count <= KEYS_LOGGED)
-        log_key(differing->event, differing->prefix, name, strlen(name));
+    buf_addf(differing->names, "%s\n", name);
 }
 
-void extras_log_differing(struct extras *extras, const struct rclone_remotes *remotes,
-                          const struct buf *prefix, const char *event)
+bool extras_list_differing(struct extras *extras, const struct rclone_remotes *remotes,
+                           struct buf *names)
 {
-    struct differing differing = {extras, prefix, event, 0};
-    if (extras->common_count)
-        (void)!rclone_list_differences(remotes, on_difference, &differing);
-    log_rest(event, differing.count);
+    struct differing differing = {extras, names};
+    if (extras->common_count && !rclone_list_differences(remotes, on_difference, &differing))
+        return false;
+    return check_memory(names);
 }
 
 void extras_free(struct extras *extras)

@@ -44,15 +44,17 @@ bool extras_list_target(struct extras *extras, const struct rclone_remotes *remo
 
 /* Returns whether extras_list_source() has found this name. */
 bool extras_source_has(const struct extras *extras, const char *name) MUST_CHECK;
-/* Returns whether both listings have this name. extras_log_differing() makes that unreliable. */
+/* Returns whether both listings have this name. extras_list_differing() makes that unreliable. */
 bool extras_both_have(const struct extras *extras, const char *name) MUST_CHECK;
+/* Appends a line for each object that differs between the two sides. After a failure, `names` has
+ * those that were found. */
+bool extras_list_differing(struct extras *extras, const struct rclone_remotes *remotes,
+                           struct buf *names) MUST_CHECK;
 
-/* These log the first 100 keys of some lines, of the unseen extras, or of the objects that differ
- * between the two sides. `prefix` is that of the source's keys. */
+/* These log the first 100 keys of some lines, or of the unseen extras. `prefix` is that of the
+ * source's keys. */
 void extras_log_names(const struct buf *names, const struct buf *prefix, const char *event);
 void extras_log_unseen(const struct extras *extras, const struct buf *prefix, const char *event);
-void extras_log_differing(struct extras *extras, const struct rclone_remotes *remotes,
-                          const struct buf *prefix, const char *event);
 
 void extras_free(struct extras *extras);
 

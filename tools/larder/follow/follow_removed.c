@@ -28,7 +28,8 @@ static void log_folder(enum log_level level, const char *event, const char *path
 
 /* Moves the lines at `at` that are in the same bucket as the first, and advances `at` past them. A
  * target that is not a root of buckets counts as a single bucket, whose name is empty. */
-static bool move_bucket(struct rclone_remotes *remotes, const char **at, const char *folder)
+static bool move_bucket(struct rclone_remotes *remotes, const char **at, const char *folder,
+                        enum rclone_existing existing)
 {
     SCOPED_BUF bucket = BUF_INIT, names = BUF_INIT, path = BUF_INIT;
     for (; **at; *at += strcspn(*at, "\n") + 1) {
@@ -45,10 +46,11 @@ static bool move_bucket(struct rclone_remotes *remotes, const char **at, const c
     if (!buf_ok(&bucket) || !buf_ok(&names) || !buf_ok(&path))
         return false;
     log_folder(LOG_WARN, "moving", path.data, path.len);
-    return rclone_move_aside(remotes, buf_text(&bucket), &names, path.data);
+    return rclone_move_aside(remotes, buf_text(&bucket), &names, path.data, existing);
 }
 
-bool removed_add(struct rclone_remotes *remotes, const struct buf *names)
+bool removed_add(struct rclone_remotes *remotes, const struct buf *names,
+                 enum rclone_existing existing)
 {
     char folder[64];
     struct tm parts;
@@ -58,9 +60,9 @@ bool removed_add(struct rclone_remotes *remotes, const struct buf *names)
 
     bool has_moved = true;
     for (const char *at = buf_text(names); *at && !interrupt_seen();)
-        has_moved &= move_bucket(remotes, &at, folder);
+        has_moved &= move_bucket(remotes, &at, folder, existing);
     if (!has_moved && !interrupt_seen())
-        output_error("could not move the files that only TARGET has into " RCLONE_REMOVED
+        output_error("could not move TARGET's surplus or outdated files into " RCLONE_REMOVED
                      ". If rclone's errors persist, remove those files from TARGET yourself");
     return has_moved;
 }

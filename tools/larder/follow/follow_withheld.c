@@ -96,7 +96,7 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
     extras_log_names(&others.names, prefix, "removing");
     bool has_deleted = false;
     if (buf_ok(&name) && buf_ok(&others.names))
-        has_deleted = removed_add(remotes, &others.names);
+        has_deleted = removed_add(remotes, &others.names, RCLONE_KEEP);
 
     /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);

@@ -33,8 +33,20 @@ static size_t safe_name_count(uint64_t major, uint64_t minor)
     return 2 * (size_t)checkers;
 }
 
+/* Unsets the variables that would mix rclone's log into its results, or contradict --quiet. */
+static void drop_logging_variables(void)
+{
+    static const char *const names[] = {"RCLONE_PROGRESS",     "RCLONE_VERBOSE",
+                                        "RCLONE_LOG_LEVEL",    "RCLONE_LOG_FILE",
+                                        "RCLONE_USE_JSON_LOG", "RCLONE_SYSLOG"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        (void)unsetenv(names[i]);
+}
+
 bool rclone_check_version(struct rclone_remotes *remotes)
 {
+    drop_logging_variables();
+
     SCOPED_BUF output = BUF_INIT;
     uint64_t major = 0, minor = 0;
     bool runs = rclone_run(&(struct rclone_run){.output = &output}, RCLONE_WORDS("version"));
@@ -571,7 +583,7 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
 }
 
 bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const struct buf *names,
-                       const char *folder)
+                       const char *folder, enum rclone_existing existing)
 {
     SCOPED_BUF source = BUF_INIT, target = BUF_INIT, option = BUF_INIT;
     buf_addf(&source, "%s%s", remotes->source, base);
@@ -581,8 +593,9 @@ bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const s
     if (!buf_ok(&source) || !buf_ok(&target) || !buf_ok(&option) || !rclone_settle(remotes))
         return false;
 
+    const char *choice = existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times";
     return run_by_level(remotes, names,
-                        RCLONE_WORDS("sync", "--ignore-existing", "--metadata", option.data,
+                        RCLONE_WORDS("sync", choice, "--metadata", option.data,
                                      "--no-unicode-normalization", "--", source.data, target.data));
 }
 

@@ -41,7 +41,8 @@ struct rclone_remotes {
     struct buf encrypted;
 };
 
-/* Sets `names_max`. Prints an error and returns false if rclone is missing or too old. */
+/* Precedes any other run of rclone, and sets `names_max`. Prints an error and returns false if
+ * rclone is missing or too old. */
 bool rclone_check_version(struct rclone_remotes *remotes) MUST_CHECK;
 
 /* Appends the prefix of the keys that the source contains, such as "/" or "/photos/". Prints an
@@ -70,9 +71,10 @@ bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
                  enum rclone_existing existing) MUST_CHECK;
 bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
 /* Works like rclone_delete() on the names below `base`, which is empty or ends with a slash, but
- * moves the files into `folder`. Both are relative to the target. */
+ * moves the files into `folder`. Both are relative to the target. With RCLONE_OVERWRITE, it also
+ * moves the files of objects that the source has, and copies those objects again. */
 bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const struct buf *names,
-                       const char *folder) MUST_CHECK;
+                       const char *folder, enum rclone_existing existing) MUST_CHECK;
 
 /* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
 bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;
