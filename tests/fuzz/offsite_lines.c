@@ -59,7 +59,7 @@ static void check_names(const char *text)
         return;
 
     SCOPED_BUF name = BUF_INIT;
-    tag_name_file(&name, &key, &tag);
+    tag_name_file(&name, &key, &tag, false);
     check(tag_of_file(&found, name.data) && tag_equal(&found, &tag), "a file shows its tag");
     check(!strchr("/.@", *name.data), "a file is neither absolute, hidden nor reserved");
     check(!strstr(name.data, "/.") && !strstr(name.data, "//"), "a file stays in TARGET");

@@ -86,25 +86,29 @@ TEST(a_file_is_named_after_its_key_as_far_as_windows_allows)
 {
     static const struct {
         const char *name, *file;
+        bool is_encrypted;
     } rows[] = {
-        {"/photos/2030/café.jpg", "photos/2030/café~" TAG ".jpg"},
-        {"/greeting", "greeting~" TAG},
-        {"/b/folder/", "b/folder/_~" TAG},
-        {"/b//../x", "b/_/__/x~" TAG},
-        {"/b/a:b*?\n\xff.tar.gz", "b/a_b____.tar~" TAG ".gz"},
-        {"/b/con/LPT1.txt/ x /y", "b/_con/_LPT1.txt/_x_/y~" TAG},
-        {"/b/\u201B\u240A\uFF0F", "b/___~" TAG},
-        {"/@larder/lists/x", "_larder/lists/x~" TAG},
-        {"/README.txt/x", "_README.txt/x~" TAG},
-        {"/b/a~ponmlkjihgfedcba", "b/a_ponmlkjihgfedcba~" TAG},
-        {"/1/2/3/4/5/6/7/8/9/10/11/12/x", "1/2/3/4/5/6/7/8/9/10/x~" TAG},
+        {"/photos/2030/café.jpg", .file = "photos/2030/café~" TAG ".jpg"},
+        {"/greeting", .file = "greeting~" TAG},
+        {"/b/folder/", .file = "b/folder/_~" TAG},
+        {"/b//../x", .file = "b/_/__/x~" TAG},
+        {"/b/a:b*?\n\xff.tar.gz", .file = "b/a_b____.tar~" TAG ".gz"},
+        {"/b/con/LPT1.txt/ x /y", .file = "b/_con/_LPT1.txt/_x_/y~" TAG},
+        {"/b/\u201B\u240A\uFF0F", .file = "b/___~" TAG},
+        {"/@larder/lists/x", .file = "_larder/lists/x~" TAG},
+        {"/README.txt/x", .file = "_README.txt/x~" TAG},
+        {"/b/a~ponmlkjihgfedcba", .file = "b/a_ponmlkjihgfedcba~" TAG},
+        {"/1/2/3/4/5/6/7/8/9/10/11/12/x", .file = "1/2/3/4/5/6/7/8/9/10/x~" TAG},
+        {"/1/2/3/4/5/6/x", .file = "1/2/3/4/x~" TAG, .is_encrypted = true},
+        {"/b/a name that has more than thirty bytes.pdf",
+         .file = "b/a name that has more than thir~" TAG ".pdf", .is_encrypted = true},
     };
     const struct file_tag tag = parsed_tag(TAG);
 
     FOR_EACH (row, rows) {
         SCOPED_BUF file = BUF_INIT;
         const struct key key = key_of(row->name);
-        tag_name_file(&file, &key, &tag);
+        tag_name_file(&file, &key, &tag, row->is_encrypted);
         ck_row(!strcmp(file.data, row->file));
     }
 }

@@ -60,6 +60,8 @@ const char *offsite_config_path(const char *name, struct buf *path);
 bool offsite_config_write(const char *name, const struct buf *text) MUST_CHECK;
 /* Does the same, but prints nothing. If it fails, it deletes the file, which is then outdated. */
 void offsite_config_write_record(const char *name, const struct buf *text);
+/* Appends the content of such a file, or nothing if it cannot be read. */
+void offsite_config_read_record(const char *name, struct buf *text);
 bool offsite_config_delete(const char *name) MUST_CHECK; /* The file may be missing. */
 
 #endif

@@ -193,7 +193,17 @@ static bool add_entry(struct copy *copy, const struct catalog_entry *entry, FILE
         return false;
     }
 
-    if (!medium_finish(writer) || !medium_flush(copy->medium))
+    struct sent_file sent = {.name = name, .size = entry->size}, *files[] = {&sent};
+    if (!medium_finish(writer) || !medium_confirm(copy->medium, files, 1))
+        return false;
+    if (!sent.has_arrived) {
+        output_error("cannot save %s, because TARGET does not list it after the upload. Check "
+                     "TARGET's free space, and the variables whose names begin with RCLONE_",
+                     name);
+        return false;
+    }
+
+    if (!medium_flush(copy->medium))
         return false;
     return catalog_add(&copy->catalog, entry) ? true : offsite_fail_for_memory();
 }

@@ -13,8 +13,10 @@
 #define BASE32        "abcdefghijklmnopqrstuvwxyz234567"
 #define ALPHANUMERICS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
-/* These limits leave space for a crypt remote, which makes each name longer. */
 enum { PART_MAX = 100, FOLDERS_MAX = 10, FOLDER_BYTES_MAX = 250, EXTENSION_MAX = 8 };
+/* A crypt remote makes each part longer. With these limits, an encrypted path has at most 315
+ * characters, which leaves some of OneDrive's 400 for TARGET's own path. */
+enum { ENCRYPTED_PART_MAX = 30, ENCRYPTED_FOLDERS_MAX = 4 };
 
 /* --- Tags --- */
 
@@ -114,7 +116,7 @@ static bool is_device_name(const char *part)
 
 /* Appends one component of a path. It is never empty or hidden, and is never a name that larder or
  * the file system uses at the top of TARGET. */
-static void add_part(struct buf *name, const char *part, size_t len)
+static void add_part(struct buf *name, const char *part, size_t len, size_t max)
 {
     char safe[PART_MAX + 1] = "";
     size_t count = 0;
@@ -122,7 +124,7 @@ static void add_part(struct buf *name, const char *part, size_t len)
         size_t valid = text_utf8(part + at, len - at);
         bool is_kept = is_portable(part + at, valid);
         step = valid ? valid : 1;
-        if (count + step > PART_MAX)
+        if (count + step > max)
             break;
         memcpy(safe + count, is_kept ? part + at : "_", is_kept ? step : 1);
         count += is_kept ? step : 1;
@@ -138,13 +140,16 @@ static void add_part(struct buf *name, const char *part, size_t len)
     buf_adds(name, safe);
 }
 
-void tag_name_file(struct buf *name, const struct key *key, const struct file_tag *tag)
+void tag_name_file(struct buf *name, const struct key *key, const struct file_tag *tag,
+                   bool is_encrypted)
 {
     const size_t start = name->len;
+    const size_t part_max = is_encrypted ? ENCRYPTED_PART_MAX : PART_MAX;
+    const size_t folders_max = is_encrypted ? ENCRYPTED_FOLDERS_MAX : FOLDERS_MAX;
     const char *last = strrchr(key->bytes, '/') + 1, *part = key->bytes + 1;
-    for (size_t depth = 0; part < last && depth < FOLDERS_MAX; depth++) {
+    for (size_t depth = 0; part < last && depth < folders_max; depth++) {
         size_t len = strcspn(part, "/"), before = name->len;
-        add_part(name, part, len);
+        add_part(name, part, len, part_max);
         if (name->len - start > FOLDER_BYTES_MAX) {
             buf_truncate(name, before);
             break;
@@ -155,6 +160,6 @@ void tag_name_file(struct buf *name, const struct key *key, const struct file_ta
 
     char text[TAG_LENGTH + 1];
     const char *extension = find_extension(last);
-    add_part(name, last, (size_t)(extension - last));
+    add_part(name, last, (size_t)(extension - last), part_max);
     buf_addf(name, "~%s%s", tag_format(tag, text), extension);
 }

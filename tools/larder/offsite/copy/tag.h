@@ -36,7 +36,9 @@ bool tag_of_file(struct file_tag *tag, const char *name);
 const char *tag_format(const struct file_tag *tag, char text[TAG_LENGTH + 1]);
 bool tag_parse(struct file_tag *tag, const char *text, size_t len) MUST_CHECK;
 
-/* Appends the name of a new file. It resembles the key, but Windows and rclone accept it. */
-void tag_name_file(struct buf *name, const struct key *key, const struct file_tag *tag);
+/* Appends the name of a new file. It resembles the key, but Windows and rclone accept it. It is
+ * shorter if TARGET encrypts it. */
+void tag_name_file(struct buf *name, const struct key *key, const struct file_tag *tag,
+                   bool is_encrypted);
 
 #endif

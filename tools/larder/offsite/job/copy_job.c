@@ -16,6 +16,8 @@
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
+#define LAST_LIST_FILE "offsite.last-list"
+
 /* --- The store's history --- */
 
 static bool check_store(const struct copy_job *job, const struct json *lineage)
@@ -74,6 +76,37 @@ enum job_result copy_job_renew_lineage(struct copy_job *job)
 
 /* --- Lists --- */
 
+/* Only a remote can send an outdated listing. */
+static void remember_last_list(const struct copy_job *job)
+{
+    if (offsite_path_is_local(buf_text(&job->target.path)))
+        return;
+
+    char name[CATALOG_NAME_SIZE];
+    SCOPED_BUF text = BUF_INIT;
+    buf_adds(&text, catalog_name(catalog_list_up_to(&job->copy.catalog, CATALOG_LATEST), name));
+    offsite_config_write_record(LAST_LIST_FILE, &text);
+}
+
+bool copy_job_check_catalog(const struct copy_job *job)
+{
+    SCOPED_BUF name = BUF_INIT;
+    struct catalog_entry written;
+    offsite_config_read_record(LAST_LIST_FILE, &name);
+    const struct catalog_entry *listed = catalog_list_up_to(&job->copy.catalog, CATALOG_LATEST);
+    if (!catalog_parse(&written, buf_text(&name)) || (listed && listed->number >= written.number))
+        return true;
+
+    /* The list may also be missing because someone has deleted it, or has exchanged the disk. */
+    struct medium_reader *reader = medium_read_begin(job->copy.medium, name.data, false);
+    enum status st = reader ? medium_read_end(reader) : ST_NO_MEMORY;
+    if (st == ST_OK || st == ST_CORRUPT)
+        output_error("cannot continue the copy, because TARGET has sent an outdated listing, which "
+                     "lacks %s. If this repeats, turn off any cache in front of TARGET",
+                     name.data);
+    return st == ST_NOT_FOUND;
+}
+
 void copy_job_await_next_second(const struct copy_job *job)
 {
     const struct catalog_entry *last = catalog_list_up_to(&job->copy.catalog, CATALOG_LATEST);
@@ -89,14 +122,12 @@ enum job_result copy_job_add_list(struct copy_job *job, enum list_kind kind,
     enum job_result result = copy_job_renew_lineage(job);
     if (result != JOB_DONE)
         return result;
-    if (!offsite_target_check_same(&job->target))
-        return JOB_FAILED;
 
     struct list_head complete = *head;
     complete.lineage = lineage_in(job->lineage);
     if (!copy_add_list(&job->copy, kind, writer, &complete))
         return JOB_FAILED;
-    job->unflushed = 0;
+    remember_last_list(job);
 
     if (head->buckets) {
         json_free(job->buckets);

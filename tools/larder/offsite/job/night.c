@@ -76,7 +76,7 @@ static bool open_both_sides(struct night_run *run)
     if (!offsite_target_mark(&job->target, job->store.token.store, needs_keys))
         return false;
 
-    if (!copy_open(&job->copy, &job->target))
+    if (!copy_open(&job->copy, &job->target) || !copy_job_check_catalog(job))
         return false;
     job->copy.guarded = &job->target;
     if (job->target.is_mirror && !mirror_convert(&job->copy, &job->target))

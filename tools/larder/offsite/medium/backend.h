@@ -13,6 +13,8 @@
 #include "common/base/buf.h"
 #include "tools/larder/offsite/medium/medium.h"
 
+#define UNFINISHED_FOLDER OFFSITE_RESERVED "/unfinished"
+
 struct medium {
     const struct backend *backend;
     atomic_bool is_full;
@@ -51,6 +53,10 @@ struct backend {
     bool (*write)(struct medium_writer *writer, const char *data, size_t len);
     bool (*finish)(struct medium_writer *writer);
     void (*discard)(struct medium_writer *writer);
+    /* These two are NULL if finish() proves that a file has arrived, and each error has its cause.
+     */
+    bool (*confirm)(struct medium *medium, struct sent_file **files, size_t count);
+    void (*probe_space)(struct medium *medium);
     bool (*flush)(struct medium *medium); /* It need not delete anything after a failure. */
     bool (*remove)(struct medium *medium, const struct buf *names);
 

@@ -10,8 +10,6 @@
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/output.h"
 
-#define UNFINISHED_FOLDER OFFSITE_RESERVED "/unfinished"
-
 /* A file system's own folders are often unreadable, and a file in a trash or a snapshot must not
  * count as copied. tag_name_file() never begins a name with one of these. */
 const char *const medium_skipped_folders[] = {OFFSITE_RESERVED,
@@ -268,6 +266,20 @@ void medium_discard(struct medium_writer *writer)
 {
     writer->medium->backend->discard(writer);
     free_writer(writer);
+}
+
+bool medium_confirm(struct medium *medium, struct sent_file **files, size_t count)
+{
+    const struct backend *backend = medium->backend;
+    for (size_t i = 0; i < count; i++)
+        files[i]->has_arrived = !backend->confirm;
+    return backend->confirm && count ? backend->confirm(medium, files, count) : true;
+}
+
+void medium_probe_space(struct medium *medium)
+{
+    if (medium->backend->probe_space)
+        medium->backend->probe_space(medium);
 }
 
 bool medium_flush(struct medium *medium)

@@ -60,9 +60,21 @@ bool medium_write(struct medium_writer *writer, const void *data, size_t len) MU
 bool medium_finish(struct medium_writer *writer) MUST_CHECK;
 void medium_discard(struct medium_writer *writer);
 
+struct sent_file {
+    const char *name;
+    uint64_t size;
+    bool has_arrived; /* medium_confirm() sets this. */
+};
+
+/* Sends the finished files that are still waiting, and finds out which of `files` TARGET now lists
+ * with their sizes. A file that has not arrived is no failure here. It may reorder the array. */
+bool medium_confirm(struct medium *medium, struct sent_file **files, size_t count) MUST_CHECK;
+
 /* Makes the finished files and all deletions durable. If a disk fails to do so, this deletes the
  * files since the last flush, because reading them would only show the page cache. */
 bool medium_flush(struct medium *medium) MUST_CHECK;
+/* If TARGET has refused files without a known reason, this tests whether it is full. */
+void medium_probe_space(struct medium *medium);
 /* Returns whether a write has failed because TARGET is full. */
 bool medium_is_full(const struct medium *medium) MUST_CHECK;
 

@@ -66,6 +66,7 @@ bool remote_is_valid_name(const char *name)
 bool remote_fail(struct remote *remote, const struct rclone_call *call, const char *action,
                  const char *name)
 {
+    /* These only end a night early. remote_probe_space() also finds the other full remotes. */
     static const char *const full[] = {
         "no space left", "remaining disk space", "disk quota exceeded", "QuotaExceeded",
         "StorageFull",   "Insufficient Storage", "insufficient_space",  NULL};
@@ -121,14 +122,16 @@ bool remote_check_presence(struct remote *remote)
 
 struct listing {
     const char *folder;
+    bool skips_folders; /* See medium_skips_folder(). */
     medium_listed *each;
     void *arg;
     uint64_t lines;
 };
 
 /* Reports the file in a line such as "12;photos/cat.jpg". Its size is -1 if it is not known. */
-static bool report_line(struct listing *listing, const char *line)
+static bool report_line(void *arg, const char *line)
 {
+    struct listing *listing = arg;
     uint64_t size = 0;
     const char *rest = line + strcspn(line, ";");
     const size_t digits = (size_t)(rest - line);
@@ -142,22 +145,24 @@ static bool report_line(struct listing *listing, const char *line)
         return false;
 
     listing->lines++;
-    bool is_skipped = !*listing->folder && medium_skips_folder(buf_text(&top));
+    bool is_skipped = listing->skips_folders && medium_skips_folder(buf_text(&top));
     if (!is_skipped && remote_is_valid_name(buf_text(&name)))
         listing->each(listing->arg, name.data, size);
     return true;
 }
 
-/* Returns false if the output is not a series of valid lines. */
-static bool read_lines(struct rclone_call *call, struct listing *listing)
+bool remote_read_lines(struct rclone_call *call, const struct buf *names, remote_line_taker *each,
+                       void *arg)
 {
+    rclone_call_start_reading(call, names);
+
     SCOPED_BUF line = BUF_INIT;
     char chunk[CHUNK_SIZE];
     for (size_t len; (len = rclone_call_read(call, chunk, sizeof chunk));) {
         const char *at = chunk, *const end = chunk + len;
         for (const char *newline; (newline = memchr(at, '\n', (size_t)(end - at)));) {
             buf_add(&line, at, (size_t)(newline - at));
-            if (!buf_ok(&line) || !report_line(listing, buf_text(&line)))
+            if (!buf_ok(&line) || !each(arg, buf_text(&line)))
                 return false;
             buf_clear(&line);
             at = newline + 1;
@@ -167,35 +172,49 @@ static bool read_lines(struct rclone_call *call, struct listing *listing)
         if (!buf_ok(&line) || line.len > LINE_BYTES_MAX)
             return false;
     }
-    return !line.len;
+    return line.len ? false : rclone_call_wait(call);
 }
 
-static void start_listing(const struct remote *remote, struct rclone_call *call, const char *folder)
+/* Completes a prepared `rclone lsf`, and runs it. */
+static bool run_listing(const struct remote *remote, struct rclone_call *call,
+                        const struct buf *names, struct listing *listing)
 {
-    rclone_call_prepare(call, "lsf");
     child_add(&call->child, "--recursive");
     child_add(&call->child, "--files-only");
     child_add(&call->child, "--format=sp");
-
-    /* With a filter, rclone would send a request for each folder of a bucket. */
-    if (!*folder && remote->kind != REMOTE_BUCKET)
-        remote_exclude_skipped(call);
-
     child_add(&call->child, "--");
-    remote_add_path(remote, call, folder);
-    rclone_call_start_reading(call, NULL);
+    remote_add_path(remote, call, listing->folder);
+    return remote_read_lines(call, names, report_line, listing);
+}
+
+bool remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each, void *arg)
+{
+    struct listing listing = {.folder = "", .each = each, .arg = arg};
+    struct rclone_call call = {0};
+    remote_prepare_for_names(remote, &call, "lsf");
+
+    bool is_complete = run_listing(remote, &call, names, &listing);
+    if (!is_complete)
+        remote_fail(remote, &call, "look up the new files in", "");
+    rclone_call_free(&call);
+    return is_complete;
 }
 
 static bool list_files(struct medium *medium, const char *folder, medium_listed *each, void *arg)
 {
     struct remote *remote = remote_of(medium);
-    struct listing listing = {.folder = folder, .each = each, .arg = arg};
+    struct listing listing = {
+        .folder = folder, .skips_folders = !*folder, .each = each, .arg = arg};
     struct rclone_call call = {0};
     if (!remote_check_disk(remote))
         return false;
 
-    start_listing(remote, &call, folder);
-    bool is_complete = read_lines(&call, &listing) && rclone_call_wait(&call);
+    /* With a filter, rclone would send a request for each folder of a bucket. */
+    rclone_call_prepare(&call, "lsf");
+    if (listing.skips_folders && remote->kind != REMOTE_BUCKET)
+        remote_exclude_skipped(&call);
+
+    bool is_complete = run_listing(remote, &call, NULL, &listing);
     bool is_missing = !listing.lines && rclone_call_exited_with(&call, RCLONE_EXIT_NO_DIRECTORY);
     if (!is_complete && !is_missing)
         remote_fail(remote, &call, "list", folder);
@@ -270,7 +289,9 @@ static void close_remote(struct medium *medium)
     spool_close(&remote->outgoing);
     spool_close(&remote->incoming);
     (void)sem_destroy(&remote->download_slots);
+    (void)pthread_mutex_destroy(&remote->folder_lock);
     medium_close(remote->disk);
+    buf_free(&remote->made_folder);
     buf_free(&remote->disk_path);
     buf_free(&remote->path);
 }
@@ -284,6 +305,8 @@ static const struct backend backend = {
     .write = remote_write,
     .finish = remote_finish,
     .discard = remote_discard,
+    .confirm = remote_confirm,
+    .probe_space = remote_probe_space,
     .flush = remote_flush,
     .remove = remote_remove,
     .prefetch = remote_prefetch,
@@ -300,6 +323,7 @@ struct medium *medium_open_remote(const struct offsite_target *target)
 
     struct remote *remote = remote_of(medium);
     (void)sem_init(&remote->download_slots, 0, DOWNLOADS_MAX);
+    (void)pthread_mutex_init(&remote->folder_lock, NULL);
     remote->is_marked = *target->store != '\0';
     remote->is_encrypted = target->crypt.len > 0;
     if (open_parts(remote, target))

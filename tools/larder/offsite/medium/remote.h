@@ -1,5 +1,5 @@
-/* The state of a TARGET that larder reaches through rclone, and what remote.c, remote_read.c and
- * remote_write.c share. The functions of struct backend are described there. */
+/* The state of a TARGET that larder reaches through rclone, and what the files remote*.c
+ * share. The functions of struct backend are described there. */
 #ifndef LARDER_TOOLS_OFFSITE_MEDIUM_REMOTE_H
 #define LARDER_TOOLS_OFFSITE_MEDIUM_REMOTE_H
 
@@ -28,8 +28,13 @@ struct remote {
     dev_t device;
     atomic_bool has_sync_failed; /* The kernel reports that only once, but a flush must know it. */
 
+    pthread_mutex_t folder_lock; /* Only one rclone at a time may create a folder. */
+    struct buf made_folder;      /* The last folder that was created since a deletion. */
+
     struct spool outgoing, incoming;
     atomic_bool has_outgoing;
+    _Atomic uint64_t
+        refused_size;     /* The files that have failed since the last probe, each plus 1. */
     sem_t download_slots; /* A reader that runs rclone holds one of these. */
 };
 
@@ -75,10 +80,27 @@ bool remote_check_presence(struct remote *remote) MUST_CHECK;
 /* Checks that the directory below the remote, if there is one, is still on the same disk. */
 bool remote_check_disk(const struct remote *remote) MUST_CHECK;
 
+/* Runs a prepared command, and passes on each line of its output. `names` is NULL, or has the lines
+ * of its standard input. Returns false unless the command succeeds, and `each` accepts all lines.
+ */
+typedef bool remote_line_taker(void *arg, const char *line);
+bool remote_read_lines(struct rclone_call *call, const struct buf *names, remote_line_taker *each,
+                       void *arg) MUST_CHECK;
+/* Reports those of the named files that TARGET has. `names` has a line for each. */
+bool remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each,
+                    void *arg) MUST_CHECK;
+/* Uploads the outgoing spool, and leaves its files there. */
+bool remote_send_spool(struct remote *remote) MUST_CHECK;
+/* Begins an upload of `size` bytes, for rclone_call_write(). */
+void remote_start_upload(const struct remote *remote, struct rclone_call *call, const char *name,
+                         uint64_t size);
+
 bool remote_create(struct medium_writer *writer, enum medium_creation creation) MUST_CHECK;
 bool remote_write(struct medium_writer *writer, const char *data, size_t len) MUST_CHECK;
 bool remote_finish(struct medium_writer *writer) MUST_CHECK;
 void remote_discard(struct medium_writer *writer);
+bool remote_confirm(struct medium *medium, struct sent_file **files, size_t count) MUST_CHECK;
+void remote_probe_space(struct medium *medium);
 bool remote_flush(struct medium *medium) MUST_CHECK;
 bool remote_remove(struct medium *medium, const struct buf *names) MUST_CHECK;
 

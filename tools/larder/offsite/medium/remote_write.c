@@ -1,5 +1,5 @@
-/* Adds files to a remote, and deletes them. A small file waits in the spool until the next flush,
- * and a large one streams through `rclone rcat`. */
+/* Adds files to a remote, and deletes them. A small file waits in the spool until it is confirmed
+ * or flushed, and a large one streams through `rclone rcat`. */
 #include <inttypes.h>
 #include <unistd.h>
 
@@ -92,6 +92,7 @@ bool remote_remove(struct medium *medium, const struct buf *names)
 
     if (!remote_check_disk(remote) || !delete_lines(remote, &lines))
         return false;
+    buf_clear(&remote->made_folder);
     if (remote->kind != REMOTE_BUCKET)
         tidy_folders(remote, names);
     return true;
@@ -106,13 +107,48 @@ static bool create_in_spool(struct remote_writer *own)
     return own->file < 0 ? scratch_fail() : true;
 }
 
-static void start_upload(struct remote_writer *own)
+/* Creates the folder of an object's file. If several uploads did that at once, Google Drive would
+ * create one folder for each, and rclone would later find only one of them. */
+static bool create_folder(struct remote *remote, const char *name)
 {
-    rclone_call_prepare(&own->call, "rcat");
-    child_add(&own->call.child, "--size=%" PRIu64, own->writer.size);
-    child_add(&own->call.child, "--");
-    remote_add_path(remote_of(own->writer.medium), &own->call, medium_present_name(&own->writer));
-    rclone_call_start_writing(&own->call);
+    const char *slash = strrchr(name, '/');
+    if (!slash || remote->kind == REMOTE_BUCKET || text_after_prefix(name, OFFSITE_RESERVED "/"))
+        return true;
+
+    SCOPED_BUF folder = BUF_INIT;
+    buf_add(&folder, name, (size_t)(slash - name));
+    (void)pthread_mutex_lock(&remote->folder_lock);
+    bool exists = buf_equal(&folder, &remote->made_folder);
+    if (!exists) {
+        struct rclone_call call = {0};
+        rclone_call_prepare(&call, "mkdir");
+        child_add(&call.child, "--");
+        remote_add_path(remote, &call, buf_text(&folder));
+        exists = run(remote, &call, NULL, "create a folder in");
+    }
+    if (exists)
+        buf_assign(&remote->made_folder, &folder);
+    (void)pthread_mutex_unlock(&remote->folder_lock);
+    return exists;
+}
+
+void remote_start_upload(const struct remote *remote, struct rclone_call *call, const char *name,
+                         uint64_t size)
+{
+    rclone_call_prepare(call, "rcat");
+    child_add(&call->child, "--size=%" PRIu64, size);
+    /* A stream has a checksum only if it is sent in parts, and a bucket with locks demands one. */
+    child_add(&call->child, "--s3-upload-cutoff=0");
+    child_add(&call->child, "--");
+    remote_add_path(remote, call, name);
+    rclone_call_start_writing(call);
+}
+
+/* Counts the writer's file for remote_probe_space(), and returns false. */
+static bool note_refused(const struct medium_writer *writer)
+{
+    remote_of(writer->medium)->refused_size += writer->size + 1;
+    return false;
 }
 
 bool remote_create(struct medium_writer *writer, enum medium_creation creation)
@@ -133,13 +169,16 @@ bool remote_create(struct medium_writer *writer, enum medium_creation creation)
     (void)tree_unlink(remote->outgoing.root, name);
     if (!remote_check_disk(remote) || (needs_rename && !medium_choose_temporary(writer)))
         return false;
-    start_upload(own);
+    if (!create_folder(remote, name))
+        return note_refused(writer);
+    remote_start_upload(remote, &own->call, medium_present_name(writer), writer->size);
     return true;
 }
 
 static bool fail_to_upload(const struct remote_writer *own)
 {
-    return remote_fail(remote_of(own->writer.medium), &own->call, "write", own->writer.name.data);
+    remote_fail(remote_of(own->writer.medium), &own->call, "write", own->writer.name.data);
+    return note_refused(&own->writer);
 }
 
 bool remote_write(struct medium_writer *writer, const char *data, size_t len)
@@ -224,8 +263,11 @@ void remote_discard(struct medium_writer *writer)
 
 /* --- Flushing --- */
 
-static bool upload_spool(struct remote *remote)
+bool remote_send_spool(struct remote *remote)
 {
+    if (!remote->has_outgoing)
+        return true;
+    remote->has_outgoing = false;
     if (!remote_check_disk(remote))
         return false;
 
@@ -233,6 +275,7 @@ static bool upload_spool(struct remote *remote)
     rclone_call_prepare(&call, "copy");
     remote_add_parallelism(remote, &call);
     child_add(&call.child, "--no-check-dest");
+    child_add(&call.child, "--s3-no-head"); /* remote_confirm() sends that request. */
     child_add(&call.child, "--");
     child_add(&call.child, "%s", remote->outgoing.path.data);
     remote_add_path(remote, &call, "");
@@ -242,12 +285,8 @@ static bool upload_spool(struct remote *remote)
 bool remote_flush(struct medium *medium)
 {
     struct remote *remote = remote_of(medium);
-    bool is_flushed = true;
-    if (remote->has_outgoing) {
-        remote->has_outgoing = false;
-        is_flushed = upload_spool(remote);
-        is_flushed &= spool_clear(&remote->outgoing);
-    }
+    bool is_flushed = remote_send_spool(remote);
+    is_flushed &= spool_clear(&remote->outgoing);
 
     if (is_flushed && remote->has_sync_failed)
         output_error("discarding the newest files in TARGET, because its disk has failed");
