@@ -22,6 +22,8 @@ struct json;
 
 /* A volume server stores the roster that is sent to ROUTE_ROSTER as .larder/ROSTER_FILE. */
 #define ROSTER_FILE "roster"
+/* The purpose (secret_cipher.h) under which the settings that are secrets are encrypted. */
+#define ROSTER_SECRET_PURPOSE "larder setting"
 
 enum {
     ROSTER_SEATS = 3,
@@ -66,7 +68,7 @@ enum roster_option {
     SHARED_ERASURE,
     SHARED_CLIENT_KEYS,
     SHARED_ALLOW_UNENCRYPTED,
-    ROSTER_OPTIONS, /* The next two are encrypted with the cluster secret. No backup has them. */
+    ROSTER_OPTIONS, /* The next two are encrypted with the cluster secret. */
     SHARED_ALERT = ROSTER_OPTIONS,
     SHARED_HEARTBEAT,
     ROSTER_VALUES, /* The roster has members of their own for the values of the others. */
@@ -75,6 +77,11 @@ enum roster_option {
     SHARED_SETTINGS
 };
 extern const char *const roster_option_names[SHARED_SETTINGS];
+
+static inline MUST_CHECK bool roster_option_is_secret(enum roster_option option)
+{
+    return option >= ROSTER_OPTIONS && option < ROSTER_VALUES;
+}
 
 /* How a setting was last changed (tools/larder/server/settings/edit_rule.h). */
 enum edit_kind { EDIT_NONE, EDIT_LINE, EDIT_DELETION, EDIT_COMMAND };

@@ -45,8 +45,10 @@ bool offsite_copies_put(struct offsite_copies *copies, const struct offsite_copy
 
     known->schedule = copy->schedule;
     known->failing = copy->failing;
-    if (copy->last_success)
+    if (copy->last_success) {
         known->last_success = copy->last_success;
+        known->lacks_keys = copy->lacks_keys;
+    }
     return true;
 }
 
@@ -102,6 +104,7 @@ static void wire_offsite_copy(struct wire *wire, struct offsite_copy *copy)
     wire_uint_if_any(wire, "age_seconds", &copy->age_seconds);
     wire_flag(wire, "overdue", &copy->overdue);
     wire_flag(wire, "failing", &copy->failing);
+    wire_flag(wire, "lacks_keys", &copy->lacks_keys);
     wire_close(wire);
 
     /* The reader leaves an invalid name empty, so that wire_offsite_copies() skips the copy. */

@@ -72,9 +72,11 @@ void store_backup_write(struct buf *out, const struct store_backup *backup)
 {
     /* A URL may have a password or a token in its user or its query. */
     struct store_backup shown = *backup;
-    for (size_t i = 0; i < SHARED_SETTINGS; i++)
-        if (strpbrk(shown.settings.values[i], "@?"))
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        const char *value = shown.settings.values[i];
+        if (strpbrk(value, "@?") || (*value && roster_option_is_secret(i)))
             shown.settings.values[i] = BACKUP_HIDDEN_VALUE;
+    }
 
     struct wire wire = wire_writer(out);
     wire_backup(&wire, &shown);

@@ -46,7 +46,7 @@ struct backup_content {
 
 /* Says whether a root password, which is "" if there is none, may encrypt the content. */
 enum backup_keys store_backup_judge_password(const char *password);
-/* `roster` may be NULL. The values point into it, or into `memory`. */
+/* Leaves out the secrets. `roster` may be NULL. The values point into it, or into `memory`. */
 struct backup_settings store_backup_settings(const struct roster *roster,
                                              struct wire_memory *memory);
 

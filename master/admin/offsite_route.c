@@ -218,6 +218,8 @@ static void ask_shards(struct offsite_request *request)
         url_put_uint(&path, "age", request->given.age_seconds);
     if (request->given.failing)
         url_put_flag(&path, "failing");
+    if (request->given.lacks_keys)
+        url_put_flag(&path, "lacks-keys");
     if (operation == FORGET)
         url_put_flag(&path, "forget");
 
@@ -276,6 +278,7 @@ static const char *parse_change(struct offsite_request *request)
     if (!input_number(req, "age", &given->age_seconds) || given->age_seconds >= given->registered)
         return "'age' must be the number of seconds since the copy was complete";
     given->last_success = given->registered - given->age_seconds;
+    given->lacks_keys = http_request_has(req, "lacks-keys");
     request->operation = REPORT;
     return NULL;
 }

@@ -7,7 +7,9 @@
  */
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "common/access/secret_cipher.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/http/server/http_request.h"
@@ -101,6 +103,19 @@ static enum status read_roster(struct index *index, struct roster **roster)
     return *roster ? ST_OK : ST_CORRUPT;
 }
 
+/* Adds the settings that are secrets. One that cannot be decrypted is useless to this store too. */
+static void add_secrets(struct backup_settings *settings, const struct roster *roster,
+                        struct wire_memory *memory)
+{
+    for (enum roster_option i = ROSTER_OPTIONS; roster && i < ROSTER_VALUES; i++) {
+        SCOPED_BUF value = BUF_INIT;
+        const char *encrypted = roster->options[i];
+        if (encrypted && secret_decrypt(&value, ROSTER_SECRET_PURPOSE, encrypted,
+                                        strlen(encrypted)) != DECRYPT_FAILED)
+            settings->values[i] = wire_copy(memory, buf_text(&value));
+    }
+}
+
 static void save(void *arg)
 {
     struct saving *saving = arg;
@@ -110,7 +125,8 @@ static void save(void *arg)
         return;
 
     struct wire_memory memory = {0};
-    const struct backup_settings settings = store_backup_settings(roster, &memory);
+    struct backup_settings settings = store_backup_settings(roster, &memory);
+    add_secrets(&settings, roster, &memory);
     saving->st = memory.failed ? ST_NO_MEMORY : write_response(saving, &settings);
     wire_memory_free(&memory);
     roster_free(roster);

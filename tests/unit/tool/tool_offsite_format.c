@@ -299,28 +299,29 @@ TEST(numbers_order_the_lists)
     catalog_free(&catalog);
 }
 
-TEST(a_date_or_a_minute_includes_its_night)
+TEST(a_date_or_a_minute_means_its_start)
 {
     enum { NOTHING = 0, OLD_NIGHT = 100 };
     static const struct {
-        const char *name; /* The value of --at, in a zone that is one hour east of UTC. */
-        unsigned list;
+        const char *name;
+        uint32_t list;
+        bool mentions_night;
     } rows[] = {
-        {"2030-01-31", 3},
-        {"2030-01-31 04:00", 3},
-        {"2030-01-31T03:00Z", 3},
-        {"2030-01-31T03:00:05Z", 3},
-        {"20300131T030005Z", 3},
-        {"2030-01-31T03:00:04Z", 6},
-        {"2030-01-31 03:59", 6},
-        {"2030-01-31 10:12", 3}, /* Changes within the minute may be the damage. */
-        {"2030-01-31 10:13", 4},
-        {"yesterday", 5},
-        {"36h", 4},
-        {"2030-01-10", OLD_NIGHT},
-        {"2030-01-10 04:00", OLD_NIGHT},
-        {"2030-01-10T03:00:05Z-incomplete", OLD_NIGHT},
-        {"2030-01-09", NOTHING},
+        {"2030-01-31", .list = 6, .mentions_night = true},
+        {"2030-01-31 04:00", .list = 6, .mentions_night = true},
+        {"2030-01-31T03:00Z", .list = 6, .mentions_night = true},
+        {"2030-01-31T03:00:05Z", .list = 3},
+        {"20300131T030005Z", .list = 3},
+        {"2030-01-31T03:00:04Z", .list = 6},
+        {"2030-01-31 03:59", .list = 6},
+        {"2030-01-31 10:12", .list = 3},
+        {"2030-01-31 10:13", .list = 4},
+        {"yesterday", .list = 4, .mentions_night = true},
+        {"36h", .list = 4},
+        {"2030-01-10", .list = NOTHING, .mentions_night = true},
+        {"2030-01-11", .list = OLD_NIGHT},
+        {"2030-01-10T03:00:05Z-incomplete", .list = OLD_NIGHT},
+        {"2030-01-09", .list = NOTHING},
     };
     ck_assert_int_eq(setenv("TZ", "CET-1", 1), 0);
     tzset();
@@ -336,7 +337,9 @@ TEST(a_date_or_a_minute_includes_its_night)
     FOR_EACH (row, rows) {
         uint64_t at_ms, until_ms;
         ck_row(!chosen_time_parse(row->name, now_ms, &at_ms, &until_ms));
-        const struct chosen_time time = chosen_time_select(&catalog, &old, at_ms, until_ms);
+        const struct chosen_time time = chosen_time_select(&catalog, &old, at_ms);
+        ck_row((chosen_time_later_night(&catalog, &old, at_ms, until_ms) != 0) ==
+               row->mentions_night);
         ck_row((time.old_night != NULL) == (row->list == OLD_NIGHT));
         ck_row(time.old_night || (time.list ? time.list->number : NOTHING) == row->list);
     }

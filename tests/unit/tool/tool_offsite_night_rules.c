@@ -2,10 +2,10 @@
 #include "tests/unit/rows.h"
 #include "tools/larder/offsite/copy/night_rules.h"
 
-/* Nights are kept for 30 days. At any age, the newest complete night stays, and so does the last
- * night of each of the 7 latest days that have one. Nights in the future stay too, but displace no
- * others. An incomplete night that is neither the first nor the last of its day is dropped once 7
- * nights follow it. */
+/* Nights are kept for 30 days, and the gaps between them must add up to that too. At any age, the
+ * newest complete night stays, and so does the last night of each of the 7 latest days that have
+ * one. Nights in the future stay too, but displace no others. An incomplete night that is neither
+ * the first nor the last of its day is dropped once 7 nights follow it. */
 TEST(pruning_drops_only_old_or_redundant_nights)
 {
     enum { TODAY = 1000, KEEP_SECONDS = 30 * 86400, NIGHTS_MAX = 20 };
@@ -20,6 +20,8 @@ TEST(pruning_drops_only_old_or_redundant_nights)
         {.name = "usual",
          .nights = {{31, COMPLETE, DROPPED},
                     {29, COMPLETE, KEPT},
+                    {22, COMPLETE, KEPT},
+                    {15, COMPLETE, KEPT},
                     {7, COMPLETE, KEPT},
                     {6, COMPLETE, KEPT},
                     {5, COMPLETE, KEPT},
@@ -29,19 +31,24 @@ TEST(pruning_drops_only_old_or_redundant_nights)
                     {1, COMPLETE, KEPT},
                     {1, COMPLETE, KEPT}}},
         {.name = "a disk that was unused for 90 days",
-         .nights = {{97, COMPLETE, DROPPED},
+         .nights = {{113, COMPLETE, DROPPED},
+                    {105, COMPLETE, KEPT},
+                    {97, COMPLETE, KEPT},
                     {96, COMPLETE, KEPT},
                     {95, COMPLETE, KEPT},
                     {94, COMPLETE, KEPT},
                     {93, COMPLETE, KEPT},
                     {92, COMPLETE, KEPT},
-                    {91, COMPLETE, DROPPED},
+                    {91, COMPLETE, KEPT},
                     {91, COMPLETE, KEPT},
                     {0, COMPLETE, KEPT}}},
         {.name = "long incomplete",
-         .nights = {{91, COMPLETE, DROPPED},
+         .nights = {{122, COMPLETE, DROPPED},
+                    {114, COMPLETE, KEPT},
+                    {106, COMPLETE, KEPT},
+                    {98, COMPLETE, KEPT},
                     {90, COMPLETE, KEPT},
-                    {80, INCOMPLETE, DROPPED},
+                    {80, INCOMPLETE, KEPT},
                     {7, INCOMPLETE, KEPT},
                     {6, INCOMPLETE, KEPT},
                     {5, INCOMPLETE, KEPT},
@@ -88,6 +95,7 @@ TEST(pruning_drops_only_old_or_redundant_nights)
             items[i] = night_of(day * NIGHT_DAY_MS + i * 1000, row->nights[i].kind == COMPLETE);
             nights.count++;
         }
+        nights_measure(&nights);
 
         for (size_t i = 0; i < nights.count; i++) {
             bool is_kept = night_is_kept(&nights, i, now_ms, KEEP_SECONDS);

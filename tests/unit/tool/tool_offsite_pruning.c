@@ -59,7 +59,7 @@ TEST(the_default_of_keep_covers_the_nights_that_exist)
 
 /* --- The fates of lists --- */
 
-enum entry_kind { NIGHT = 1, INCOMPLETE_NIGHT, CORRUPT_NIGHT, CHANGES, HOLD };
+enum entry_kind { NIGHT = 1, INCOMPLETE_NIGHT, CORRUPT_NIGHT, CHANGES, CHECKPOINT, HOLD };
 
 struct judged_entry {
     enum entry_kind kind; /* A row ends at an entry without a kind. */
@@ -75,10 +75,13 @@ struct judged_entry {
         NIGHT, 0, FATE_KEPT                                                                        \
     }
 
+/* Together with WEEK, these leave no gap of more than eight days in the last thirty. */
+#define MONTH {NIGHT, 22, FATE_KEPT}, {NIGHT, 14, FATE_KEPT}, WEEK(FATE_KEPT)
+
 static const struct {
     const char *name;
     uint64_t keep_days;
-    struct judged_entry entries[16];
+    struct judged_entry entries[20];
 } catalogs[] = {
     {"changes share the fate of their night",
      .keep_days = 30,
@@ -86,7 +89,7 @@ static const struct {
       {CHANGES, 29, FATE_EXPIRED},
       {NIGHT, 29, FATE_KEPT},
       {CHANGES, 29, FATE_KEPT},
-      WEEK(FATE_KEPT),
+      MONTH,
       {CHANGES, 0, FATE_KEPT}}},
     {"the last seven days outlast a short period",
      .keep_days = 1,
@@ -142,7 +145,7 @@ static const struct {
       {HOLD, .fate = FATE_PINNED},
       {CHANGES, 91, FATE_PINNED},
       {NIGHT, 90, FATE_EXPIRED},
-      WEEK(FATE_KEPT)}},
+      MONTH}},
     {"a hold pins an unfinished first copy",
      .keep_days = 0,
      {{CHANGES, 1, FATE_PINNED}, {HOLD, .fate = FATE_PINNED}, {NIGHT, 0, FATE_KEPT}}},
@@ -151,34 +154,61 @@ static const struct {
      {{NIGHT, 10, FATE_KEPT}, {HOLD, .fate = FATE_KEPT}, WEEK(FATE_KEPT)}},
     {"a night from the future does not stop the pruning",
      .keep_days = 30,
-     {{NIGHT, -900, FATE_PINNED}, {NIGHT, 31, FATE_EXPIRED}, WEEK(FATE_KEPT)}},
-    {"numbers choose the last two nights, although the clock was behind",
+     {{NIGHT, -900, FATE_PINNED}, {NIGHT, 31, FATE_EXPIRED}, MONTH}},
+    {"the nights of a clock that was behind do not expire at once",
      .keep_days = 30,
-     {WEEK(FATE_KEPT),
-      {NIGHT, 902, FATE_EXPIRED},
-      {NIGHT, 901, FATE_KEPT},
-      {NIGHT, 900, FATE_KEPT}}},
+     {MONTH,
+      {NIGHT, 367, FATE_KEPT},
+      {NIGHT, 366, FATE_KEPT},
+      {NIGHT, 365, FATE_KEPT},
+      {NIGHT, 0, FATE_KEPT}}},
+    {"the nights of a clock that was behind expire in their turn",
+     .keep_days = 30,
+     {{NIGHT, 365, FATE_EXPIRED}, MONTH}},
     {"the clock is far behind now",
      .keep_days = 30,
-     {{NIGHT, -903, FATE_PINNED},
-      {NIGHT, -902, FATE_PINNED},
-      {NIGHT, -901, FATE_KEPT},
+     {{NIGHT, -900, FATE_PINNED},
+      {NIGHT, -908, FATE_KEPT},
+      {NIGHT, -916, FATE_KEPT},
+      {NIGHT, -924, FATE_KEPT},
+      {NIGHT, -932, FATE_KEPT},
       {NIGHT, 0, FATE_KEPT}}},
-    {"the clock is far ahead now",
+    {"a clock that is a year ahead ages the nights by eight days",
      .keep_days = 30,
-     {{NIGHT, 903, FATE_PINNED},
-      {NIGHT, 902, FATE_PINNED},
-      {NIGHT, 901, FATE_KEPT},
+     {{NIGHT, 388, FATE_EXPIRED},
+      {NIGHT, 386, FATE_KEPT},
+      {NIGHT, 379, FATE_KEPT},
+      {NIGHT, 371, FATE_KEPT},
+      {NIGHT, 370, FATE_KEPT},
+      {NIGHT, 369, FATE_KEPT},
+      {NIGHT, 368, FATE_KEPT},
+      {NIGHT, 367, FATE_KEPT},
+      {NIGHT, 366, FATE_KEPT},
+      {NIGHT, 365, FATE_KEPT},
       {NIGHT, 0, FATE_KEPT}}},
+    {"the gaps alone let nothing expire",
+     .keep_days = 10,
+     {{NIGHT, 9, FATE_KEPT}, {NIGHT, 365, FATE_EXPIRED}, {NIGHT, 8, FATE_KEPT}, WEEK(FATE_KEPT)}},
+    {"incomplete nights let nothing expire",
+     .keep_days = 3,
+     {{NIGHT, 9, FATE_KEPT},
+      {NIGHT, 8, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 7, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 6, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 5, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 4, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 3, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 2, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 1, FATE_KEPT},
+      {INCOMPLETE_NIGHT, 0, FATE_KEPT}}},
 };
 
 static struct catalog catalog_of(const struct judged_entry *entries, uint64_t now_ms)
 {
-    static const enum list_kind kinds[] = {[NIGHT] = LIST_NIGHT,
-                                           [INCOMPLETE_NIGHT] = LIST_INCOMPLETE_NIGHT,
-                                           [CORRUPT_NIGHT] = LIST_NIGHT,
-                                           [CHANGES] = LIST_CHANGES,
-                                           [HOLD] = LIST_HOLD};
+    static const enum list_kind kinds[] = {
+        [NIGHT] = LIST_NIGHT,         [INCOMPLETE_NIGHT] = LIST_INCOMPLETE_NIGHT,
+        [CORRUPT_NIGHT] = LIST_NIGHT, [CHANGES] = LIST_CHANGES,
+        [CHECKPOINT] = LIST_CHANGES,  [HOLD] = LIST_HOLD};
     struct catalog catalog = {0};
     uint32_t number = 0;
     for (; entries->kind; entries++) {
@@ -187,7 +217,8 @@ static struct catalog catalog_of(const struct judged_entry *entries, uint64_t no
             .number = number,
             .kind = kinds[entries->kind],
             .time_ms = (uint64_t)((int64_t)now_ms - (int64_t)entries->age_days * NIGHT_DAY_MS),
-            .is_corrupt = entries->kind == CORRUPT_NIGHT};
+            .is_corrupt = entries->kind == CORRUPT_NIGHT,
+            .is_checkpoint = entries->kind == CHECKPOINT};
         ck_assert(catalog_add(&catalog, &entry));
     }
     return catalog;
@@ -206,6 +237,51 @@ TEST(each_list_has_its_fate)
         for (size_t i = 0; i < catalog.count; i++)
             ck_assert_msg(fates[i] == row->entries[i].fate, "row '%s': entry %zu has the fate %d",
                           row->name, i, (int)fates[i]);
+        free(fates);
+        catalog_free(&catalog);
+    }
+}
+
+#define STAYS(kind)                                                                                \
+    {                                                                                              \
+        kind, 0, FATE_PINNED                                                                       \
+    }
+#define EXPIRES(kind)                                                                              \
+    {                                                                                              \
+        kind, 0, FATE_EXPIRED                                                                      \
+    }
+
+TEST(a_full_target_loses_only_checkpoints_unless_the_user_gives_up_the_rounds)
+{
+    static const struct {
+        const char *name;
+        bool gives_up_rounds;
+        struct judged_entry entries[8];
+    } rows[] = {
+        {"a failed night", .entries = {STAYS(NIGHT), EXPIRES(CHECKPOINT), EXPIRES(CHECKPOINT)}},
+        {"an unfinished first copy", .entries = {EXPIRES(CHECKPOINT)}},
+        {"an earlier failure",
+         .entries = {STAYS(NIGHT), EXPIRES(CHECKPOINT), STAYS(INCOMPLETE_NIGHT)}},
+        {"rounds", .entries = {STAYS(NIGHT), STAYS(CHANGES), EXPIRES(CHECKPOINT)}},
+        {"a round after a checkpoint",
+         .entries = {STAYS(NIGHT), STAYS(CHECKPOINT), STAYS(CHANGES)}},
+        {"a held checkpoint",
+         .entries = {STAYS(NIGHT), STAYS(CHECKPOINT), STAYS(HOLD), EXPIRES(CHECKPOINT)}},
+        {"rounds that are given up",
+         .gives_up_rounds = true,
+         {STAYS(NIGHT), EXPIRES(CHANGES), STAYS(NIGHT), EXPIRES(CHANGES)}},
+        {"held rounds",
+         .gives_up_rounds = true,
+         {STAYS(NIGHT), STAYS(CHANGES), STAYS(CHANGES), STAYS(HOLD)}},
+    };
+
+    FOR_EACH (row, rows) {
+        struct catalog catalog = catalog_of(row->entries, NIGHT_DAY_MS);
+        enum list_fate *fates = prune_rules_judge_full(&catalog, row->gives_up_rounds);
+        ck_assert_ptr_nonnull(fates);
+
+        for (size_t i = 0; i < catalog.count; i++)
+            ck_row(fates[i] == row->entries[i].fate);
         free(fates);
         catalog_free(&catalog);
     }

@@ -193,6 +193,51 @@ TEST(a_remote_that_fails_or_has_vanished_does_not_look_empty)
     ck_assert(medium_is_full(medium));
 }
 
+/* Confirms the files "a" and "b", which each have four bytes. Returns the names that have arrived.
+ */
+static const char *confirm_two_files(void)
+{
+    struct sent_file a = {.name = "a", .size = 4}, b = {.name = "b", .size = 4},
+                     *files[] = {&b, &a};
+    ck_assert(medium_confirm(medium, files, 2));
+    if (a.has_arrived)
+        return b.has_arrived ? "ab" : "a";
+    return b.has_arrived ? "b" : "";
+}
+
+TEST(only_the_files_that_have_arrived_are_confirmed)
+{
+    /* Each script takes the place of `rclone copy`. */
+    static const struct {
+        const char *name, *script, *arrived;
+    } rows[] = {
+        {"a success", "printf text | tee target/a >target/b", "ab"},
+        {"a false success", "printf text >target/a", "a"},
+        {"a short file", "printf te >target/a; printf text >target/b", "b"},
+        {"one refusal", "printf text >target/b; exit 1", "b"},
+        {"a failure that leaves other bytes",
+         "printf text >target/a; printf hole >target/b; exit 1", "a"},
+    };
+    SCOPED_BUF path = BUF_INIT;
+    buf_adds(&path, getenv("PATH"));
+    open_remote("plain:");
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF script = BUF_INIT;
+        buf_addf(&script,
+                 "case \" $* \" in *' copy '*) rm -f target/?; %s; exit; esac\n"
+                 "PATH='%s' exec rclone \"$@\"",
+                 row->script, path.data);
+        replace_rclone(script.data);
+        add("a", "text");
+        add("b", "text");
+
+        ck_row(!strcmp(confirm_two_files(), row->arrived));
+        medium_probe_space(medium);
+        ck_row(!medium_is_full(medium));
+    }
+}
+
 TEST(a_reader_frees_its_download_slot_whether_or_not_it_fails)
 {
     enum { MORE_THAN_THE_SLOTS = 20 };

@@ -9,18 +9,23 @@ TEST(they_return_only_in_a_restore_of_everything_into_another_store)
         const char *name;
         struct offsite_options options;
         const char *path, *copied;
-        bool applies;
+        bool lacks_held_objects, applies;
     } rows[] = {
         {"another store", .path = "", .copied = "old", .applies = true},
         {"--settings-only", {.settings_only = true}, .path = "", .copied = "old", .applies = true},
         {"the same store", .path = "", .copied = "new"},
+        {"a store that has taken over too early", .path = "", .copied = "new",
+         .lacks_held_objects = true, .applies = true},
         {"an unknown store", .path = "", .copied = ""},
         {"one bucket", .path = "photos", .copied = "old"},
         {"--without-keys", {.without_keys = true}, .path = "", .copied = "old"},
         {"--without-settings", {.without_settings = true}, .path = "", .copied = "old"},
     };
-    FOR_EACH (row, rows)
-        ck_row(store_rules_apply(&row->options, row->path, row->copied, "new") == row->applies);
+    FOR_EACH (row, rows) {
+        bool applies = store_rules_concern(&row->options, row->path) &&
+                       store_rules_replace_store(row->copied, "new", row->lacks_held_objects);
+        ck_row(applies == row->applies);
+    }
 }
 
 TEST(a_setting_that_could_hinder_the_restore_follows_the_buckets)
@@ -39,6 +44,9 @@ TEST(a_setting_that_could_hinder_the_restore_follows_the_buckets)
         {"max-value", SHARED_MAX_VALUE, "1MiB", "", STEP_AFTER_BUCKETS},
         {"s3-url", SHARED_S3_URL, "https://s3.example", "", STEP_AFTER_BUCKETS},
         {"a new store's client-keys", SHARED_CLIENT_KEYS, "false", "true", STEP_AFTER_BUCKETS},
+        {"a URL for alerts", SHARED_ALERT, "https://chat.example/x", "", STEP_AFTER_KEYS},
+        {"this store's own heartbeat", SHARED_HEARTBEAT, "https://ping.example/x",
+         BACKUP_HIDDEN_VALUE, STEP_NONE},
         {"the same value", SHARED_REPLICAS, "2", "2", STEP_NONE},
         {"nothing saved", SHARED_REPLICAS, "", "2", STEP_NONE},
         {"a saved default", SHARED_ERASURE, "off", "4+2", STEP_NONE},

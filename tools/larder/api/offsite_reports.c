@@ -7,6 +7,7 @@
 #include "common/base/json.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
+#include "common/protocol/store_backup.h"
 #include "tools/larder/api/client.h"
 
 enum { RESPONSE_MS = 20 * 1000, MINUTE = 60, HOUR = 60 * MINUTE, DAY = 24 * HOUR };
@@ -48,12 +49,14 @@ enum status offsite_register(struct client *client, const char *name,
 }
 
 enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
-                           uint64_t age_seconds, struct buf *why)
+                           uint64_t age_seconds, bool lacks_keys, struct buf *why)
 {
     SCOPED_BUF path = BUF_INIT;
     begin_path(&path, name);
     url_put_text(&path, "schedule", offsite_schedule_names[schedule]);
     url_put_uint(&path, "age", age_seconds);
+    if (lacks_keys)
+        url_put_flag(&path, "lacks-keys");
     return send_request(client, "PUT", &path, "report the copy's success to the store", why);
 }
 
@@ -125,6 +128,10 @@ void offsite_describe(struct buf *out, const struct offsite_copy *copy)
 
     if (copy->failing)
         buf_adds(out, "; its last attempt failed");
+    if (copy->lacks_keys)
+        buf_addf(out,
+                 "; it lacks the access keys, which need a root password of at least %d characters",
+                 BACKUP_PASSWORD_MIN);
 }
 
 void offsite_advise(struct buf *out, const struct offsite_copy *copy)

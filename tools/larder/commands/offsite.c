@@ -31,7 +31,7 @@ static const struct action actions[] = {
     {"check", offsite_check, 0, 1, "store|from|at|passphrase-file"},
     {"restore", offsite_restore, 0, 1,
      "passphrase-file|master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|"
-     "without-settings|without-tags|salvage|to|root-password-file|without-keys"},
+     "without-settings|without-history|without-tags|salvage|to|root-password-file|without-keys"},
     {"run", offsite_run_copy, 0, 0, "store|once|stamp|allow-deletions|supervised"},
     {"resume", resume, 0, 0, ""},
     {"remove|rm", offsite_remove, 0, 1, "master|store"},
@@ -52,8 +52,7 @@ static const char summary[] =
     "'setup' and 'restore' use the store on this machine, or the store whose token is piped in.\n"
     "If they are interrupted, run them again. After a total loss, start an empty store, and run\n"
     "'larder offsite restore --from TARGET' there.\n"
-    "If --at names only a date or a minute, it includes the last night within that day or minute.\n"
-    "A time without a zone is in local time. To undo damage, name a day before the damage began.\n"
+    "A time without a zone is in local time, and a date alone means the start of that day.\n"
     "See larder-offsite(7).\n"
     "Exit status: 0 success, 1 failure or a failed, overdue or corrupt copy, 2 usage error.\n\n"
     "Examples:\n"
@@ -132,8 +131,7 @@ int offsite_run(int argc, char **argv)
          "then remembers; elsewhere, open such a TARGET (default: no encryption)"},
         {"keep", 0, OPTION_TEXT, &o.keep, 0, 0, NULL, "AGE",
          "with 'setup', how long TARGET keeps each night's state, or 0 for only the last two "
-         "nights "
-         "(default: 30d for a new copy, otherwise unchanged)"},
+         "nights (default: 30d for a new copy, otherwise unchanged)"},
         {"name", 0, OPTION_TEXT, &o.name, 0, 0, NULL, "NAME",
          "with 'setup', the copy's name in the store's status (default: the host name, with a "
          "number "
@@ -162,6 +160,9 @@ int offsite_run(int argc, char **argv)
          "restore the buckets and their settings, but no objects"},
         {"without-settings", 0, OPTION_FLAG, &o.without_settings, 0, 0, NULL, NULL,
          "restore the objects, and ignore the saved bucket settings"},
+        {"without-history", 0, OPTION_FLAG, &o.without_history, 0, 0, NULL, NULL,
+         "restore a part of a lost bucket, and give up the old versions, locks and ACLs of the "
+         "rest"},
         {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
          "file with the copied store's root password, which opens its access keys and settings "
          "(default: try this store's password, and then ask)"},
@@ -176,8 +177,9 @@ int offsite_run(int argc, char **argv)
         {"once", 0, OPTION_FLAG, &o.once, 0, 0, NULL, NULL,
          "with 'run', make one copy now, and exit"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &o.allow_deletions, 0, 0, NULL, "N",
-         "with 'run', make one copy, and let the held states expire if the store lacks at most N "
-         "of their objects (default: 0)"},
+         "with 'run', make one copy, and give up at most N objects that the store lacks, as "
+         "'status' "
+         "advises for a held state or a full TARGET (default: 0)"},
         {"stamp", 0, OPTION_TEXT, &o.stamp, 0, 0, NULL, "FILE",
          "with 'run', keep FILE's modification time as old as the copy is behind (default: none)"},
         {"supervised", 0, OPTION_TEXT, &o.supervised, 0, 0, NULL, "DIR",

@@ -238,6 +238,8 @@ static bool open_versions(struct chosen_state *chosen, const char *typed, uint64
     if (!chosen_state_read_last_head(chosen))
         return false;
 
+    /* rclone cannot delete the mark once it reads old versions, which no pruning affects. */
+    reader_mark_remove(&chosen->mark);
     copy_close(&chosen->copy);
     if (!earlier_open_versions(&chosen->target, typed, chosen->at_ms) ||
         !copy_open(&chosen->copy, &chosen->target))
@@ -252,8 +254,12 @@ static bool open_versions(struct chosen_state *chosen, const char *typed, uint64
 static bool open_earlier(struct chosen_state *chosen, const char *typed, const struct nights *old)
 {
     const struct catalog *catalog = &chosen->copy.catalog;
-    const struct chosen_time time =
-        chosen_time_select(catalog, old, chosen->at_ms, chosen->until_ms);
+    uint64_t later_ms = chosen_time_later_night(catalog, old, chosen->at_ms, chosen->until_ms);
+    if (later_ms)
+        say("--at means the start of that day or minute. For the night within it, use --at %s.\n",
+            night_of(later_ms, true).name);
+
+    const struct chosen_time time = chosen_time_select(catalog, old, chosen->at_ms);
     if (time.old_night)
         return open_old_night(chosen, typed, time.old_night);
     if (time.list && !open_lists(chosen, time.list->number))
@@ -273,8 +279,12 @@ bool chosen_state_open(struct chosen_state *chosen, const char *typed)
 {
     chosen->copy_of = chosen->copy_of ? chosen->copy_of : "";
     chosen->path = chosen->path ? chosen->path : "";
-    if (!offsite_target_open(&chosen->target, typed) || !check_target(chosen) ||
-        !copy_open(&chosen->copy, &chosen->target))
+    if (!offsite_target_open(&chosen->target, typed) || !check_target(chosen))
+        return false;
+
+    if (*chosen->target.store && !chosen->target.is_mirror && !chosen->is_dry_run)
+        reader_mark_add(&chosen->mark, &chosen->target);
+    if (!copy_open(&chosen->copy, &chosen->target))
         return false;
     memcpy(chosen->copied, chosen->target.store, sizeof chosen->copied);
 
@@ -289,12 +299,14 @@ bool chosen_state_open(struct chosen_state *chosen, const char *typed)
 bool chosen_state_read_last_head(struct chosen_state *chosen)
 {
     if (!chosen->has_last_head)
-        chosen->has_last_head = copy_read_last_head(&chosen->copy, &chosen->last_head);
+        chosen->has_last_head =
+            copy_read_last_head(&chosen->copy, chosen->present, &chosen->last_head);
     return chosen->has_last_head;
 }
 
 void chosen_state_close(struct chosen_state *chosen)
 {
+    reader_mark_remove(&chosen->mark);
     head_free(&chosen->last_head);
     state_close(&chosen->state);
     copy_close(&chosen->copy);

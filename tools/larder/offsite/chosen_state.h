@@ -4,6 +4,7 @@
 #define LARDER_TOOLS_OFFSITE_CHOSEN_STATE_H
 
 #include "tools/larder/offsite/copy/state.h"
+#include "tools/larder/offsite/readers.h"
 #include "tools/larder/offsite/target.h"
 
 /* The caller sets the members before `target`, and zeroes the rest. A text may be NULL. */
@@ -11,6 +12,8 @@ struct chosen_state {
     uint64_t at_ms;      /* The time of --at, or 0 for the latest state. */
     uint64_t until_ms;   /* If --at names a day or a minute, this is its end. */
     const char *copy_of; /* The "BUCKET[/FOLDER]" that a mirror made by hand holds. */
+    const char *present; /* The ID of the store into which the state is restored. */
+    bool is_dry_run;     /* Pruning need not wait, so nothing is written to TARGET. */
 
     /* These only concern a mirror (mirror/mirror.h). */
     const char *path; /* The state may omit the keys that do not begin with "/" and this text. */
@@ -18,6 +21,7 @@ struct chosen_state {
     bool is_for_check;                              /* See MIRROR_TO_CHECK. */
 
     struct offsite_target target;
+    struct reader_mark mark;
     struct copy copy; /* Its file table has the state's files. */
     struct state state;
     bool is_mirror; /* The state describes a mirror, so its `night` and `last` are zeroed. */
@@ -34,7 +38,8 @@ bool chosen_state_parse_at(struct chosen_state *chosen, const char *text) MUST_C
 /* Opens the TARGET that the user has typed, and says which state it has chosen. Call
  * chosen_state_close() in any case. */
 bool chosen_state_open(struct chosen_state *chosen, const char *typed) MUST_CHECK;
-/* Reads `last_head`, which is that of TARGET's newest night, whichever state is chosen. */
+/* Reads `last_head`, which is that of the newest night of any store but `present`, whichever state
+ * is chosen. */
 bool chosen_state_read_last_head(struct chosen_state *chosen) MUST_CHECK;
 void chosen_state_close(struct chosen_state *chosen);
 

@@ -59,19 +59,26 @@ const char *chosen_time_parse(const char *text, uint64_t now_ms, uint64_t *at_ms
 }
 
 struct chosen_time chosen_time_select(const struct catalog *catalog, const struct nights *old,
-                                      uint64_t at_ms, uint64_t until_ms)
+                                      uint64_t at_ms)
 {
-    for (size_t i = 0; i < catalog->count; i++) {
-        const struct catalog_entry *entry = &catalog->entries[i];
-        if (catalog_is_night(entry) && entry->time_ms > at_ms && entry->time_ms <= until_ms)
-            at_ms = entry->time_ms;
-    }
-
     const struct catalog_entry *list = catalog_list_at(catalog, at_ms);
-    const struct night *night = night_before(old, until_ms > at_ms ? until_ms : at_ms);
+    const struct night *night = night_before(old, at_ms);
     if (night && (!list || night->time_ms > list->time_ms))
         return (struct chosen_time){.old_night = night};
     return (struct chosen_time){.list = list};
+}
+
+uint64_t chosen_time_later_night(const struct catalog *catalog, const struct nights *old,
+                                 uint64_t at_ms, uint64_t until_ms)
+{
+    const struct night *night = night_before(old, until_ms);
+    uint64_t last_ms = night ? night->time_ms : 0;
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct catalog_entry *entry = &catalog->entries[i];
+        if (catalog_is_night(entry) && entry->time_ms > last_ms && entry->time_ms <= until_ms)
+            last_ms = entry->time_ms;
+    }
+    return last_ms > at_ms ? last_ms : 0;
 }
 
 uint64_t chosen_time_oldest(const struct catalog *catalog, const struct nights *old)

@@ -17,10 +17,12 @@ struct chosen_time {
     const struct night *old_night;
 };
 
-/* Chooses the last night between the two times, because whoever types a night's own date or minute
- * means that night. If there is none, it chooses the last state up to `at_ms`. */
+/* Chooses the last state up to `at_ms`. */
 struct chosen_time chosen_time_select(const struct catalog *catalog, const struct nights *old,
-                                      uint64_t at_ms, uint64_t until_ms);
+                                      uint64_t at_ms);
+/* Returns the time of the last night after `at_ms` and up to `until_ms`, or 0 if there is none. */
+uint64_t chosen_time_later_night(const struct catalog *catalog, const struct nights *old,
+                                 uint64_t at_ms, uint64_t until_ms);
 /* Returns the time of the oldest state, or 0 if there is none. */
 uint64_t chosen_time_oldest(const struct catalog *catalog, const struct nights *old);
 

@@ -24,7 +24,7 @@ struct offsite_options {
     bool overwrite, salvage, dry_run, yes, settings_only, without_settings;
     bool without_tags; /* This is also for `token`. */
     char *root_password_file;
-    bool without_keys;
+    bool without_keys, without_history;
 };
 
 int offsite_token_command(const struct offsite_options *options);

@@ -156,15 +156,35 @@ static bool find_default_keep(const struct setup *setup, uint64_t *seconds)
     return is_listed;
 }
 
-/* Decides how long nights are kept. Only --keep changes that for a copy that is already set up,
- * because nights take space and retain deleted objects. */
-static bool choose_keep(struct setup *setup)
+/* Gives a machine's first setup the period and the schedule of the job that has made TARGET's
+ * nights. */
+static bool inherit_choices(struct setup *setup)
 {
     struct offsite_config *config = &setup->config;
+    struct list_head head = {0};
+    bool is_read = copy_read_last_head(&setup->copy, NULL, &head);
+    bool has_choices = head.has_choices;
+    config->nightly = head.is_nightly;
+    config->keep_seconds = head.keep_seconds;
+    head_free(&head);
+
+    if (!is_read)
+        return false;
+    return has_choices ? true : find_default_keep(setup, &config->keep_seconds);
+}
+
+/* Only an option changes the choices of a copy that is already set up, because nights take space
+ * and retain deleted objects. */
+static bool choose_keep_and_schedule(struct setup *setup)
+{
+    struct offsite_config *config = &setup->config;
+    if (config->origin != OFFSITE_SET_UP && !inherit_choices(setup))
+        return false;
+
     if (setup->options->keep)
         config->keep_seconds = setup->keep_seconds;
-    else if (config->origin != OFFSITE_SET_UP)
-        return find_default_keep(setup, &config->keep_seconds);
+    if (setup->options->nightly || setup->options->continuous)
+        config->nightly = setup->options->nightly;
     return true;
 }
 
@@ -226,8 +246,6 @@ static bool save(struct setup *setup)
     struct offsite_config *config = &setup->config;
     const struct offsite_token *old = &config->token, *token = &setup->store.token;
     const char *location = setup->target.location.data;
-    if (setup->options->nightly || setup->options->continuous)
-        config->nightly = setup->options->nightly;
 
     buf_clear(&config->target);
     buf_adds(&config->target, location);
@@ -301,7 +319,7 @@ static bool configure(struct setup *setup)
         return false;
     if (!examine_target(setup) || !claim_target(setup))
         return false;
-    if (!choose_keep(setup) || !save(setup))
+    if (!choose_keep_and_schedule(setup) || !save(setup))
         return false;
     explain(setup);
     return true;

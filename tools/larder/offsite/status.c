@@ -88,11 +88,21 @@ static bool check_schedule(bool nightly, bool is_running)
 
 static bool check_findings(const struct offsite_target *target)
 {
+    uint64_t passed_ms = findings_passed_check_ms(target);
+    if (passed_ms)
+        say("A check of the whole copy last passed at %s.\n", night_of(passed_ms, true).name);
+    else
+        say("No check has passed on this machine yet. To read the whole copy, run: larder offsite "
+            "check\n");
+
     SCOPED_BUF tags = BUF_INIT;
     findings_read(target, &tags);
     if (tags.len)
-        output_error("a check has found corrupt files in the copy. The next night repairs them, if "
-                     "the store still has the objects");
+        output_error(
+            "a check has found corrupt files in the copy, or missing ones. The next night repairs "
+            "them if the store still has the objects. Otherwise, they are lost, and 'larder "
+            "offsite "
+            "check' names them until their nights expire");
     return !tags.len;
 }
 

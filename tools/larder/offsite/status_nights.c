@@ -78,7 +78,7 @@ bool offsite_show_nights(const struct offsite_target *target, uint64_t keep_seco
     struct copy copy = {0};
     struct list_head head = {0};
     bool is_read = nights_list(target, &of_mirror) && copy_open(&copy, target) &&
-                   copy_read_last_head(&copy, &head);
+                   copy_read_last_head(&copy, NULL, &head);
     if (is_read)
         show_copy(&of_mirror, &copy.catalog, &head, keep_seconds);
 

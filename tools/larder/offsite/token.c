@@ -39,6 +39,7 @@ static bool read_members(struct offsite_token *token, const struct json *json)
     buf_adds(&token->masters, string_member(json, "masters"));
     buf_adds(&token->ca, string_member(json, "ca"));
     buf_adds(&token->tag_readers, string_member(json, "tag_readers"));
+    token->has_plain_disks = json_bool(json_member(json, "plain_disks"), false);
     token->restores = json_bool(json_member(json, "restores"), false) || token->tag_readers.len;
 
     /*
@@ -76,6 +77,8 @@ void offsite_token_format(const struct offsite_token *token, struct buf *out)
     json_put_text(&json, "ca", buf_text(&token->ca));
     if (token->tag_readers.len)
         json_put_text(&json, "tag_readers", token->tag_readers.data);
+    if (token->has_plain_disks)
+        json_put_bool(&json, "plain_disks", true);
     json_close_object(&json);
 
     buf_adds(out, OFFSITE_TOKEN_PREFIX);

@@ -21,6 +21,7 @@ struct offsite_token {
     struct buf ca;      /* The CA certificates to trust, or empty for the system's. */
     /* For a restore, the names of the users' policies that depend on objects' tags. */
     struct buf tag_readers;
+    bool has_plain_disks; /* For a restore, a volume was known to lack --encrypted-disks. */
 };
 
 /* Parses a token into a zeroed struct. Text before the token, and white space in it, are ignored.

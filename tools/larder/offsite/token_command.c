@@ -11,6 +11,8 @@
 #include "common/access/accounts/restore_key.h"
 #include "common/access/secret.h"
 #include "common/base/loop.h"
+#include "common/protocol/routes.h"
+#include "common/protocol/volume_list.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/offsite/options.h"
@@ -96,6 +98,20 @@ void token_command_set_masters(struct offsite_token *token, struct client *clien
         buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
 }
 
+/* The restore's own access key may not list the volumes. If this fails, the store still refuses a
+ * bucket that needs encrypted disks, only later. */
+static bool has_plain_disks(struct client *admin)
+{
+    enum status st;
+    SCOPED_VOLUME_LIST volumes = {0};
+    (void)volume_list_read(&volumes, client_get_json(admin, ROUTE_VOLUMES, &st));
+
+    for (size_t i = 0; i < volumes.count; i++)
+        if (!volumes.items[i].encrypted)
+            return true;
+    return false;
+}
+
 static bool fill(struct offsite_token *token, const struct offsite_options *options)
 {
     SCOPED_CLIENT *admin = offsite_admin_client();
@@ -106,6 +122,9 @@ static bool fill(struct offsite_token *token, const struct offsite_options *opti
     token_command_set_masters(token, admin);
     if (!token_command_set_ca(token, buf_text(&token->masters), ca && *ca ? ca : local_config_ca()))
         return false;
+
+    if (options->restore)
+        token->has_plain_disks = has_plain_disks(admin);
 
     /* A store that has accepted an unsigned listing needs no access key. */
     if (!secret_is_set() && !access_key_is_set())

@@ -23,7 +23,8 @@ struct catalog_entry {
     enum list_kind kind;
     uint64_t time_ms; /* When the list was written, in whole seconds. A hold has no time. */
     uint64_t size;
-    bool is_corrupt; /* This process has tried to read the list. */
+    /* These are known once this process has tried to read the list. For the second, see head.h. */
+    bool is_corrupt, is_checkpoint;
 };
 
 /* A zeroed struct is empty. */

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "common/base/loop.h"
+#include "tools/larder/api/lineage.h"
 #include "tools/larder/offsite/medium/scratch.h"
 #include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
@@ -60,8 +61,7 @@ void copy_close(struct copy *copy)
     medium_close(copy->medium);
     catalog_free(&copy->catalog);
     file_table_free(&copy->files);
-    copy->medium = NULL;
-    copy->guarded = NULL;
+    *copy = (struct copy){0};
 }
 
 /* --- Reading --- */
@@ -98,6 +98,7 @@ enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
         verdict = list_open(reader, file, head);
     scratch_close(file);
 
+    entry->is_checkpoint = verdict == LIST_IS_VALID && head->is_checkpoint;
     entry->is_corrupt = verdict == LIST_IS_CORRUPT;
     if (entry->is_corrupt) {
         SCOPED_BUF note = BUF_INIT;
@@ -107,15 +108,20 @@ enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
     return verdict;
 }
 
-bool copy_read_last_head(struct copy *copy, struct list_head *head)
+bool copy_read_last_head(struct copy *copy, const char *skipped_store, struct list_head *head)
 {
     struct catalog_entry *night;
-    while ((night = catalog_night_up_to(&copy->catalog, CATALOG_LATEST))) {
+    for (uint32_t last = CATALOG_LATEST; (night = catalog_night_up_to(&copy->catalog, last));
+         last = night->number - 1) {
         struct list_reader reader = {0};
         enum list_verdict verdict = copy_open_list(copy, night, &reader, head);
         list_reader_free(&reader);
-        if (verdict != LIST_IS_CORRUPT)
-            return verdict == LIST_IS_VALID;
+        if (verdict == LIST_HAS_FAILED)
+            return false;
+
+        bool is_skipped = skipped_store && !strcmp(lineage_store(head->lineage), skipped_store);
+        if (verdict == LIST_IS_VALID && !is_skipped)
+            return true;
         head_free(head);
     }
     return true;

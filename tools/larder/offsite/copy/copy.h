@@ -19,6 +19,7 @@ struct copy {
     /* The job sets this after copy_open(). Its marker is then read again just before each new list
      * and each deletion, because `setup` may give TARGET to another job at any time. */
     const struct offsite_target *guarded;
+    bool has_shrunk; /* Pruning sets this when it deletes something. */
 };
 
 /* Fills a zeroed struct, and reads the catalog. Call copy_close() in any case. */
@@ -30,8 +31,10 @@ void copy_close(struct copy *copy); /* Leaves a zeroed struct. */
 /* Fetches a list, and works like list_open(). It also names a corrupt list, and marks its entry. */
 enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
                                  struct list_reader *reader, struct list_head *head) MUST_CHECK;
-/* Fills a zeroed head with that of the last valid night. It stays empty if there is none. */
-bool copy_read_last_head(struct copy *copy, struct list_head *head) MUST_CHECK;
+/* Fills a zeroed head with that of the last valid night. It stays empty if there is none. Unless
+ * `skipped_store` is NULL, the nights of the store with that ID do not count. */
+bool copy_read_last_head(struct copy *copy, const char *skipped_store,
+                         struct list_head *head) MUST_CHECK;
 
 /* Returns the number that the next list will get. */
 uint32_t copy_next_number(const struct copy *copy);

@@ -13,7 +13,7 @@ struct copy_file {
     struct file_tag tag; /* See tag_of_file(). Files that a user has duplicated share a tag. */
     bool is_ours : 1; /* The name has a tag, or a list names the file. Others are never pruned. */
     bool is_gone : 1; /* The job has deleted the file. */
-    bool is_checked : 1; /* `larder offsite check` has examined the file. */
+    bool is_checked : 1; /* A check (file_check.h) has examined the file, or skips it. */
 
     /* Only the job uses the next four members. */
     bool is_trusted : 1; /* The file is known to be complete. */
@@ -35,6 +35,8 @@ struct file_table {
     uint64_t seed;
     FILE *names;
     uint64_t names_size;
+
+    bool has_lost_file; /* The job has noticed that a list may name a file that is missing. */
 };
 
 /* Adds a file, which may move the others. Call file_table_flush() before reading its name. */

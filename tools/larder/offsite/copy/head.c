@@ -42,7 +42,12 @@ static void wire_head(struct wire *wire, struct list_head *head)
     wire_uint(wire, "format", &head->format);
     wire_uint(wire, "follows", &head->follows);
     wire_uint(wire, "lines", &head->lines);
+    wire_flag(wire, "checkpoint", &head->is_checkpoint);
     wire_uint_if_any(wire, "scrubbed", &head->scrubbed);
+    if (wire_optional(wire, "keep_seconds", &head->has_choices)) {
+        wire_uint(wire, "keep_seconds", &head->keep_seconds);
+        wire_bool(wire, "nightly", &head->is_nightly);
+    }
 
     head->nights =
         wire_open_list(wire, "nights", head->nights, &head->night_count, sizeof *head->nights);

@@ -23,6 +23,7 @@ struct list_head {
     uint64_t format;
     uint64_t follows; /* The number of the previous list, or 0. */
     uint64_t lines;   /* How many lines follow, because a list may be cut between gzip's members. */
+    bool is_checkpoint; /* This changes list has saved the progress of an unfinished night. */
 
     /* Each of these may be NULL. */
     const struct json *lineage; /* See api/lineage.h. */
@@ -34,6 +35,10 @@ struct list_head {
     struct night_summary *nights; /* The earlier nights that TARGET has, and then this one. */
     struct hold_summary *holds;
     size_t night_count, hold_count;
+
+    /* The job's choices (config.h), for a job that replaces it. Release 1.8.0 did not save them. */
+    bool has_choices, is_nightly;
+    uint64_t keep_seconds;
 
     struct wire_memory memory; /* This owns all of a parsed head. */
 };

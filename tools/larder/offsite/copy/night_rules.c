@@ -8,6 +8,7 @@
 #include "common/format/iso_time.h"
 
 enum { SECONDS_LENGTH = sizeof "2030-01-31T03:00:05" - 1, KEPT_DAYS = 7, KEPT_RETRIES = 7 };
+enum { GAP_MAX_MS = 8 * NIGHT_DAY_MS };
 enum { DEFAULT_DAYS = 30, DAYS_MAX = 100 * 366 };
 
 struct night night_of(uint64_t time_ms, bool is_complete)
@@ -37,6 +38,27 @@ const struct night *night_before(const struct nights *nights, uint64_t time_ms)
         if (nights->items[i - 1].time_ms <= time_ms)
             return &nights->items[i - 1];
     return NULL;
+}
+
+void nights_measure(struct nights *nights)
+{
+    bool has_later_complete = false;
+    for (size_t i = nights->count; i-- > 0;) {
+        struct night *night = &nights->items[i];
+        night->outlived_ms = 0;
+        if (has_later_complete) {
+            const struct night *next = night + 1;
+            uint64_t gap_ms = next->time_ms > night->time_ms ? next->time_ms - night->time_ms : 0;
+            night->outlived_ms = next->outlived_ms + (gap_ms < GAP_MAX_MS ? gap_ms : GAP_MAX_MS);
+        }
+        has_later_complete |= night->is_complete;
+    }
+}
+
+bool night_is_in_period(const struct night *night, uint64_t now_ms, uint64_t keep_seconds)
+{
+    bool is_recent = night->time_ms <= now_ms && (now_ms - night->time_ms) / 1000 <= keep_seconds;
+    return is_recent || night->outlived_ms / 1000 < keep_seconds;
 }
 
 static bool ends_day(const struct nights *nights, size_t index)
@@ -73,7 +95,7 @@ bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
     bool is_mere_attempt = !night->is_complete && !night->has_changes;
     if (is_mere_attempt && is_inside_day && later_nights >= KEPT_RETRIES)
         return false;
-    return (now_ms - night->time_ms) / 1000 <= keep_seconds;
+    return night_is_in_period(night, now_ms, keep_seconds);
 }
 
 /* --- The period of --keep --- */

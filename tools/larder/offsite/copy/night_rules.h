@@ -15,8 +15,9 @@ enum {
 };
 
 struct night {
-    uint64_t time_ms; /* When the copy ended, rounded down to a second. */
-    uint32_t number;  /* The number of its list, or 0 for a mirror's night. */
+    uint64_t time_ms;     /* When the copy ended, rounded down to a second. */
+    uint32_t number;      /* The number of its list, or 0 for a mirror's night. */
+    uint64_t outlived_ms; /* See nights_measure(). */
     bool is_complete;
     bool has_changes;           /* Changes lists follow it, which are useless without it. */
     char name[NIGHT_NAME_SIZE]; /* Such as "2030-01-31T03:00:05Z", perhaps with "-incomplete". */
@@ -33,6 +34,13 @@ bool night_parse(const char *name, struct night *night) MUST_CHECK;
 
 /* Returns the newest night that is not later than `time_ms`, or NULL. */
 const struct night *night_before(const struct nights *nights, uint64_t time_ms);
+/* Sets each night's `outlived_ms` to the sum of the gaps between it and the newest complete night.
+ * A gap counts as at most eight days, so that a wrong clock ages the nights by little. For this,
+ * the nights must be in the order in which they were made. */
+void nights_measure(struct nights *nights);
+/* Returns whether the clock or the gaps put a night within the period of --keep. */
+bool night_is_in_period(const struct night *night, uint64_t now_ms,
+                        uint64_t keep_seconds) MUST_CHECK;
 bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
                    uint64_t keep_seconds) MUST_CHECK;
 

@@ -199,6 +199,31 @@ enum list_step state_next(struct state *state, struct key_lines *lines, struct k
     return LIST_GOT_ONE;
 }
 
+bool state_visit_changes(const struct state *state, state_visitor *visit, void *arg)
+{
+    struct list_record record = {0};
+    bool good = true;
+    for (size_t i = 0; good && i < state->changes.count; i++) {
+        good = changes_parse(&state->changes, i, &record);
+        if (good && record.kind == RECORD_VERSION)
+            good = visit(arg, &record.key, &record.line);
+    }
+    wire_memory_free(&record.memory);
+    return good;
+}
+
+bool state_visit_all(struct state *state, state_visitor *visit, void *arg)
+{
+    struct list_record *record = &state->ahead;
+    for (; night_key(state); state->step = list_read(&state->reader, record)) {
+        if (interrupt_seen())
+            return false;
+        if (record->kind == RECORD_VERSION && !visit(arg, &record->key, &record->line))
+            return false;
+    }
+    return state->step != LIST_BROKE ? state_visit_changes(state, visit, arg) : false;
+}
+
 bool state_skip_keys(struct state *state)
 {
     state->next_change = state->changes.count;

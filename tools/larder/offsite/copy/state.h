@@ -43,6 +43,12 @@ static inline bool state_is_intact(const struct state *state, uint64_t number)
  * Unless `of_night` is NULL, it gets the lines that the key has in the night. */
 enum list_step state_next(struct state *state, struct key_lines *lines,
                           struct key_lines *of_night) MUST_CHECK;
+/* Passes on each version in any of a newly opened state's lists, even if a later list has replaced
+ * it, because --at can select each list. It stops if `visit` returns false. */
+typedef bool state_visitor(void *arg, const struct key *key, struct line *line);
+bool state_visit_all(struct state *state, state_visitor *visit, void *arg) MUST_CHECK;
+/* Does the same for only the changes lists, and at any time. */
+bool state_visit_changes(const struct state *state, state_visitor *visit, void *arg) MUST_CHECK;
 /* Skips the remaining keys. */
 bool state_skip_keys(struct state *state) MUST_CHECK;
 /* After the last key, this returns the night's retired files. */

@@ -128,7 +128,9 @@ static enum job_result copy_changes(struct follower *follower, const char *const
         if (is_due)
             follower->settings_at_ms = loop_now_ms() + SETTINGS_MS;
         copy_job_await_next_second(job);
-        result = copy_job_add_changes(job, &changes, is_due || !has_settings_for(job, keys));
+        bool needs_settings = is_due || !has_settings_for(job, keys);
+        result = copy_job_add_changes(job, &changes,
+                                      needs_settings ? CHANGES_WITH_SETTINGS : CHANGES_OF_KEYS);
     }
 
     key_batch_clear(&batch);

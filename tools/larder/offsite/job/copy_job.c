@@ -137,12 +137,12 @@ enum job_result copy_job_add_list(struct copy_job *job, enum list_kind kind,
 }
 
 enum job_result copy_job_add_changes(struct copy_job *job, struct list_writer *changes,
-                                     bool refreshes_buckets)
+                                     enum changes_kind kind)
 {
     /* A deleted bucket keeps its settings until the next night, which drops its objects too. */
     SCOPED_JSON *buckets = NULL;
     bool is_complete = true;
-    if (refreshes_buckets) {
+    if (kind != CHANGES_OF_KEYS) {
         SCOPED_JSON *present =
             offsite_collect_settings(job->store.client, job->buckets, &is_complete);
         buckets = present ? offsite_join_settings(present, job->buckets) : NULL;
@@ -151,7 +151,8 @@ enum job_result copy_job_add_changes(struct copy_job *job, struct list_writer *c
     }
 
     bool has_new_settings = buckets && !offsite_settings_equal(buckets, job->buckets);
-    const struct list_head head = {.buckets = has_new_settings ? buckets : NULL};
+    const struct list_head head = {.buckets = has_new_settings ? buckets : NULL,
+                                   .is_checkpoint = kind == CHANGES_AS_CHECKPOINT};
     enum job_result result = JOB_DONE;
     if (changes->lines || has_new_settings)
         result = copy_job_add_list(job, LIST_CHANGES, changes, &head);
@@ -183,7 +184,7 @@ static void report(struct copy_job *job, time_t complete_at)
     time_t age = time(NULL) - complete_at;
     if (offsite_report(job->store.client, buf_text(&job->config.name),
                        job->config.nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS,
-                       age > 0 ? (uint64_t)age : 0, &why))
+                       age > 0 ? (uint64_t)age : 0, job->lacks_keys, &why))
         output_error("the store's status will not show this success: %s", buf_text(&why));
     job->report_at_ms = loop_now_ms() + (uint64_t)OFFSITE_REPORT_SECONDS * 1000;
 }

@@ -1,27 +1,28 @@
-/* Keeps the findings in a file beside the copy's configuration, with one tag per line. */
+/* Keeps two files beside the copy's configuration. One has a tag per line. The other has the time
+ * of the check, a space, and TARGET. */
 #include "tools/larder/offsite/job/findings.h"
 
-#include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 
+#include "common/base/loop.h"
+#include "common/base/text.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/target.h"
 
-enum { FILE_NAME_SIZE = 64, FILE_BYTES_MAX = 256 * 1024 * 1024 };
+#define FINDINGS_FILE "offsite.corrupt"
+#define CHECKED_FILE  "offsite.checked"
 
-static const char *file_name(const struct offsite_target *target, char name[FILE_NAME_SIZE])
+enum { FILE_NAME_SIZE = 64 };
+
+static const char *file_name(const char *file, const struct offsite_target *target,
+                             char name[FILE_NAME_SIZE])
 {
-    (void)snprintf(name, FILE_NAME_SIZE, "offsite.corrupt%s%s", *target->id ? "-" : "", target->id);
+    (void)snprintf(name, FILE_NAME_SIZE, "%s%s%s", file, *target->id ? "-" : "", target->id);
     return name;
 }
 
-static void read_text(const struct offsite_target *target, struct buf *text)
-{
-    SCOPED_BUF path = BUF_INIT;
-    char name[FILE_NAME_SIZE];
-    offsite_config_path(file_name(target, name), &path);
-    (void)!durable_read_limited(AT_FDCWD, buf_text(&path), FILE_BYTES_MAX, text);
-}
+/* --- Findings --- */
 
 static bool copies_store_of(const struct offsite_target *target)
 {
@@ -32,23 +33,35 @@ static bool copies_store_of(const struct offsite_target *target)
     return is_copied;
 }
 
-bool findings_add(const struct offsite_target *target, const struct file_tag *tags, size_t count)
+static bool write_tags(const struct offsite_target *target, const struct buf *tags)
 {
-    if (!count || !copies_store_of(target))
-        return false;
+    char tag[TAG_LENGTH + 1], name[FILE_NAME_SIZE];
+    if (!tags->len)
+        return offsite_config_delete(file_name(FINDINGS_FILE, target, name));
 
     SCOPED_BUF text = BUF_INIT;
-    char tag[TAG_LENGTH + 1], name[FILE_NAME_SIZE];
-    read_text(target, &text);
-    for (size_t i = 0; i < count; i++)
-        buf_addf(&text, "%s\n", tag_format(&tags[i], tag));
-    return offsite_config_write(file_name(target, name), &text);
+    const struct file_tag *list = (const struct file_tag *)tags->data;
+    for (size_t i = 0; i < tags->len / sizeof *list; i++)
+        buf_addf(&text, "%s\n", tag_format(&list[i], tag));
+    return offsite_config_write(file_name(FINDINGS_FILE, target, name), &text);
+}
+
+bool findings_add(const struct offsite_target *target, const struct buf *tags)
+{
+    if (!tags->len || !copies_store_of(target))
+        return false;
+
+    SCOPED_BUF all = BUF_INIT;
+    findings_read(target, &all);
+    buf_add(&all, tags->data, tags->len);
+    return buf_ok(&all) ? write_tags(target, &all) : false;
 }
 
 void findings_read(const struct offsite_target *target, struct buf *tags)
 {
     SCOPED_BUF text = BUF_INIT;
-    read_text(target, &text);
+    char name[FILE_NAME_SIZE];
+    offsite_config_read_record(file_name(FINDINGS_FILE, target, name), &text);
 
     struct file_tag tag;
     for (const char *line = buf_text(&text), *end; (end = strchr(line, '\n')); line = end + 1)
@@ -56,11 +69,39 @@ void findings_read(const struct offsite_target *target, struct buf *tags)
             buf_add(tags, &tag, sizeof tag);
 }
 
-void findings_clear(const struct offsite_target *target, const struct buf *examined)
+void findings_replace(const struct offsite_target *target, const struct buf *examined,
+                      const struct buf *remaining)
 {
     SCOPED_BUF present = BUF_INIT;
-    char name[FILE_NAME_SIZE];
     findings_read(target, &present);
     if (buf_equal(&present, examined))
-        (void)!offsite_config_delete(file_name(target, name));
+        (void)write_tags(target, remaining);
+    else
+        (void)findings_add(target, remaining);
+}
+
+/* --- The last check --- */
+
+void findings_note_passed_check(const struct offsite_target *target)
+{
+    struct offsite_config config = {0};
+    if (offsite_config_load(&config) && buf_equal(&config.target, &target->location)) {
+        SCOPED_BUF text = BUF_INIT;
+        char name[FILE_NAME_SIZE];
+        buf_addf(&text, "%" PRIu64 " %s", loop_wall_ms(), buf_text(&target->location));
+        offsite_config_write_record(file_name(CHECKED_FILE, target, name), &text);
+    }
+    offsite_config_free(&config);
+}
+
+uint64_t findings_passed_check_ms(const struct offsite_target *target)
+{
+    SCOPED_BUF text = BUF_INIT;
+    char name[FILE_NAME_SIZE];
+    offsite_config_read_record(file_name(CHECKED_FILE, target, name), &text);
+
+    uint64_t time_ms;
+    const char *rest = buf_text(&text);
+    bool is_valid = decimal_next(&rest, &time_ms) && *rest == ' ';
+    return is_valid && !strcmp(rest + 1, buf_text(&target->location)) ? time_ms : 0;
 }

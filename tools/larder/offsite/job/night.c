@@ -3,31 +3,36 @@
  *
  * 1. List TARGET, and read its latest state. Hold that if the store's history has broken since.
  * 2. Walk through the store and that state side by side, and run the keys in batches (key_batch.h).
- * 3. Now and then, save the keys with new files in a changes list, so that an interruption loses
- *    little.
+ * 3. Now and then, save the keys with new files in a changes list, which is a *checkpoint*, so that
+ *    an interruption loses little.
  * 4. Save the night, with the files that it no longer needs.
- * 5. Prune (prune.h).
+ * 5. Release the holds that have ended, and finish the scrub (scrub.h).
+ * 6. Prune (prune.h), even if the night has failed. If TARGET is full, also free what unfinished
+ *    attempts have left (reclaim.h), and begin again.
  */
 #include "tools/larder/offsite/job/night.h"
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/protocol/store_backup.h"
 #include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/copy/state.h"
-#include "tools/larder/offsite/job/findings.h"
 #include "tools/larder/offsite/job/holds.h"
 #include "tools/larder/offsite/job/key_batch.h"
 #include "tools/larder/offsite/job/key_rules.h"
 #include "tools/larder/offsite/job/prune.h"
+#include "tools/larder/offsite/job/reclaim.h"
 #include "tools/larder/offsite/job/retirement.h"
+#include "tools/larder/offsite/job/scrub.h"
 #include "tools/larder/offsite/job/store_listing.h"
 #include "tools/larder/offsite/mirror/convert.h"
+#include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
 #include "tools/larder/offsite/saved_store.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 enum {
-    SCRUB_NIGHTS = 30,
     /* A changes list follows after a tenth of the night's time so far, and at least after this. */
     CHANGES_MS = 2000,
     BEGINNINGS_MAX = 3
@@ -38,6 +43,8 @@ struct night_run {
     uint64_t allowed_deletions;
     uint64_t began_ms, saved_ms; /* On the clock of loop_now_ms(). */
     bool has_saved_changes;
+    /* These say how far the night has come, and so what may follow its failure. */
+    bool has_catalog, is_comparing;
 
     struct state state;
     struct store_listing listing;
@@ -50,7 +57,7 @@ struct night_run {
     struct list_head head;
     struct night_summary summary;
     struct json *buckets; /* The settings at the night's beginning. */
-    struct buf findings;
+    struct scrub scrub;
 };
 
 /* --- 1. The beginning --- */
@@ -79,6 +86,7 @@ static bool open_both_sides(struct night_run *run)
     if (!copy_open(&job->copy, &job->target) || !copy_job_check_catalog(job))
         return false;
     job->copy.guarded = &job->target;
+    run->has_catalog = true;
     if (job->target.is_mirror && !mirror_convert(&job->copy, &job->target))
         return false;
     if (!copy_list_files(&job->copy) || !state_open(&run->state, &job->copy, CATALOG_LATEST))
@@ -100,32 +108,6 @@ static bool hold_if_broken(struct night_run *run)
     /* A rebuilt or restored index has lost the last report. */
     job->report_at_ms = 0;
     return copy_add_hold(&job->copy);
-}
-
-/* Chooses the files to read again: the findings, and on a disk, the next thirtieth once a day. */
-static void choose_suspects(struct night_run *run)
-{
-    struct file_table *files = &run->job->copy.files;
-    findings_read(&run->job->target, &run->findings);
-    for (size_t at = 0; at + sizeof(struct file_tag) <= run->findings.len;
-         at += sizeof(struct file_tag)) {
-        const struct file_tag *tag = (const struct file_tag *)(run->findings.data + at);
-        struct copy_file *file;
-        for (size_t cursor = 0; (file = file_table_next(files, tag, &cursor));)
-            file->is_suspect = true;
-    }
-
-    run->head.scrubbed = run->state.head.scrubbed;
-    bool is_same_day = run->state.night.time_ms / NIGHT_DAY_MS == loop_wall_ms() / NIGHT_DAY_MS;
-    if (is_same_day || !offsite_target_is_on_disk(&run->job->target))
-        return;
-
-    run->head.scrubbed = (run->head.scrubbed + 1) % SCRUB_NIGHTS;
-    for (size_t i = 0; i < files->count; i++) {
-        const unsigned char *bytes = files->files[i].tag.bytes;
-        if ((bytes[0] * 256U + bytes[1]) % SCRUB_NIGHTS == run->head.scrubbed)
-            files->files[i].is_suspect = true;
-    }
 }
 
 /* --- 2. The comparison --- */
@@ -180,7 +162,7 @@ static bool run_batch(struct night_run *run)
     return good;
 }
 
-/* --- 3. Changes lists --- */
+/* --- 3. Checkpoints --- */
 
 static enum job_result save_changes_if_due(struct night_run *run)
 {
@@ -189,7 +171,7 @@ static enum job_result save_changes_if_due(struct night_run *run)
         waited_ms < (run->saved_ms - run->began_ms) / 10)
         return JOB_DONE;
 
-    enum job_result result = copy_job_add_changes(run->job, &run->changes, true);
+    enum job_result result = copy_job_add_changes(run->job, &run->changes, CHANGES_AS_CHECKPOINT);
     run->saved_ms = loop_now_ms();
     run->has_saved_changes = true;
     return result == JOB_INCOMPLETE ? JOB_DONE : result;
@@ -241,7 +223,7 @@ static enum job_result save_night(struct night_run *run)
     struct copy *copy = &job->copy;
     run->summary.number = copy_next_number(copy);
     run->summary.lacking = run->batch.lacking;
-    if (!retirement_load(&copy->files, &run->state) ||
+    if (!retirement_load(copy, &run->state) ||
         !retirement_write(&copy->files, &run->night, copy_next_number(copy)))
         return JOB_FAILED;
     if (!add_summaries(run) ||
@@ -258,8 +240,14 @@ static enum job_result save_night(struct night_run *run)
     SCOPED_JSON *store = saved_store_fetch(job->store.client);
 
     struct list_head head = run->head;
+    head.scrubbed = run->scrub.part;
+    head.has_choices = true;
+    head.keep_seconds = job->config.keep_seconds;
+    head.is_nightly = job->config.nightly;
     head.buckets = buckets;
     head.store = store ? store : run->state.head.store;
+    job->lacks_keys =
+        *job->store.token.access_key && store_backup_read(head.store).keys != BACKUP_KEYS_ENCRYPTED;
     bool is_complete = !run->summary.lacking && has_settings && store;
 
     /* The night may share its second with its own changes lists, because it replaces them. */
@@ -277,7 +265,6 @@ static bool finish(struct night_run *run)
 {
     struct copy_job *job = run->job;
     job->deleted += run->summary.deleted;
-    findings_clear(&job->target, &run->findings);
     if (run->summary.lacking) {
         SCOPED_BUF text = BUF_INIT;
         progress_counts(&text, "the night is incomplete, because it lacks # object~",
@@ -288,7 +275,7 @@ static bool finish(struct night_run *run)
     if (!holds_release(&job->copy, &run->head))
         return false;
     holds_describe(&job->copy.catalog, &run->head);
-    if (!prune_copy(&job->copy, &job->target, job->config.keep_seconds))
+    if (!scrub_finish(&run->scrub, job))
         return false;
 
     if (!run->allowed_deletions || !run->head.hold_count)
@@ -300,20 +287,12 @@ static bool finish(struct night_run *run)
     return false;
 }
 
-/* Expired nights may be what a full disk is waiting for. */
-static void explain_full_target(struct copy_job *job)
-{
-    (void)!prune_copy(&job->copy, &job->target, job->config.keep_seconds);
-    output_error("TARGET is full. larder removes no night early to make space, because ransomware "
-                 "may have filled it; see what each night has changed in 'larder offsite status'. "
-                 "If the store's objects are intact, use a larger disk, or a shorter --keep");
-}
-
 static enum job_result run_night(struct night_run *run)
 {
     if (!open_both_sides(run) || !hold_if_broken(run))
         return JOB_FAILED;
-    choose_suspects(run);
+    scrub_begin(&run->scrub, run->job, &run->state);
+    run->is_comparing = true;
 
     enum job_result result = compare(run);
     if (result == JOB_DONE)
@@ -335,27 +314,67 @@ static void free_run(struct night_run *run)
     list_writer_free(&run->changes);
     head_free(&run->head);
     json_free(run->buckets);
-    buf_free(&run->findings);
+    scrub_free(&run->scrub);
+}
+
+/* --- 6. Pruning --- */
+
+static bool is_full(const struct copy_job *job)
+{
+    return job->copy.medium && medium_is_full(job->copy.medium);
+}
+
+/* Follows a night with this result, and returns the result of both. */
+static enum job_result prune_after(const struct night_run *run, enum job_result result)
+{
+    struct copy_job *job = run->job;
+    if (!run->has_catalog || result == JOB_BROKEN || interrupt_seen())
+        return result;
+
+    if (result == JOB_FAILED)
+        medium_probe_space(job->copy.medium);
+    bool is_pruned = prune_copy(&job->copy, &job->target, job->config.keep_seconds);
+    if (result == JOB_FAILED && is_full(job) && run->is_comparing)
+        (void)!reclaim_space(job, run->allowed_deletions);
+    return is_pruned ? result : JOB_FAILED;
+}
+
+static enum job_result make_and_prune(struct copy_job *job, uint64_t allowed_deletions)
+{
+    struct night_run run = {.job = job,
+                            .allowed_deletions = allowed_deletions,
+                            .began_ms = loop_now_ms(),
+                            .saved_ms = loop_now_ms(),
+                            .listing.client = job->store.client,
+                            .batch.job = job};
+    job->copy.has_shrunk = false;
+    enum job_result result = prune_after(&run, run_night(&run));
+    free_run(&run);
+    return result;
 }
 
 enum job_result night_make(struct copy_job *job, uint64_t allowed_deletions)
 {
-    enum job_result result = JOB_BROKEN;
-    for (unsigned i = 0; i < BEGINNINGS_MAX && result == JOB_BROKEN; i++) {
-        struct night_run run = {.job = job,
-                                .allowed_deletions = allowed_deletions,
-                                .began_ms = loop_now_ms(),
-                                .saved_ms = loop_now_ms(),
-                                .listing.client = job->store.client,
-                                .batch.job = job};
-        result = run_night(&run);
-        free_run(&run);
+    enum job_result result = make_and_prune(job, allowed_deletions);
+    for (unsigned i = 1; i < BEGINNINGS_MAX; i++) {
+        if (result == JOB_FAILED && is_full(job) && job->copy.has_shrunk) {
+            offsite_outcome_forget_messages();
+            output_note(
+                "TARGET was full, but pruning has freed some space, so the night begins again.");
+        } else if (result != JOB_BROKEN) {
+            break;
+        }
+        result = make_and_prune(job, allowed_deletions);
     }
 
     if (result == JOB_BROKEN)
         output_error("could not make a night, because the store's index was replaced several times "
                      "meanwhile");
-    else if (result == JOB_FAILED && job->copy.medium && medium_is_full(job->copy.medium))
-        explain_full_target(job);
+    else if (result == JOB_FAILED && is_full(job))
+        output_error(
+            "TARGET is full. larder removes no night early to make space, because ransomware "
+            "may have filled it; see what each night has changed in 'larder offsite status'. "
+            "If the store's objects are intact, delete those that do not belong there, or use "
+            "a larger disk or a shorter --keep");
     return result == JOB_BROKEN ? JOB_FAILED : result;
 }

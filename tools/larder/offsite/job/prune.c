@@ -3,12 +3,10 @@
  * night since which no list has named it. Pruning has these steps:
  *
  * 1. Read the latest state and the last complete night, so that no corrupt list displaces a good
- * one.
+ *    one.
  * 2. Doom the files that were retired no later than the oldest kept night.
  * 3. Spare those that a changes list has named since, or that a pinned night names.
- * 4. Delete the expired lists durably, and only then the doomed files.
- *
- * A doomed file has a `since` other than 0.
+ * 4. Delete the expired lists and the doomed files (deletion.h).
  */
 #include "tools/larder/offsite/job/prune.h"
 
@@ -17,13 +15,13 @@
 #include "common/base/loop.h"
 #include "common/base/planted.h"
 #include "tools/larder/offsite/copy/state.h"
+#include "tools/larder/offsite/job/deletion.h"
 #include "tools/larder/offsite/job/prune_rules.h"
 #include "tools/larder/offsite/job/retirement.h"
 #include "tools/larder/offsite/mirror/old_nights.h"
 #include "tools/larder/offsite/no_memory.h"
+#include "tools/larder/offsite/readers.h"
 #include "tools/larder/terminal/output.h"
-
-enum { NAME_BYTES_PER_DELETION = 1024 * 1024 };
 
 /* --- Deciding --- */
 
@@ -43,31 +41,6 @@ static bool check_last_complete(struct copy *copy, uint32_t latest)
     return true;
 }
 
-/* Spares the files that were retired after the night `number`, and returns how many remain. */
-static size_t spare_later_than(struct file_table *files, uint32_t number)
-{
-    size_t doomed = 0;
-    for (size_t i = 0; i < files->count; i++) {
-        if (files->files[i].since > number)
-            files->files[i].since = 0;
-        doomed += files->files[i].since != 0;
-    }
-    return doomed;
-}
-
-/* Spares the files of the lists up to `last`, back to their night. If one of those cannot be read,
- * it spares all that this list could have named. */
-static bool spare_pinned(struct copy *copy, uint32_t last)
-{
-    struct state state = {0};
-    bool good =
-        state_open(&state, copy, last) ? retirement_cancel_all(&copy->files, &state) : false;
-    if (!state_is_intact(&state, last))
-        spare_later_than(&copy->files, state.night.number);
-    state_close(&state);
-    return good;
-}
-
 static bool spare_files(struct copy *copy, const enum list_fate *fates)
 {
     const struct catalog *catalog = &copy->catalog;
@@ -78,72 +51,21 @@ static bool spare_files(struct copy *copy, const enum list_fate *fates)
     uint32_t number = catalog->entries[oldest_kept].number;
     if (planted("prune-too-early"))
         number = CATALOG_LATEST;
-    if (!spare_later_than(&copy->files, number))
+    if (!retirement_spare_later_than(&copy->files, number))
         return true;
 
     for (size_t i = 0; i < oldest_kept; i++) {
         const struct catalog_entry *next = &catalog->entries[i + 1];
         bool is_night = next->kind == LIST_NIGHT || next->kind == LIST_INCOMPLETE_NIGHT;
-        if (fates[i] == FATE_PINNED && is_night && !spare_pinned(copy, catalog->entries[i].number))
+        if (fates[i] == FATE_PINNED && is_night &&
+            !retirement_spare_state(copy, catalog->entries[i].number))
             return false;
     }
     return true;
 }
 
-/* --- Deleting --- */
-
-static bool delete_names(struct copy *copy, struct buf *names)
-{
-    bool is_deleted = copy_delete(copy, names);
-    buf_clear(names);
-    return is_deleted;
-}
-
-/* Deletes the nights last, because a changes list without its night would seem to follow another.
- */
-static bool delete_lists(struct copy *copy, const enum list_fate *fates)
-{
-    struct catalog *catalog = &copy->catalog;
-    SCOPED_BUF nights = BUF_INIT, others = BUF_INIT;
-    size_t kept = 0;
-    for (size_t i = 0; i < catalog->count; i++) {
-        const struct catalog_entry *entry = &catalog->entries[i];
-        char name[CATALOG_NAME_SIZE];
-        catalog_name(entry, name);
-        if (fates[i] == FATE_EXPIRED)
-            buf_add(catalog_is_night(entry) ? &nights : &others, name, strlen(name) + 1);
-        else
-            catalog->entries[kept++] = *entry;
-    }
-
-    if (kept == catalog->count)
-        return true;
-    catalog->count = kept;
-    if (!delete_names(copy, &others) || !delete_names(copy, &nights))
-        return false;
-    return medium_flush(copy->medium);
-}
-
-static bool delete_files(struct copy *copy)
-{
-    SCOPED_BUF names = BUF_INIT, name = BUF_INIT;
-    for (size_t i = 0; i < copy->files.count; i++) {
-        struct copy_file *file = &copy->files.files[i];
-        if (!file->since || file->is_gone)
-            continue;
-
-        if (!file_table_name(&copy->files, file, &name))
-            return false;
-        buf_add(&names, name.data, name.len + 1);
-        file->is_gone = true;
-        if (names.len >= NAME_BYTES_PER_DELETION && !delete_names(copy, &names))
-            return false;
-    }
-    return delete_names(copy, &names);
-}
-
 /* Removes the nights that a mirror has left, once the copy's own nights replace them. */
-static bool prune_mirror(const struct copy *copy, const struct offsite_target *target,
+static bool prune_mirror(struct copy *copy, const struct offsite_target *target,
                          uint64_t keep_seconds)
 {
     if (!keep_seconds)
@@ -153,9 +75,11 @@ static bool prune_mirror(const struct copy *copy, const struct offsite_target *t
     bool good = nights_list(target, &nights);
     if (good && nights.count)
         good = copy_check_writable(copy);
+    bool must_wait = good && nights.count && readers_find(copy) != READERS_NONE;
+
     if (good && !prune_rules_add_nights(&nights, &copy->catalog))
         good = offsite_fail_for_memory();
-    if (good)
+    if (good && !must_wait)
         good = nights_prune(target, &nights, keep_seconds);
     nights_free(&nights);
     return good;
@@ -167,20 +91,24 @@ static bool prune_lists_and_files(struct copy *copy, struct state *latest, uint6
 {
     if (!check_last_complete(copy, latest->night.number))
         return false;
-    if (!retirement_load(&copy->files, latest))
+    if (!retirement_load(copy, latest))
         return false;
 
     enum list_fate *fates = prune_rules_judge(&copy->catalog, loop_wall_ms(), keep_seconds);
     if (!fates)
         return offsite_fail_for_memory();
 
-    bool good = spare_files(copy, fates) ? delete_lists(copy, fates) : false;
+    bool good = spare_files(copy, fates) ? deletion_run(copy, fates) : false;
     free(fates);
-    return good ? delete_files(copy) : false;
+    return good;
 }
 
 bool prune_copy(struct copy *copy, const struct offsite_target *target, uint64_t keep_seconds)
 {
+    /* A night that has failed may have left names in the table's buffer. */
+    if (!file_table_flush(&copy->files))
+        return false;
+
     struct state latest = {0};
     bool good = state_open(&latest, copy, CATALOG_LATEST);
     if (good && latest.has_gap) {

@@ -40,6 +40,7 @@ bool prune_rules_add_nights(struct nights *nights, const struct catalog *catalog
         grown[nights->count++] = night;
     }
 
+    nights_measure(nights);
     if (nights->count)
         qsort(nights->items, nights->count, sizeof *nights->items, order_nights);
     return true;
@@ -64,9 +65,7 @@ static enum list_fate judge_by_time(const struct nights *nights, const struct ca
     if (!keep_seconds ||
         !night_is_kept(nights, (size_t)(night - nights->items), now_ms, keep_seconds))
         return FATE_EXPIRED;
-
-    bool is_in_time = night->time_ms <= now_ms && (now_ms - night->time_ms) / 1000 <= keep_seconds;
-    return is_in_time ? FATE_KEPT : FATE_PINNED;
+    return night_is_in_period(night, now_ms, keep_seconds) ? FATE_KEPT : FATE_PINNED;
 }
 
 enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms,
@@ -106,5 +105,20 @@ enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms
     }
 
     free(nights.items);
+    return fates;
+}
+
+enum list_fate *prune_rules_judge_full(const struct catalog *catalog, bool gives_up_rounds)
+{
+    enum list_fate *fates = calloc(catalog->count + 1, sizeof *fates);
+    bool is_needed_later = false; /* A later changes list or a hold builds on this entry. */
+    for (size_t i = catalog->count; fates && i-- > 0;) {
+        const struct catalog_entry *entry = &catalog->entries[i];
+        bool is_changes = entry->kind == LIST_CHANGES;
+        bool is_dispensable = entry->is_checkpoint || entry->is_corrupt || gives_up_rounds;
+
+        fates[i] = is_changes && is_dispensable && !is_needed_later ? FATE_EXPIRED : FATE_PINNED;
+        is_needed_later = fates[i] == FATE_PINNED && (is_changes || entry->kind == LIST_HOLD);
+    }
     return fates;
 }

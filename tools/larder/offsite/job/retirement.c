@@ -11,8 +11,11 @@ static void mark_line(struct file_table *files, const struct line *line, enum ma
         return;
 
     const struct file_tag tag = file_table_tag_of(line);
-    struct copy_file *file;
-    for (size_t cursor = 0; (file = file_table_next(files, &tag, &cursor));) {
+    size_t cursor = 0;
+    struct copy_file *file = file_table_next(files, &tag, &cursor);
+    files->has_lost_file |= !file && !line->lacks;
+
+    for (; file; file = file_table_next(files, &tag, &cursor)) {
         file->is_ours = true;
         if (mark == MARK_NEEDED)
             file->is_needed = true;
@@ -37,34 +40,44 @@ void retirement_note_needed(struct file_table *files, const struct key_lines *li
     mark_lines(files, lines, MARK_NEEDED);
 }
 
-/* Even a line that a later list has replaced counts, because --at can select its own list. */
-static bool cancel_changed(struct file_table *files, const struct changes *changes)
+static bool spare_line(void *files, const struct key *key UNUSED, struct line *line)
 {
-    struct list_record record = {0};
-    bool good = true;
-    for (size_t i = 0; good && i < changes->count; i++) {
-        good = changes_parse(changes, i, &record);
-        if (good && record.kind == RECORD_VERSION && !planted("prune-revived-file"))
-            mark_line(files, &record.line, MARK_NOT_RETIRED);
-    }
-    wire_memory_free(&record.memory);
+    mark_line(files, line, MARK_NOT_RETIRED);
+    return true;
+}
+
+size_t retirement_count(const struct file_table *files)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < files->count; i++)
+        count += files->files[i].since && !files->files[i].is_gone;
+    return count;
+}
+
+size_t retirement_spare_later_than(struct file_table *files, uint32_t number)
+{
+    for (size_t i = 0; i < files->count; i++)
+        if (files->files[i].since > number)
+            files->files[i].since = 0;
+    return retirement_count(files);
+}
+
+bool retirement_spare_state(struct copy *copy, uint32_t last)
+{
+    struct state state = {0};
+    bool good =
+        state_open(&state, copy, last) ? state_visit_all(&state, spare_line, &copy->files) : false;
+    if (!state_is_intact(&state, last))
+        retirement_spare_later_than(&copy->files, state.night.number);
+    state_close(&state);
     return good;
 }
 
-bool retirement_cancel_all(struct file_table *files, struct state *state)
+bool retirement_load(struct copy *copy, struct state *state)
 {
-    struct key_lines lines = {0}, of_night = {0};
-    enum list_step step;
-    while ((step = state_next(state, &lines, &of_night)) == LIST_GOT_ONE)
-        mark_lines(files, &of_night, MARK_NOT_RETIRED);
-
-    key_lines_free(&lines);
-    key_lines_free(&of_night);
-    return step == LIST_ENDED ? cancel_changed(files, &state->changes) : false;
-}
-
-bool retirement_load(struct file_table *files, struct state *state)
-{
+    /* A file that was retired no later than the oldest list may have been pruned. */
+    const uint32_t oldest = copy->catalog.count ? copy->catalog.entries->number : 0;
+    struct file_table *files = &copy->files;
     for (size_t i = 0; i < files->count; i++)
         files->files[i].since = 0;
     if (!state_skip_keys(state))
@@ -74,13 +87,18 @@ bool retirement_load(struct file_table *files, struct state *state)
     uint64_t since;
     enum list_step step;
     while ((step = state_next_retired(state, &tag, &since)) == LIST_GOT_ONE) {
-        struct copy_file *file;
-        for (size_t cursor = 0; (file = file_table_next(files, &tag, &cursor));) {
+        size_t cursor = 0;
+        struct copy_file *file = file_table_next(files, &tag, &cursor);
+        files->has_lost_file |= !file && since > oldest;
+
+        for (; file; file = file_table_next(files, &tag, &cursor)) {
             file->is_ours = true;
             file->since = state->has_gap || since > state->night.number ? 0 : (uint32_t)since;
         }
     }
-    return step == LIST_ENDED ? cancel_changed(files, &state->changes) : false;
+    if (planted("prune-revived-file"))
+        return true;
+    return step == LIST_ENDED ? state_visit_changes(state, spare_line, files) : false;
 }
 
 bool retirement_write(const struct file_table *files, struct list_writer *night, uint32_t number)

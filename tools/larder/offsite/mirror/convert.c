@@ -111,7 +111,7 @@ static bool add_night(struct copy *copy, struct mirror *mirror, struct list_writ
 static bool save_first_night(struct copy *copy, const struct offsite_target *target)
 {
     struct list_head saved = {0};
-    bool is_known = copy_read_last_head(copy, &saved), is_saved = saved.format != 0;
+    bool is_known = copy_read_last_head(copy, NULL, &saved), is_saved = saved.format != 0;
     head_free(&saved);
     if (!is_known || is_saved)
         return is_known;

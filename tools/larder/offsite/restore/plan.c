@@ -87,6 +87,9 @@ static bool selects_all_of(const struct plan *plan, const char *bucket)
 
 bool plan_includes(const struct plan *plan, const struct restored_bucket *bucket)
 {
+    if (bucket->is_refused)
+        return false;
+
     bool is_known = bucket->saved || bucket->course == COURSE_UNFINISHED;
     return bucket->figures.keys || (is_known && selects_all_of(plan, bucket->name));
 }

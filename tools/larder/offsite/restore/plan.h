@@ -35,6 +35,7 @@ struct restored_bucket {
     enum bucket_course course;
     bool lacks_tags; /* Some of its objects return without the tags that they may have had. */
     bool is_listed;  /* The copy has keys in it, which the plan has compared with the store. */
+    bool is_refused; /* The review has left it out, but the other buckets return. */
     struct bucket_figures figures;
     uint64_t forfeited; /* The keys outside PATH that need the bucket to be closed. */
 
@@ -55,6 +56,7 @@ struct plan {
     size_t count, capacity;
     struct key_plan *keys; /* There is one for each key of source_next(). */
     size_t key_count, key_capacity;
+    bool has_refused_bucket;
     struct uploader examiner; /* A dry run compares headers through it. */
 };
 

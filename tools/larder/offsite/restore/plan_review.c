@@ -207,15 +207,23 @@ static void review_closed_bucket(struct review *review, const struct restored_bu
         review_empty_bucket(review, bucket);
 }
 
-/* Asks before the bucket is opened without some of what only a closed bucket can get. */
+/* Objects if the bucket would be opened without some of what only a closed bucket can get. */
 static void check_early_opening(struct review *review, const struct restored_bucket *bucket)
 {
-    if (bucket->forfeited) {
+    if (bucket->forfeited)
         progress_print("  PATH leaves out # key~ with old versions, locks or ACLs, which cannot "
-                       "return once the bucket is in use. To keep them, restore the whole bucket.",
+                       "return once the bucket is in use.",
                        &bucket->forfeited);
-        ask_consent_if(review, true);
+    if (bucket->forfeited && !review->options->without_history) {
+        review->verdict = PLAN_REFUSED;
+        output_error(
+            "cannot restore only a part of /%s/, because the rest would lose its history for good. "
+            "Restore "
+            "the whole bucket, or get these objects as files with --to DIR. To give up that "
+            "history, add --without-history",
+            bucket->name);
     }
+
     if (bucket->course == COURSE_UNFINISHED && review->options->settings_only) {
         say("  The bucket opens unfinished. Its remaining old versions, locks and ACLs can then "
             "never return, and a key may show an old version until you restore it with "
@@ -224,10 +232,27 @@ static void check_early_opening(struct review *review, const struct restored_buc
     }
 }
 
-/* Returns whether the plan includes the bucket. */
-static bool review_bucket(struct review *review, const struct restored_bucket *bucket)
+/* Leaves out a bucket whose settings the store would refuse after all its objects were written. */
+static bool refuse_if_unencrypted(struct plan *plan, struct restored_bucket *bucket)
 {
-    if (!plan_includes(review->plan, bucket))
+    bucket->is_refused = bucket->course != COURSE_OPEN && plan->store->token.has_plain_disks &&
+                         restore_needs_encrypted_disks(bucket->saved);
+    if (bucket->is_refused)
+        output_error(
+            "cannot restore /%s/, because its settings promise encryption, but this store's "
+            "disks are not declared as encrypted. Encrypt them as in larder-encryption(7), and "
+            "repeat the restore with a new token, if you use one. To get only its current objects, "
+            "unencrypted, restore it "
+            "alone with --without-settings",
+            bucket->name);
+    plan->has_refused_bucket |= bucket->is_refused;
+    return bucket->is_refused;
+}
+
+/* Returns whether the plan includes the bucket. */
+static bool review_bucket(struct review *review, struct restored_bucket *bucket)
+{
+    if (!plan_includes(review->plan, bucket) || refuse_if_unencrypted(review->plan, bucket))
         return false;
 
     show_objects(review, bucket);
@@ -254,7 +279,7 @@ enum plan_verdict plan_review(struct plan *plan)
     bool has_any = review_bucket(&review, &plan->outside);
     for (size_t i = 0; i < plan->count; i++)
         has_any |= review_bucket(&review, plan->buckets[i]);
-    if (!has_any) {
+    if (!has_any && !plan->has_refused_bucket) {
         source_report_nothing(plan->source);
         return PLAN_REFUSED;
     }

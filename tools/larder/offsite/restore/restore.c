@@ -1,5 +1,5 @@
 /*
- * Runs `larder offsite restore`, which never changes TARGET.
+ * Runs `larder offsite restore`, which changes no file of the copy.
  *
  * 1. source.c opens the chosen state. With --to, plain_tree.c does the rest.
  * 2. plan.c compares the state with the store, and key_plan.c decides on each key.
@@ -87,7 +87,7 @@ static bool get_consent(const struct offsite_options *options)
     return false;
 }
 
-/* A takeover must wait for the access keys, because it replaces the newest night. */
+/* A takeover should wait for the access keys, because it lets the former store's nights expire. */
 static void advise(const struct restore *restore, bool has_keys)
 {
     bool is_everything = restore->source.path.len == 1 && !restore->options->settings_only;
@@ -112,12 +112,22 @@ static bool may_rely_on_tags(const struct restore *restore)
     return !lacks_tags || restore->options->without_tags;
 }
 
+/* Says what the summary cannot count, and returns whether nothing was left out. */
+static bool conclude(struct restore *restore)
+{
+    bool is_complete = source_conclude(&restore->source);
+    if (restore->plan.has_refused_bucket)
+        output_error(
+            "the restore leaves out the buckets that need encrypted disks, as named above");
+    return is_complete && !restore->plan.has_refused_bucket;
+}
+
 static bool carry_out(struct restore *restore)
 {
     restore_store_begin(&restore->own);
     bool is_finished = plan_execute(&restore->plan);
     bool is_complete = summary_print(&restore->source.summary);
-    is_complete &= source_conclude(&restore->source);
+    is_complete &= conclude(restore);
     if (!is_finished) {
         output_error("the restore is not finished. To continue it, follow the advice above, or run "
                      "the same command again. "
@@ -138,7 +148,7 @@ static bool plan_own_part(struct restore *restore)
     restore->own = (struct restore_store){.options = restore->options,
                                           .store = &restore->store,
                                           .path = buf_text(&restore->source.path) + strlen("/"),
-                                          .copied = chosen->copied};
+                                          .lacks_held_objects = restore->source.held_ms != 0};
     if (!restore_store_plan(&restore->own, chosen))
         return false;
     return output_flush();
@@ -152,6 +162,7 @@ static bool restore_into_store(struct restore *restore)
     const struct offsite_options *options = restore->options;
     if (!options->dry_run && !check_mirror_is_stopped(restore))
         return false;
+    restore->source.chosen.present = restore->store.token.store;
     if (!connect_to_store(restore) || !source_open(&restore->source, &restore->config))
         return false;
 
@@ -165,7 +176,7 @@ static bool restore_into_store(struct restore *restore)
 
     if (options->dry_run) {
         bool is_complete = summary_end_dry_run(&restore->source.summary);
-        is_complete &= source_conclude(&restore->source);
+        is_complete &= conclude(restore);
         return is_complete;
     }
     if (verdict == PLAN_NEEDS_CONSENT && !get_consent(options))

@@ -172,6 +172,12 @@ bool restore_depends_on_tags(const struct json *saved)
            restore_policy_reads_tags(string_member(saved, "policy"));
 }
 
+bool restore_needs_encrypted_disks(const struct json *saved)
+{
+    return strstr(string_member(saved, "encryption"), "SSEAlgorithm") ||
+           strcasestr(string_member(saved, "policy"), "\"s3:x-amz-server-side-encryption\"");
+}
+
 static void put_unless_condition(void *out, const char *name, const struct json *value)
 {
     if (!strcmp(name, "Condition"))

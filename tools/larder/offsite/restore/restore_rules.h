@@ -24,6 +24,8 @@ void restore_put_setting(struct buf *out, const char *name, const char *document
 /* Parses the file of saved settings. Returns NULL unless all of it is understood. */
 struct json *restore_parse_settings(const char *text, size_t len) MUST_CHECK;
 
+/* Returns whether a store accepts these settings only if its disks are declared as encrypted. */
+bool restore_needs_encrypted_disks(const struct json *saved) MUST_CHECK;
 bool restore_policy_denies(const char *policy) MUST_CHECK;
 bool restore_policy_reads_tags(const char *policy) MUST_CHECK;
 bool restore_depends_on_tags(const struct json *saved) MUST_CHECK;

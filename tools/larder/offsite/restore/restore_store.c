@@ -8,7 +8,9 @@
 #include "common/access/accounts/account_text.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
+#include "tools/larder/api/lineage.h"
 #include "tools/larder/offsite/chosen_state.h"
+#include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/saved_store.h"
 #include "tools/larder/offsite/store.h"
@@ -69,7 +71,8 @@ static const char *connect_as_user(struct restore_store *restore)
 /* --- The plan --- */
 
 /* Opens the content, and prints what it would change. Returns NULL, or why it cannot return. */
-static const char *plan_return(struct restore_store *restore, const char *encrypted)
+static const char *plan_return(struct restore_store *restore, const char *encrypted,
+                               const char *former)
 {
     const char *obstacle = connect_as_user(restore);
     if (obstacle)
@@ -82,7 +85,7 @@ static const char *plan_return(struct restore_store *restore, const char *encryp
 
     /* Several stores may have had the same root password. */
     const struct backup_content *content = &restore->keys.content;
-    if (strcmp(content->store, restore->copied) != 0)
+    if (strcmp(content->store, former) != 0)
         return "the newest night has those of another store than the copied one";
 
     SCOPED_JSON *present = saved_store_fetch(restore->admin);
@@ -107,17 +110,58 @@ static const char *plan_return(struct restore_store *restore, const char *encryp
     return NULL;
 }
 
-bool restore_store_plan(struct restore_store *restore, struct chosen_state *chosen)
+/* If this store has taken the copy over, says how the former store's access keys can return. They
+ * do not return unasked, because the user may have left them out on purpose. */
+static bool mention_former_store(struct chosen_state *chosen)
 {
-    if (!store_rules_apply(restore->options, restore->path, restore->copied,
-                           restore->store->token.store))
+    const struct catalog *catalog = &chosen->copy.catalog;
+    struct catalog_entry *oldest = catalog->entries;
+    if (!catalog->count || !catalog_is_night(oldest) ||
+        oldest->number == chosen->state.night.number)
+        return true;
+
+    struct list_reader reader = {0};
+    struct list_head head = {0};
+    bool has_former = copy_open_list(&chosen->copy, oldest, &reader, &head) == LIST_IS_VALID &&
+                      strcmp(lineage_store(head.lineage), chosen->present) != 0;
+    list_reader_free(&reader);
+    head_free(&head);
+    if (!has_former)
         return true;
     if (!chosen_state_read_last_head(chosen))
         return false;
 
+    const struct list_head *last = &chosen->last_head;
+    if (last->night_count && store_backup_read(last->store).keys == BACKUP_KEYS_ENCRYPTED) {
+        uint32_t number = (uint32_t)last->nights[last->night_count - 1].number;
+        const struct catalog_entry *night = catalog_night_up_to(catalog, number);
+        say("If this store still lacks the access keys of the store that it replaces, repeat the "
+            "command with --at %s.\n",
+            night_of((night ? night : oldest)->time_ms, true).name);
+    }
+    return true;
+}
+
+bool restore_store_plan(struct restore_store *restore, struct chosen_state *chosen)
+{
+    if (!store_rules_concern(restore->options, restore->path))
+        return true;
+
+    const char *copied =
+        chosen->state.lineage ? lineage_store(chosen->state.lineage) : chosen->copied;
+    if (!store_rules_replace_store(copied, chosen->present, restore->lacks_held_objects))
+        return mention_former_store(chosen);
+    if (!chosen_state_read_last_head(chosen))
+        return false;
+
+    /* A state is also held after this store's own rebuild. */
+    const char *former = lineage_store(chosen->last_head.lineage);
+    if (!*former && !strcmp(copied, chosen->present))
+        return true;
+
     const struct store_backup backup = store_backup_read(chosen->last_head.store);
     if (backup.keys == BACKUP_KEYS_ENCRYPTED)
-        restore->obstacle = plan_return(restore, backup.encrypted);
+        restore->obstacle = plan_return(restore, backup.encrypted, former);
     else if (restore->options->root_password_file)
         restore->obstacle = "the newest night lacks them";
 
@@ -144,12 +188,11 @@ void restore_store_begin(struct restore_store *restore)
         restore->has_failed = !store_settings_apply(&restore->settings, STEP_BEFORE_BUCKETS);
 }
 
-/* After a takeover, the newest night would be one of the new store. */
 static void explain_second_attempt(void)
 {
     output_note("To try again without restoring the objects, repeat the command with "
                 "--settings-only, and name a file that has the former root password with "
-                "--root-password-file. Do that before 'larder offsite setup --take-over'. If you "
+                "--root-password-file. If you "
                 "do not want the access keys and the store's settings, add --without-keys.");
 }
 
@@ -168,7 +211,7 @@ bool restore_store_finish(struct restore_store *restore, bool has_tags)
     if (restore->has_failed)
         output_error("the access keys were not restored, because they must follow the settings");
     else if (store_keys_import(&restore->keys, restore->admin, has_tags))
-        return true;
+        return store_settings_apply_secrets(&restore->settings);
 
     explain_second_attempt();
     return false;

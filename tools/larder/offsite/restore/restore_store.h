@@ -1,7 +1,7 @@
 /*
  * The part of a restore that brings back the store's own settings and its access keys, from the
- * newest night. It acts as the user, and not with the restore's token, which lacks the permission
- * `keys`. It applies only what the former root password has authenticated.
+ * newest night of the former store. It acts as the user, and not with the restore's token, which
+ * lacks the permission `keys`. It applies only what the former root password has authenticated.
  */
 #ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_STORE_H
 #define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_STORE_H
@@ -23,8 +23,8 @@ enum store_return {
 struct restore_store {
     const struct offsite_options *options;
     const struct offsite_store *store;
-    const char *path;   /* What is restored, or "" for everything. */
-    const char *copied; /* The ID of the copied store, or "". */
+    const char *path;        /* What is restored, or "" for everything. */
+    bool lacks_held_objects; /* See held_states.h. */
 
     enum store_return state;
     const char *obstacle; /* Why the return is blocked. */

@@ -20,17 +20,6 @@ enum restore_result saved_file_fault(const struct source *source, const struct l
     return fault_of(line, file_table_find(&source->chosen.copy.files, line));
 }
 
-enum attempt saved_file_read_failed(const struct saved_file *file, enum status st)
-{
-    if (st == ST_CORRUPT)
-        return ATTEMPT_CORRUPT;
-    if (st != ST_NOT_FOUND)
-        return ATTEMPT_STOPPED;
-
-    note(file, RESULT_MISSING);
-    return ATTEMPT_BAD_FILE;
-}
-
 static void remember_corrupt(const struct saved_file *file)
 {
     struct source *source = file->source;
@@ -38,6 +27,19 @@ static void remember_corrupt(const struct saved_file *file)
     (void)pthread_mutex_lock(&source->lock);
     buf_add(&source->corrupt, &tag, sizeof tag);
     (void)pthread_mutex_unlock(&source->lock);
+}
+
+enum attempt saved_file_read_failed(const struct saved_file *file, enum status st)
+{
+    if (st == ST_CORRUPT)
+        return ATTEMPT_CORRUPT;
+    if (st != ST_NOT_FOUND)
+        return ATTEMPT_STOPPED;
+
+    /* TARGET lists the file, so a night would not notice this by itself. */
+    remember_corrupt(file);
+    note(file, RESULT_MISSING);
+    return ATTEMPT_BAD_FILE;
 }
 
 static enum attempt send_or_salvage(struct saved_file *file, saved_file_sender *send, void *arg)

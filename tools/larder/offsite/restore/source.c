@@ -49,6 +49,35 @@ static void find_copy_of(struct source *source, const struct offsite_config *con
         buf_truncate(copy_of, copy_of->len - 1);
 }
 
+static bool selects_any_key(struct source *source)
+{
+    struct key_lines lines = {0};
+    bool is_found = source_next(source, &lines) == LIST_GOT_ONE;
+    key_lines_free(&lines);
+    return state_rewind(&source->chosen.state) && is_found;
+}
+
+/* Decodes PATH, as the other commands do. The restore itself prints keys without escapes, so PATH
+ * stays as it was typed if only that spelling selects something. */
+static bool decode_path(struct source *source)
+{
+    SCOPED_BUF typed = BUF_INIT, decoded = BUF_INIT;
+    buf_assign(&typed, &source->path);
+    buf_assign(&decoded, &source->path);
+    if (!buf_ok(&typed) || !buf_ok(&decoded))
+        return offsite_fail_for_memory();
+    if (!strchr(typed.data, '%') || s3_url_is(source->options->argument) ||
+        !key_decode_in_place(decoded.data))
+        return true;
+    buf_truncate(&decoded, strlen(decoded.data));
+
+    bool is_typed_found = selects_any_key(source);
+    buf_assign(&source->path, &decoded);
+    if (is_typed_found && !selects_any_key(source))
+        buf_assign(&source->path, &typed);
+    return true;
+}
+
 bool source_open(struct source *source, const struct offsite_config *config)
 {
     const struct offsite_options *options = source->options;
@@ -61,16 +90,23 @@ bool source_open(struct source *source, const struct offsite_config *config)
 
     source->typed = typed;
     find_copy_of(source, config);
-    if (!buf_ok(&source->copy_of) || !buf_ok(&source->path))
+
+    /* Both spellings of PATH begin with this text. */
+    SCOPED_BUF start = BUF_INIT;
+    buf_add(&start, buf_text(&source->path), strcspn(buf_text(&source->path), "%"));
+    if (!buf_ok(&source->copy_of) || !buf_ok(&source->path) || !buf_ok(&start))
         return offsite_fail_for_memory();
 
     struct chosen_state *chosen = &source->chosen;
     chosen->copy_of = buf_text(&source->copy_of);
-    chosen->path = source->path.data + 1;
+    chosen->path = start.data + 1;
+    chosen->is_dry_run = options->dry_run;
     chosen->salvages = options->salvage;
     chosen->without_settings = options->without_settings || options->to;
     chosen->settings_only = options->settings_only;
-    return chosen_state_open(chosen, typed);
+    bool is_open = chosen_state_open(chosen, typed);
+    chosen->path = NULL;
+    return is_open ? decode_path(source) : false;
 }
 
 void source_close(struct source *source)
@@ -190,8 +226,7 @@ void source_report_nothing(struct source *source)
 bool source_conclude(struct source *source)
 {
     const struct state *state = &source->chosen.state;
-    size_t count = source->corrupt.len / sizeof(struct file_tag);
-    if (count && findings_add(&source->chosen.target, (void *)source->corrupt.data, count))
+    if (findings_add(&source->chosen.target, &source->corrupt))
         say("The next night copies the corrupt files again, if the store has their objects.\n");
 
     bool lacks_night = !source->chosen.is_mirror && !state->night.number;

@@ -14,14 +14,15 @@
  */
 #define EARLY_SETTINGS "replicas|erasure|allow-unencrypted|trusted-proxy"
 
-bool store_rules_apply(const struct offsite_options *options, const char *path, const char *copied,
-                       const char *present)
+bool store_rules_concern(const struct offsite_options *options, const char *path)
 {
-    if (options->without_settings || options->without_keys || *path)
-        return false;
+    return !options->without_settings && !options->without_keys && !*path;
+}
 
-    /* The copied store knows better, because it also knows the later revocations. */
-    return *copied && strcmp(copied, present) != 0;
+/* The copied store itself knows better, because it also knows the later revocations. */
+bool store_rules_replace_store(const char *copied, const char *present, bool lacks_held_objects)
+{
+    return (*copied && strcmp(copied, present) != 0) || lacks_held_objects;
 }
 
 static bool is_default(const char *name, const char *value)
@@ -36,6 +37,8 @@ enum setting_step store_rules_setting(enum roster_option option, const char *sav
     const char *name = roster_option_names[option];
     if (is_default(name, saved) || strcmp(saved, present) == 0)
         return STEP_NONE;
+    if (roster_option_is_secret(option))
+        return *present ? STEP_NONE : STEP_AFTER_KEYS;
     if (!is_default(name, present))
         return STEP_KEEP;
     return text_is_one_of(EARLY_SETTINGS, name) ? STEP_BEFORE_BUCKETS : STEP_AFTER_BUCKETS;

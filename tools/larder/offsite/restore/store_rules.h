@@ -6,16 +6,21 @@
 
 struct offsite_options;
 
-/* Returns whether a restore of `path`, which is "" for everything, concerns them at all. `copied`
- * and `present` are the IDs of the copied store, or "", and of the store that is restored. */
-bool store_rules_apply(const struct offsite_options *options, const char *path, const char *copied,
-                       const char *present) MUST_CHECK;
+/* Returns whether a restore of `path`, which is "" for everything, concerns them at all. */
+bool store_rules_concern(const struct offsite_options *options, const char *path) MUST_CHECK;
+/* Returns whether the restore rebuilds another store in this one. `copied` is the ID of the chosen
+ * state's store, or "". After `setup --take-over`, the rest of the other store is in a held state.
+ */
+bool store_rules_replace_store(const char *copied, const char *present,
+                               bool lacks_held_objects) MUST_CHECK;
 
 enum setting_step {
     STEP_NONE, /* The store has the saved value, or the copied store had the default. */
     STEP_KEEP, /* This store has been given another value, which stays. */
     STEP_BEFORE_BUCKETS,
-    STEP_AFTER_BUCKETS
+    STEP_AFTER_BUCKETS,
+    STEP_AFTER_KEYS /* A URL for alerts may be unreachable, which must not keep the access keys
+                       away. */
 };
 
 /* The values are as in struct backup_settings. */

@@ -77,6 +77,20 @@ static void plan_setting(struct store_settings *settings, enum roster_option opt
     show_command(option, value);
 }
 
+static void plan_secret(struct store_settings *settings, enum roster_option option)
+{
+    const char *name = roster_option_names[option];
+    if (!settings->dir) {
+        say("  Only a machine of the store can set %s. Repeat the command there with "
+            "--settings-only.\n",
+            name);
+        return;
+    }
+
+    say("  Set %s to the saved URLs, and test those.\n", name);
+    settings->steps[option] = STEP_AFTER_KEYS;
+}
+
 void store_settings_plan(struct store_settings *settings, const struct backup_settings *present)
 {
     /* In this order, `replicas` is planned before `min-replicas`, which depends on it. */
@@ -85,6 +99,11 @@ void store_settings_plan(struct store_settings *settings, const struct backup_se
         for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
             if (store_rules_setting(i, settings->saved.values[i], present->values[i]) == order[n])
                 plan_setting(settings, i, order[n]);
+
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        if (store_rules_setting(i, settings->saved.values[i], present->values[i]) ==
+            STEP_AFTER_KEYS)
+            plan_secret(settings, i);
 }
 
 void store_settings_show_unverified(const struct backup_settings *saved)
@@ -129,4 +148,34 @@ bool store_settings_apply(const struct store_settings *settings, enum setting_st
     }
     say("Restored these settings of the store: %s.\n", buf_text(&names));
     return true;
+}
+
+/* The URLs travel on standard input, because other users can see a command's arguments. */
+static bool apply_secret(const struct store_settings *settings, enum roster_option option)
+{
+    const char *name = roster_option_names[option];
+    SCOPED_BUF urls = BUF_INIT, ignored = BUF_INIT;
+    buf_addf(&urls, "%s\n", settings->saved.values[option]);
+
+    struct child command = {0};
+    begin_command(settings, &command);
+    child_add(&command, "%s=-", name);
+    if (!service_run(NULL, &command, &urls, &ignored)) {
+        output_error(
+            "could not restore the setting %s. When its URLs work again, repeat the restore with "
+            "--settings-only, or run 'larder config set %s -'",
+            name, name);
+        return false;
+    }
+    say("Restored the setting %s.\n", name);
+    return true;
+}
+
+bool store_settings_apply_secrets(const struct store_settings *settings)
+{
+    bool are_applied = true;
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        if (settings->steps[i] == STEP_AFTER_KEYS)
+            are_applied &= apply_secret(settings, i);
+    return are_applied;
 }

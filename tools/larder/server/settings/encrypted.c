@@ -8,16 +8,15 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/settings/shared.h"
 
-#define PURPOSE "larder setting"
-
 bool encrypted_setting_write(const struct buf *value, struct buf *encrypted)
 {
-    return secret_encrypt(encrypted, PURPOSE, value);
+    return secret_encrypt(encrypted, ROSTER_SECRET_PURPOSE, value);
 }
 
 bool encrypted_setting_read(const char *encrypted, struct buf *value)
 {
-    return secret_decrypt(value, PURPOSE, encrypted, strlen(encrypted)) != DECRYPT_FAILED;
+    return secret_decrypt(value, ROSTER_SECRET_PURPOSE, encrypted, strlen(encrypted)) !=
+           DECRYPT_FAILED;
 }
 
 static bool read_with_previous_secret(const struct machine *machine, const char *encrypted,
@@ -29,8 +28,8 @@ static bool read_with_previous_secret(const struct machine *machine, const char 
     access_keys_find_previous_secret(machine, &path);
     if (!path.len || !secret_read(&previous, buf_text(&path), why))
         return false;
-    return secret_decrypt_with(&previous, value, PURPOSE, encrypted, strlen(encrypted)) !=
-           DECRYPT_FAILED;
+    return secret_decrypt_with(&previous, value, ROSTER_SECRET_PURPOSE, encrypted,
+                               strlen(encrypted)) != DECRYPT_FAILED;
 }
 
 void encrypted_settings_follow_secret(struct machine *machine)

@@ -1,0 +1,13 @@
+/* Deletes the lists and files that pruning has chosen. */
+#ifndef LARDER_TOOLS_OFFSITE_JOB_DELETION_H
+#define LARDER_TOOLS_OFFSITE_JOB_DELETION_H
+
+#include "tools/larder/offsite/copy/copy.h"
+#include "tools/larder/offsite/job/prune_rules.h"
+
+/* Durably deletes the expired lists, and only then the *doomed* files, whose `since` is not 0. It
+ * leaves them for a later run while TARGET has a reader (readers.h). Returns false, after printing
+ * why, on failure. */
+bool deletion_run(struct copy *copy, const enum list_fate *fates) MUST_CHECK;
+
+#endif

@@ -1,0 +1,15 @@
+/*
+ * Frees the space that unfinished attempts have taken in a full TARGET. It deletes the files that
+ * the store no longer has, and that only checkpoints name, if any list does. It removes no night.
+ */
+#ifndef LARDER_TOOLS_OFFSITE_JOB_RECLAIM_H
+#define LARDER_TOOLS_OFFSITE_JOB_RECLAIM_H
+
+#include "tools/larder/offsite/job/copy_job.h"
+
+/* Follows a night that has listed TARGET, and has added any hold. If the files of rounds would
+ * raise the number of deletions to at most `allowed`, it deletes those too. Otherwise, it may
+ * advise that. Returns false, after printing why, on failure. */
+bool reclaim_space(struct copy_job *job, uint64_t allowed) MUST_CHECK;
+
+#endif
