@@ -7,8 +7,6 @@
  *   PUT ROUTE_OFFSITE?name=NAME&schedule=WORD&age=SECONDS also records a success of that age.
  *   PUT ROUTE_OFFSITE?name=NAME&schedule=WORD&failing     marks it as failing until the next PUT.
  *   PUT ROUTE_OFFSITE?name=NAME&forget                    removes a copy.
- *
- * A success has the flag `lacks-keys` if the store has access keys that the copy could not save.
  */
 #ifndef LARDER_COMMON_OFFSITE_COPIES_H
 #define LARDER_COMMON_OFFSITE_COPIES_H
@@ -35,7 +33,7 @@ struct offsite_copy {
     uint64_t registered;
     uint64_t last_success; /* This is 0 until the first copy is complete. */
     bool failing;          /* Its last attempt has failed. */
-    bool lacks_keys;       /* Its last success has not saved the access keys. */
+    bool lacks_keys;       /* At its last success, no backup could have the access keys. */
     /* offsite_copies_assess() sets these. Without a success, the age counts from `registered`. */
     uint64_t age_seconds;
     bool overdue;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/access/accounts/account_text.h"
+#include "common/protocol/store_backup.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/buckets/access_settings.h"
@@ -70,6 +71,16 @@ const char *accounts_export(const struct master *master, struct buf *out, struct
 
     account_table_free(&all);
     return why;
+}
+
+bool accounts_lack_backup_password(const struct master *master)
+{
+    struct account_table all = {0};
+    SCOPED_BUF password = BUF_INIT;
+    bool has_keys = !accounts_read_all(master, &all) && all.first;
+    add_root_password(&all, &password);
+    account_table_free(&all);
+    return has_keys && store_backup_judge_password(buf_text(&password)) != BACKUP_KEYS_ENCRYPTED;
 }
 
 /* Copies the entries that an import has added into the table that will be stored. */

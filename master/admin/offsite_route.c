@@ -18,6 +18,7 @@
 #include "common/format/network/url.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
+#include "master/accounts/exports.h"
 #include "master/context.h"
 #include "master/http/input.h"
 #include "master/index/index.h"
@@ -218,8 +219,6 @@ static void ask_shards(struct offsite_request *request)
         url_put_uint(&path, "age", request->given.age_seconds);
     if (request->given.failing)
         url_put_flag(&path, "failing");
-    if (request->given.lacks_keys)
-        url_put_flag(&path, "lacks-keys");
     if (operation == FORGET)
         url_put_flag(&path, "forget");
 
@@ -278,7 +277,7 @@ static const char *parse_change(struct offsite_request *request)
     if (!input_number(req, "age", &given->age_seconds) || given->age_seconds >= given->registered)
         return "'age' must be the number of seconds since the copy was complete";
     given->last_success = given->registered - given->age_seconds;
-    given->lacks_keys = http_request_has(req, "lacks-keys");
+    given->lacks_keys = accounts_lack_backup_password(request->worker->master);
     request->operation = REPORT;
     return NULL;
 }

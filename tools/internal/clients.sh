@@ -4,14 +4,15 @@
 # the directory to get newer ones. If PyPI cannot be reached, this script prints a warning and succeeds,
 # so that only the test step `clients` fails.
 #
-# MinIO, its mc and Helm come from conda-forge, if micromamba is installed. Without it, their tests are skipped.
+# MinIO, its mc, Helm and the newest rclone come from conda-forge, if micromamba is installed. Without it, their
+# tests are skipped.
 # With the argument "full", the JavaScript SDKs and an OpenID provider come from npm, if that is installed,
 # and Keycloak comes from Maven Central, if Maven is.
 set -u
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
 mkdir -p "$cache" && exec 9>"$cache/clients.lock" && flock 9 || exit 1
-for pair in mc:minio-client minio:minio-server helm:kubernetes-helm; do
+for pair in mc:minio-client minio:minio-server helm:kubernetes-helm rclone:rclone; do
     name=${pair%:*}
     if [ ! -x "$cache/$name/bin/$name" ] && command -v micromamba >/dev/null; then
         echo "clients.sh: installing $name"

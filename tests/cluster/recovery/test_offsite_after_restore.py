@@ -8,7 +8,7 @@ import re
 import time
 
 from clocks import DAY, Clock
-from offsite_drill import Host, needs_rclone, new_directory
+from offsite_drill import PREFETCH, Host, needs_rclone, new_directory
 from supervised import ServerTest, objects
 
 MINUTE = 60
@@ -40,7 +40,7 @@ class Clocks(ServerTest):
         # A clock's offset is in its file, which the script overwrites with that of another clock.
         later = Clock(str(host.home / "later"))
         later.shift(seconds)
-        host.before_rclone(" copy ", f"dd if={later.path} of={self.clock.path} conv=notrunc status=none")
+        host.before_rclone(PREFETCH, f"dd if={later.path} of={self.clock.path} conv=notrunc status=none")
 
     def test_a_token_lasts_a_day_and_the_next_finishes_its_restore(self):
         host = Host(self).start_store()

@@ -7,15 +7,17 @@ import gzip
 import json
 import os
 import pty
+import re
 import subprocess
 import time
 
 from access import Secret, file_with
+from alert_targets import WebTarget
 from backup_requests import account_of
 from harness import BIN, fetch
 from kinds import succeeded
 from masters import MastersTest
-from offsite_drill import VERSIONING, Host, configure, needs_rclone, new_directory, policy, statement
+from offsite_drill import VERSIONING, Host, configure, needs_rclone, new_directory, policy, statement, xml
 from s3 import with_endpoint
 from s3_stores import S3Masters
 from shards import ShardsTest
@@ -25,6 +27,8 @@ from waiting import wait_for
 ROUTE = "/admin/store-backup"
 OLD_PASSWORD, NEW_PASSWORD = "the-old-root-password", "the-new-root-password"
 DENY_PRIVATE = policy(statement("Deny", "GetObject", "docs/private", Principal={"AWS": "app"}))
+DEFAULT_ENCRYPTION = xml("ServerSideEncryptionConfiguration/Rule/ApplyServerSideEncryptionByDefault/"
+                         "SSEAlgorithm", "AES256")
 READ_OPEN = json.dumps({"Statement": [{
     "Effect": "Allow", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::docs/*",
     "Condition": {"StringEquals": {"s3:ExistingObjectTag/state": "open"}}}]})
@@ -187,6 +191,7 @@ class Restore(ServerTest):
         old.token("--restore")
         old.copy_to(self.target)
         self.assertIn("encrypted with the root password", old.larder("offsite", "status"))
+        self.assertNotIn("lacks the access keys", old.larder("status"))
 
         # The copied store itself gets no access key back.
         old.larder("key", "remove", "cron")
@@ -331,6 +336,71 @@ class Restore(ServerTest):
         self.assertIn("only a held state has them", new.restore(self.target, "--yes", exit_status=1))
         self.assertEqual(new.access_keys(), ["app", "owner"])
 
+    def take_over_after_one_bucket(self):
+        new = Site(self, OLD_PASSWORD)
+        new.larder("offsite", "restore", "docs", "--from", self.target, "--yes")
+        output = new.larder("offsite", "setup", self.target, "--take-over")
+        return new, output
+
+    def test_an_early_takeover_keeps_the_choices_and_the_access_keys_of_the_copy(self):
+        old = self.old_site()
+        old.larder("put", "other/x", "-", data="x")
+        old.copy_to(self.target)
+        old.larder("offsite", "setup", self.target, "--keep", "365d")
+        old.destroy()
+
+        new, output = self.take_over_after_one_bucket()
+        self.assertRegex(output, "(?s)every night.*for 365 days")
+
+        self.assertIn("only a held state has them", new.restore(self.target, "--yes", exit_status=1))
+        self.assert_reads_only_the_open_object(new, self.app)
+
+    def test_after_a_takeover_with_all_objects_the_restore_names_the_night_with_the_access_keys(self):
+        old = self.old_site()
+        old.copy_to(self.target)
+        old.destroy()
+        new, _ = self.take_over_after_one_bucket()
+
+        night = re.search(r"lacks the access keys.*--at (\S+)\.", new.restore(self.target, "--yes"))[1]
+        self.assertNotIn("app", new.access_keys())
+
+        new.restore(self.target, "--yes", "--at", night)
+        self.assert_reads_only_the_open_object(new, self.app)
+
+    def test_a_bucket_that_needs_encrypted_disks_is_left_out_and_the_rest_returns(self):
+        old = self.old_site(OLD_PASSWORD, "--encrypted-disks")
+        configure(old.s3, "sealed", {"encryption": DEFAULT_ENCRYPTION})
+        succeeded(old.s3.put("/sealed/x", b"x"))
+        old.copy_to(self.target)
+        old.destroy()
+
+        new = Site(self, OLD_PASSWORD)
+        self.assertIn("cannot restore /sealed/", new.restore(self.target, "--yes", exit_status=1))
+        self.expect(new.s3.get("/sealed"), 404)
+        self.assert_reads_only_the_open_object(new, self.app)
+
+        encrypted = Site(self, OLD_PASSWORD, "--encrypted-disks")
+        encrypted.restore(self.target, "--yes")
+        succeeded(encrypted.s3.get("/sealed/x"))
+
+    def test_the_urls_for_alerts_travel_with_the_access_keys(self):
+        old, chat = self.old_site(), WebTarget(self)
+        old.larder("config", "set", "alert", chat.url + "/private-path")
+        old.copy_to(self.target)
+        self.assertNotIn("private-path", json.dumps(saved_store(self.target)))
+        old.destroy()
+        new = Site(self, OLD_PASSWORD)
+
+        # A URL that fails does not keep the access keys away.
+        chat.status = 404
+        self.assertIn("could not restore the setting alert", new.restore(self.target, "--yes", exit_status=1))
+        self.assert_reads_only_the_open_object(new, self.app)
+
+        chat.status = 200
+        self.assertNotIn("private-path", new.restore(self.target, "--yes", "--settings-only"))
+        self.assertTrue(chat.requests[-1][0].endswith("/private-path"))
+        self.assertNotEqual(new.setting("alert"), "none")
+
     def test_a_forged_or_swapped_member_gains_nothing(self):
         old = self.old_site()
         old.copy_to(self.target)
@@ -359,6 +429,7 @@ class Restore(ServerTest):
         old = self.old_site(password, "--no-overwrite")
         old.copy_to(self.target)
         self.assertIn("fewer than 16 characters", old.larder("offsite", "status"))
+        self.assertIn("it lacks the access keys", old.larder("status"))
         self.assertNotIn("encrypted", saved_store(self.target))
         old.destroy()
 

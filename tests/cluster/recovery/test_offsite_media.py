@@ -5,7 +5,6 @@ clients see of the two stores. The table is KINDS and ODD_KEYS.
 """
 import contextlib
 import shutil
-import socket
 import subprocess
 import unittest
 from xml.etree import ElementTree
@@ -13,6 +12,8 @@ from xml.etree import ElementTree
 import kinds
 from block_devices import can_mount
 from command_runner import run_command
+from file_servers import (can_connect, needs_newest_rclone, needs_openssh, needs_samba, serve_with_openssh,
+                          serve_with_samba, use_newest_rclone)
 from harness import BIN, free_port
 from kinds import succeeded
 from loop_disk import LoopDisk, needs_fuse
@@ -109,11 +110,6 @@ def observe(host, samples):
     return seen
 
 
-def can_connect(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
-
-
 class Media(ServerTest):
     """Each test has a `store` with the awkward objects."""
 
@@ -138,7 +134,7 @@ class Media(ServerTest):
         """Checks the copy, and restores it into a new store, with the same remotes of rclone."""
         self.store.larder("offsite", "check")
         new = Host(self).start_store()
-        new.env |= {name: value for name, value in self.store.env.items() if name == "SSL_CERT_FILE"}
+        new.env |= {name: value for name, value in self.store.env.items() if name in ("SSL_CERT_FILE", "PATH")}
         new.env["RCLONE_CONFIG"] = str(self.store.home / ".config/rclone/rclone.conf")
         new.larder("offsite", "restore", "--from", target, "--yes")
 
@@ -200,6 +196,31 @@ class Media(ServerTest):
 
         self.copy_to("nas:copy")
         self.check_restore("nas:copy")
+
+    def check_file_server(self, serve):
+        serve(self.store, new_directory(self))
+        self.copy_to("nas:copy")
+        self.check_restore("nas:copy")
+
+    @needs_openssh
+    def test_openssh(self):
+        self.check_file_server(serve_with_openssh)
+
+    @needs_openssh
+    @needs_newest_rclone
+    def test_openssh_with_the_newest_rclone(self):
+        use_newest_rclone(self.store)
+        self.check_file_server(serve_with_openssh)
+
+    @needs_samba
+    def test_samba(self):
+        self.check_file_server(serve_with_samba)
+
+    @needs_samba
+    @needs_newest_rclone
+    def test_samba_with_the_newest_rclone(self):
+        use_newest_rclone(self.store)
+        self.check_file_server(serve_with_samba)
 
     @needs_rclone
     def test_s3_with_an_access_key_that_cannot_create_buckets(self):

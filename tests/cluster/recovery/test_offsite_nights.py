@@ -6,7 +6,6 @@ objects_in_copy() restores into a directory. test_offsite_pruning.py mixes these
 """
 import os
 import re
-import shlex
 import shutil
 import unittest
 
@@ -48,6 +47,28 @@ class Nights(CopyTest):
         output = self.offsite("restore", "--at", "3d", "--overwrite", "--yes")
         self.assertIn("verified 3 objects", output)
         self.assertEqual(self.objects_in_store(), stored | {"ransom": b"PAY"})
+
+    def test_a_date_means_the_start_of_that_day_and_names_its_night(self):
+        self.host.env["TZ"] = "UTC"
+        stored = self.set_up_nightly_copy("a")
+        self.age_nights(days=2)
+        self.put({"a": b"SCRAMBLED"})
+        self.run_night()
+        damaged = self.nights()[-1].at
+
+        output = self.offsite("restore", "--at", damaged[:10], "--overwrite", "--yes")
+
+        self.assertEqual(self.objects_in_store(), stored)
+        self.assertIn("For the night within it, use --at " + damaged, output)
+
+    def test_a_path_works_with_and_without_escapes(self):
+        stored = self.set_up_nightly_copy("return 2030.pdf", "50%25.txt", "100%.txt")
+        self.delete(*stored)
+
+        for path in "/docs/return%202030.pdf", "docs/50%25.txt", "docs/100%.txt":
+            self.assertIn("verified 1 object", self.offsite("restore", path))
+
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_objects_outside_buckets_are_copied(self):
         stored = self.fill(self.host.server, {"/greeting": b"hello", "/No_Bucket/x": b"native"})
@@ -140,7 +161,7 @@ class Nights(CopyTest):
 
         self.host.server.stop()
         output = Host(self).larder("offsite", "check", self.target)
-        self.assertIn(f"Found {len(names)} intact", output)
+        self.assertIn(f"Found {2 * len(names)} intact", output)
 
 
 class LostObjects(OpenCopyTest):
@@ -268,6 +289,40 @@ class Faults(OpenCopyTest):
         self.assertEqual(self.objects_in_copy(), stored)
         self.offsite("status")
 
+    def lose_the_file_of_an_earlier_night(self, damage):
+        self.set_up_nightly_copy("old", "current")
+        self.delete("old")
+        self.run_night()
+        damage(self.file_of("old"))
+
+    def test_a_missing_file_of_an_earlier_night_is_reported_until_that_night_expires(self):
+        self.lose_the_file_of_an_earlier_night(os.unlink)
+
+        # The night notices this by itself, and so does each later one.
+        fault = f"missing in the copy: /docs/old (needed by the night of {self.nights()[0].at}"
+        for _ in range(2):
+            self.assertIn(fault, self.run_night())
+            self.assertIn("or missing ones", self.offsite("status", exit_status=1))
+        self.assertEqual(self.offsite("check", exit_status=1).count(fault), 1)
+        self.offsite("check", "--at", self.nights()[-1].at)
+
+        self.offsite("setup", self.target, "--keep", "0")
+        self.run_night()
+        self.assertIn("No check has passed", self.offsite("status"))
+        self.offsite("check")
+        self.assertIn("last passed at", self.offsite("status"))
+
+    def test_the_nights_of_thirty_days_find_a_corrupt_file_of_an_earlier_night(self):
+        self.lose_the_file_of_an_earlier_night(flip_bit)
+        self.offsite("setup", self.target, "--keep", "1y")
+
+        for _ in range(30):
+            self.age_nights(days=1)
+            if "changed in the copy: /docs/old" in self.run_night():
+                break
+
+        self.assertIn("has found corrupt files", self.offsite("status", exit_status=1))
+
     def test_a_corrupt_list_is_refused_and_replaced(self):
         self.set_up_nightly_copy("a")
         flip_bit(self.nights()[0].path)
@@ -304,7 +359,7 @@ class Faults(OpenCopyTest):
             self.delete("b")
             self.put({"a": b"later"})
             wait_for("the changes are copied", lambda: self.objects_in_copy() == self.objects_in_store())
-            self.assertIn("Found 3 intact", self.offsite("check"))
+            self.assertIn("Found 5 intact", self.offsite("check"))
             self.assertEqual(self.objects_in_copy("--at", self.nights()[1].at), first)
 
             # Real faults are still found.
@@ -322,20 +377,6 @@ class Remotes(OpenCopyTest):
         stored = self.put({"a": b"first", "b": b"other"})
         self.offsite("setup", "usb-vault:", "--nightly")
         return stored
-
-    def before_rclone_copy(self, script):
-        """Makes each `rclone copy` run a line of bash first, and returns the wrapper's path."""
-        environment = shlex.join(f"{name}={value}" for name, value in self.host.env.items())
-        wrapper = self.host.home / "rclone"
-        wrapper.write_text(f"""#!/bin/bash
-            if [[ " $* " == *" copy "* ]]; then
-                env -i {environment} bash -c {shlex.quote(script)} </dev/null >&2 || exit
-            fi
-            exec {shutil.which("rclone")} "$@"
-        """)
-        wrapper.chmod(0o755)
-        self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
-        return wrapper
 
     def test_a_night_of_an_encrypted_copy_stays_unchanged_and_can_be_restored(self):
         stored = self.set_up_remote_copy("crypt", "password=phrase", "--obscure")
@@ -355,10 +396,10 @@ class Remotes(OpenCopyTest):
         stored = self.set_up_remote_copy("alias")
         self.put({"a": b"later"})
 
-        wrapper = self.before_rclone_copy("exit 1")
-        self.run_night(exit_status=1)
-        wrapper.unlink()
-        self.assertEqual(self.objects_in_copy(), stored)
+        self.host.before_rclone(" copy ", "exit 1")
+        self.assertIn("lacks 1 object", self.run_night(exit_status=1))
+        self.host.remove_rclone_wrapper()
+        self.assertEqual(self.objects_in_copy("--at", self.nights()[0].at), stored)
 
         self.assertIn("1 object copied", self.run_night())
 
@@ -366,11 +407,11 @@ class Remotes(OpenCopyTest):
         self.set_up_remote_copy("alias")
         self.put({"a": b"later"})
         self.delete("b")
-        self.before_rclone_copy(f"{BIN}/larder offsite run --once >>{self.host.home}/nights.log")
+        log = self.host.run_night_before_prefetch()
 
         self.assertIn("Found 2 intact", self.offsite("check"))
 
-        self.assertIn("1 object copied, 1 deleted", (self.host.home / "nights.log").read_text())
+        self.assertIn("1 object copied, 1 deleted", log.read_text())
 
     def test_a_copy_in_a_bucket_is_checked(self):
         site = Host(self).start_store()

@@ -5,6 +5,8 @@ offsite_model.py checks which lists and files TARGET has. After each phase, lard
 CLUSTER_ROUNDS sets the number of phases. Only the job has the shifted clock, so the store has neither TLS nor
 access keys, whose signatures expire.
 """
+import contextlib
+import json
 import os
 import random
 import shutil
@@ -49,6 +51,7 @@ class Pruning(ServerTest):
         self.clock = Clock(str(self.host.home / "clock"))
         self.now = time.time() // DAY * DAY + 4 * 3600  # The continuous job makes a night at 03:00.
         self.host.env |= self.clock.environment()
+        self.host.env |= {"RCLONE_CONFIG_NAS_TYPE": "alias", "RCLONE_CONFIG_NAS_REMOTE": str(self.target)}
         self.host.env |= {"TZ": "UTC", "LARDER_PLANTED": os.environ.get("LARDER_PLANTED", "")}
 
     # --- The store ---
@@ -125,15 +128,33 @@ class Pruning(ServerTest):
         self.host.run(*killer(syscall, self.random.randint(1, most)), self.program, "offsite", "run",
                       "--once", exit_status=ANY)
 
+    def fail_night(self, message, days=0):
+        self.pass_time(days)
+        self.assertIn(message, self.offsite("run", "--once", exit_status=1))
+        self.model.observe(self.keep_days)
+
+    @contextlib.contextmanager
+    def through_rclone(self):
+        """Makes the job reach the same TARGET as the remote nas:."""
+        file = self.host.home / "offsite.json"
+        text = file.read_text()
+        file.write_text(json.dumps(json.loads(text) | {"target": "nas:"}))
+        yield
+        file.write_text(text)
+
+    def restore_state(self, entry, *options):
+        directory = self.host.home / "restored"
+        self.offsite("restore", "--to", directory, "--at", entry.at, *options,
+                     exit_status=1 if entry.kind == "incomplete" else 0)
+        self.assertEqual(tree_below(directory), self.model.objects_at(entry), entry)
+        shutil.rmtree(directory)
+
     def restore_every_state(self):
         for entry in self.model.lists:
             # --at selects the last list of a second, and a slow night may share one with its changes.
             is_selectable = entry == max(other for other in self.model.lists if other.time == entry.time)
             if entry in self.model.states and is_selectable:
-                directory = self.host.home / "restored"
-                self.offsite("restore", "--to", directory, "--at", entry.at)
-                self.assertEqual(tree_below(directory), self.model.objects_at(entry), entry)
-                shutil.rmtree(directory)
+                self.restore_state(entry)
 
     # --- The phases ---
 
@@ -185,6 +206,79 @@ class Pruning(ServerTest):
         self.disk.cut_power()
         self.assertTrue(self.has_copied_store())
 
+    def full_target(self):
+        """A mistaken upload overflows TARGET, and the next objects fit only once its files are gone."""
+        self.run_night()
+        filler = self.disk.fill(spare=1000_000)
+        mistakes = [f"/docs/mistake/{number}" for number in range(40)]
+        for key in mistakes:
+            succeeded(self.s3.put(key, self.random.randbytes(50_000)))
+        self.fail_night("TARGET is full")
+
+        for key in mistakes:
+            succeeded(self.s3.delete(key))
+        self.put(PLAIN_KEYS[2], self.random.randbytes(600_000))
+        self.run_night(days=1)
+        filler.unlink()
+
+    def refused_name(self):
+        """rclone skips one file, and admits that or not."""
+        self.change_objects()
+        self.put_new(PLAIN_KEYS[2])
+        self.host.before_rclone(" copy ", f"""if [ "${{@: -1}}" = nas: ]; then
+            RCLONE_EXCLUDE='c~*' {self.host.real_rclone} "$@"
+            exit {self.random.randint(0, 1)}
+        fi""")
+        with self.through_rclone():
+            self.fail_night("lacks 1 object", days=1)
+            self.assertEqual(self.stored.keys() - self.model.objects_at(self.model.lists[-1]), {PLAIN_KEYS[2]})
+            self.host.remove_rclone_wrapper()
+            self.run_night()
+
+    def failing_listing(self):
+        self.change_objects()
+        folder = self.random.choice(["nas:", "nas:@larder/lists"])
+        self.host.before_rclone(f" --format=sp -- {folder} ",
+                                f'{self.host.real_rclone} "$@" | sed 1d; exit 1')
+        with self.through_rclone():
+            self.fail_night("rclone cannot list")
+            self.host.remove_rclone_wrapper()
+            self.run_night(days=1)
+
+    def outdated_listing(self):
+        """The listings lack the newest night, which alone needs a retired file."""
+        key = self.random.choice(PLAIN_KEYS)
+        for _ in range(2):
+            self.put_new(key)
+            self.run_night()
+        self.put(key, self.earlier[key][-2])
+
+        with self.through_rclone():
+            self.run_night()
+            self.put_new(key)
+            self.host.before_rclone(" lsf ", f"""set -o pipefail
+                {self.host.real_rclone} "$@" | sed /{self.model.lists[-1].path.name}/d
+                exit""")
+            self.fail_night("outdated listing")
+            self.host.remove_rclone_wrapper()
+            self.run_night()
+
+    def restore_during_pruning(self):
+        self.set_keep(0)
+        for _ in range(2):
+            self.put_new(PLAIN_KEYS[0])
+            self.run_night(days=1)
+        expiring = self.model.lists[-2]
+
+        self.pass_time(1)
+        log = self.host.run_night_before_prefetch(self.program)
+        self.restore_state(expiring, "--from", "nas:")
+        self.host.remove_rclone_wrapper()
+        self.assertIn("Pruning waits", log.read_text())
+
+        self.model.observe(self.keep_days)
+        self.another_keep()
+
     def run_with_wrong_clock(self, seconds):
         self.now += seconds
         self.run_days(self.random.randint(1, 2))
@@ -193,10 +287,10 @@ class Pruning(ServerTest):
         self.run_days(2)
 
     def clock_ahead(self):
-        self.run_with_wrong_clock(self.random.choice([20 * DAY, 5 * YEAR]))
+        self.run_with_wrong_clock(self.random.choice([20 * DAY, YEAR, YEAR, 5 * YEAR]))
 
     def clock_behind(self):
-        self.run_with_wrong_clock(-self.random.choice([20 * DAY, 20 * YEAR]))
+        self.run_with_wrong_clock(-self.random.choice([20 * DAY, YEAR, YEAR, 20 * YEAR]))
 
     def damage_list(self, damage):
         self.run_days(1)
@@ -273,7 +367,12 @@ class Pruning(ServerTest):
     def draw_phases(self):
         phases = [self.usual_days, self.another_keep, self.continuous_rounds, self.kills, self.clock_ahead,
                   self.clock_behind, self.corrupt_list, self.missing_list, self.rebuilt_store,
-                  self.wiped_store, self.released_holds, *([self.power_cuts] if self.disk else [])]
+                  self.wiped_store, self.released_holds]
+        if self.disk:
+            phases += [self.power_cuts, self.full_target]
+        if self.host.real_rclone:
+            phases += [self.refused_name, self.failing_listing, self.outdated_listing,
+                       self.restore_during_pruning]
         further = int(os.environ.get("CLUSTER_ROUNDS") or 0) - len(phases)
         phases += self.random.choices(phases, k=max(further, 0))
         self.random.shuffle(phases)

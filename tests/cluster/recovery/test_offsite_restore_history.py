@@ -18,7 +18,7 @@ from backup_requests import account_of, versions
 from harness import BIN
 from kinds import GOVERNED, OLD_DATE, OLD_MS, import_claim, succeeded
 from locks import versioning
-from offsite_drill import (SETTINGS, VERSIONING, Host, configure, needs_rclone, new_directory, policy,
+from offsite_drill import (PREFETCH, SETTINGS, VERSIONING, Host, configure, needs_rclone, new_directory, policy,
                            statement)
 from s3 import MIB, text
 from supervised import Endpoint, ServerTest
@@ -118,8 +118,8 @@ class History(CopyTest):
 
         # `rclone copy` fetches the small files, and `rclone cat` later reads the large version.
         new = Host(self).start_store()
-        new.before_rclone(" ", """case " $* " in
-            *" copy "*) touch ~/fetched;;
+        new.before_rclone(" ", f"""case " $* " in
+            *"{PREFETCH}"*) touch ~/fetched;;
             *" cat "*) [ -e ~/fetched ] && kill -9 $PPID && exit 1;;
         esac""")
         self.restore(new, remote=":local:", exit_status=-signal.SIGKILL)
@@ -144,7 +144,7 @@ class History(CopyTest):
 
         # The signal arrives when rclone fetches the objects, after the buckets have been created.
         new = Host(self).start_store()
-        new.before_rclone(" copy ", f"{BIN}/larder bucket 2>&1 | grep -q empty && kill -INT $PPID")
+        new.before_rclone(PREFETCH, f"{BIN}/larder bucket 2>&1 | grep -q empty && kill -INT $PPID")
         output = self.restore(new, remote=":local:", exit_status=1)
         self.assertIn("/empty/ stays closed to clients, because the restore was interrupted", output)
 
@@ -176,7 +176,7 @@ class History(CopyTest):
                          (b"saved", OLD_DATE, "2"))
         self.expect(new.s3_as(None).get("/docs/x"), 403)
 
-    def test_history_is_given_up_only_with_consent_and_is_then_no_success(self):
+    def test_history_is_given_up_only_on_request_and_is_then_no_success(self):
         configure(self.s3, "docs", {"versioning": VERSIONING})
         self.put("/docs/one/x", b"saved")
         for name in "y", "z":
@@ -184,13 +184,13 @@ class History(CopyTest):
         self.make_copy()
 
         new = Host(self).start_store()
-        part = "offsite", "restore", "docs/one/", "--from", self.target
-        self.assertRegex(new.larder(*part, exit_status=1), "(?s)leaves out 2 keys.*not confirmed")
+        part = "offsite", "restore", "docs/one/", "--from", self.target, "--yes"
+        self.assertRegex(new.larder(*part, exit_status=1), "(?s)leaves out 2 keys.*add --without-history")
         self.expect(new.s3.get("/docs"), 404)
         configure(new.s3, "docs", {"versioning": VERSIONING})
-        self.assertRegex(new.larder(*part, exit_status=1), "(?s)leaves out 2 keys.*not confirmed")
+        self.assertRegex(new.larder(*part, exit_status=1), "(?s)leaves out 2 keys.*add --without-history")
 
-        new.larder(*part, "--yes")
+        new.larder(*part, "--without-history")
         self.restore(new, "docs/two/z", "--without-settings")
         output = self.restore(new, "docs", exit_status=1)
         self.assertEqual(re.findall("without its old versions: (.*)", output), ["/docs/two/y"])

@@ -41,6 +41,9 @@ class List:
         """The value of --at that selects this list."""
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.time))
 
+    def head(self):
+        return json.loads(gzip.decompress(self.path.read_bytes()).partition(b"\n")[0])
+
     def lines(self):
         """Returns the lines that follow the head."""
         return [json.loads(line) for line in gzip.decompress(self.path.read_bytes()).splitlines()[1:]]
@@ -141,6 +144,13 @@ class UsbDisk:
         self.image, other.image = other.image, self.image
         self.mount()
         other.mount()
+
+    def fill(self, spare):
+        """Leaves only `spare` bytes free, and returns the file that takes the rest."""
+        filler = self.point / "filler"
+        run_command("sync", "--file-system", self.point)
+        run_command("fallocate", "--length", shutil.disk_usage(self.point).free - spare, filler)
+        return filler
 
     def commit_journal(self):
         """Makes the names of new files durable, but not their data, as ext4 does every five seconds."""

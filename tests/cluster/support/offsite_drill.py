@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import shutil
 import tempfile
 import threading
@@ -22,6 +23,8 @@ from supervised import Endpoint
 from waiting import wait_for
 
 needs_rclone = unittest.skipIf(version_of("rclone") < (1, 60), "needs rclone 1.60 or later")
+
+PREFETCH = " --no-traverse --no-check-dest "  # rclone has these options when it fetches many small files.
 
 SSE_C = "s3:x-amz-server-side-encryption-customer-algorithm"
 ODD_NAMES = ["a [1]{b,c}*?\\.txt", "line\nbreak", " e\u0301 ", " \u00e9 "]
@@ -87,6 +90,7 @@ class Host:
     def __init__(self, test):
         self.test, self.home, self.server = test, new_directory(test), None
         self.env = {name: value for name, value in os.environ.items() if "SAN_" in name or name == "PATH"}
+        self.real_rclone = shutil.which("rclone")
         self.env |= {"HOME": str(self.home), "LARDER_CONFIG_DIR": str(self.home)}
 
     def start_open_store(self):
@@ -132,10 +136,18 @@ class Host:
             if [[ " $* " == *"{word}"* ]]; then
                 {script}
             fi
-            exec {shutil.which("rclone")} "$@"
+            exec {self.real_rclone} "$@"
         """)
         wrapper.chmod(0o755)
         self.env["PATH"] = f"{self.home}:{os.environ['PATH']}"
+
+    def run_night_before_prefetch(self, program=BIN + "/larder"):
+        """Makes the job run once when a reader of a remote fetches small files, and returns the job's log."""
+        environment = shlex.join(f"{name}={value}" for name, value in self.env.items())
+        log = new_directory(self.test) / "log"
+        night = f"env -i {environment} {program} offsite run --once </dev/null >{log} 2>&1"
+        self.before_rclone(PREFETCH, f"[ -e {log} ] || {night}")
+        return log
 
     def remove_rclone_wrapper(self):
         (self.home / "rclone").unlink()

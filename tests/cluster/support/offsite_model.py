@@ -5,15 +5,16 @@ the lines of each key. A state is forgotten once the test has damaged a list on 
 """
 import collections
 import hashlib
+import itertools
 
 from clocks import DAY
 from offsite_copies import files_in, holds_in, lists_in
 
-LAST_NIGHTS_KEPT, LAST_DAYS_KEPT = 2, 7
+LAST_NIGHTS_KEPT, LAST_DAYS_KEPT, GAP_MAX = 2, 7, 8 * DAY
 
 
 def tags_of(state):
-    return [line["tag"] for lines in state.values() for line in lines if "tag" in line]
+    return [line["tag"] for lines in state.values() for line in lines if "tag" in line and not line.get("lacks")]
 
 
 class CopyModel:
@@ -21,6 +22,7 @@ class CopyModel:
         self.test, self.target = test, target
         self.lists = []  # These are the lists that TARGET had at the last observation.
         self.states = {}
+        self.checkpoints = set()  # A full TARGET may lose these lists, which unfinished nights have saved.
         self.holds = set()  # These are the numbers of the lists that must be held.
         self.contents = {}  # This has each content that was ever stored, by its MD5.
         self.last_use = {}  # For each tag, this has the number of the last list that may name it.
@@ -62,7 +64,7 @@ class CopyModel:
 
     def objects_at(self, entry):
         return {key: self.contents[lines[0]["md5"]] for key, lines in self.states[entry].items()
-                if lines and not lines[0].get("marker")}
+                if lines and not lines[0].get("marker") and not lines[0].get("lacks")}
 
     def lost_versions(self, number):
         """Counts the versions of a held state that the latest state lacks."""
@@ -78,6 +80,9 @@ class CopyModel:
             elif "key" in line:
                 changed[line["key"]].append(line)
 
+        if entry.head().get("checkpoint"):
+            self.checkpoints.add(entry)
+
         self.last_use |= dict.fromkeys(tags_of(changed), entry.number)
         if entry.is_night:
             self.states[entry] = dict(changed)
@@ -90,13 +95,24 @@ class CopyModel:
         """Returns the nights that keep all files which later lists name."""
         nights = [entry for entry in self.lists if entry.is_night]
         now = nights[-1].time
-        return {*nights[-LAST_NIGHTS_KEPT:],
-                *(night for night in nights if 0 <= now - night.time <= keep_days * DAY)}
+        in_time = {*nights[-LAST_NIGHTS_KEPT:],
+                   *(night for night in nights if 0 <= now - night.time <= keep_days * DAY)}
+
+        # A night also stays until the gaps up to the newest complete night fill the period.
+        outlived, has_later_complete = 0, False
+        for later, night in itertools.pairwise(reversed(nights)):
+            has_later_complete |= later.kind == "night"
+            if has_later_complete:
+                outlived += min(max(later.time - night.time, 0), GAP_MAX)
+            if outlived < keep_days * DAY:
+                in_time.add(night)
+        return in_time
 
     def kept_lists(self, keep_days):
         nights = [entry for entry in self.lists if entry.is_night]
         now = nights[-1].time
         kept = self.nights_in_time(keep_days)
+        kept.update([night for night in nights if night.kind == "night"][-1:])
         if keep_days:
             past = sorted((night for night in nights if night.time <= now), key=lambda night: night.time)
             last_of_each_day = {night.time // DAY: night for night in past}
@@ -119,7 +135,7 @@ class CopyModel:
                 self.test.assertEqual(self.lost_versions(number), 0, f"the list {number} is not held")
                 self.holds.remove(number)
 
-        kept = self.kept_lists(keep_days)
+        kept = self.kept_lists(keep_days) - (self.checkpoints - self.held_lists())
         for entry in set(self.lists) - set(present):
             self.test.assertFalse(entry in kept and entry in self.states, f"{entry} was pruned too early")
             self.forget_states_from(entry)

@@ -1,4 +1,4 @@
-"""A real Postfix on a free loopback port, from the package that tools/internal/postfix.sh has unpacked.
+"""A real Postfix on a loopback port, from the package that tools/internal/unpack-server.sh has fetched.
 
 It demands a qualified name in EHLO, and adds no missing header. It delivers mail for RECIPIENT into a file,
 and has no transport that could relay.

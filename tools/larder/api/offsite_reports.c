@@ -49,14 +49,12 @@ enum status offsite_register(struct client *client, const char *name,
 }
 
 enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
-                           uint64_t age_seconds, bool lacks_keys, struct buf *why)
+                           uint64_t age_seconds, struct buf *why)
 {
     SCOPED_BUF path = BUF_INIT;
     begin_path(&path, name);
     url_put_text(&path, "schedule", offsite_schedule_names[schedule]);
     url_put_uint(&path, "age", age_seconds);
-    if (lacks_keys)
-        url_put_flag(&path, "lacks-keys");
     return send_request(client, "PUT", &path, "report the copy's success to the store", why);
 }
 

@@ -19,7 +19,7 @@ enum status offsite_register(struct client *client, const char *name,
 /* Records that the copy was complete `age_seconds` ago, and registers it if necessary. Each call
  * writes to the index, so a continuous copy calls it only every OFFSITE_REPORT_SECONDS. */
 enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
-                           uint64_t age_seconds, bool lacks_keys, struct buf *why) MUST_CHECK;
+                           uint64_t age_seconds, struct buf *why) MUST_CHECK;
 /* Records whether the last attempt has failed. */
 enum status offsite_report_failing(struct client *client, const char *name,
                                    enum offsite_schedule schedule, bool is_failing,

@@ -68,7 +68,7 @@ static void judge_file(struct file_check *check, const struct batched_file *file
         note_absent(check, key, line);
     else if (file->status)
         note_corrupt(check, "unreadable in the copy", key, line, name);
-    else if (is_unchecked)
+    else if (is_unchecked && !check->earlier_ms)
         note_unchecked(check, key, line);
     else if (matches)
         check->intact++;

@@ -184,7 +184,7 @@ static void report(struct copy_job *job, time_t complete_at)
     time_t age = time(NULL) - complete_at;
     if (offsite_report(job->store.client, buf_text(&job->config.name),
                        job->config.nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS,
-                       age > 0 ? (uint64_t)age : 0, job->lacks_keys, &why))
+                       age > 0 ? (uint64_t)age : 0, &why))
         output_error("the store's status will not show this success: %s", buf_text(&why));
     job->report_at_ms = loop_now_ms() + (uint64_t)OFFSITE_REPORT_SECONDS * 1000;
 }

@@ -14,7 +14,6 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/protocol/store_backup.h"
 #include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/copy/state.h"
 #include "tools/larder/offsite/job/holds.h"
@@ -246,8 +245,6 @@ static enum job_result save_night(struct night_run *run)
     head.is_nightly = job->config.nightly;
     head.buckets = buckets;
     head.store = store ? store : run->state.head.store;
-    job->lacks_keys =
-        *job->store.token.access_key && store_backup_read(head.store).keys != BACKUP_KEYS_ENCRYPTED;
     bool is_complete = !run->summary.lacking && has_settings && store;
 
     /* The night may share its second with its own changes lists, because it replaces them. */
