@@ -4,17 +4,21 @@ A script in front of the real rclone stands in for the remotes that need an acco
 helpers, and test_offsite_pruning.py mixes such events at random.
 """
 import os
+import re
 import signal
 import unittest
 
 from block_devices import can_mount
 from clocks import DAY, Clock
 from file_servers import needs_newest_rclone, needs_openssh, serve_with_openssh, use_newest_rclone
+from harness import BIN, build_release
+from kinds import succeeded
 from offsite_copies import OpenCopyTest, UsbDisk, continuous_job, files_in, lists_in
 from offsite_drill import PREFETCH, SETTINGS, Host, configure, needs_rclone, new_directory
 from s3 import MIB
 from waiting import wait_for
 
+RELEASE_1_8 = "3ec691d9"  # This is a commit.
 STREAMED_SIZE = 8 * MIB  # A file of this size gets its own run of rclone.
 
 
@@ -111,6 +115,54 @@ class Arrival(RemoteTest):
         use_newest_rclone(self.host)
         (self.host.home / "passphrase").write_text("a passphrase that is long enough")
         self.check_bucket_with_a_default_retention("--passphrase-file", self.host.home / "passphrase")
+
+
+@needs_rclone
+class PreviousRelease(OpenCopyTest):
+    """TARGET is an encrypted copy in a bucket of `site`, which release 1.8.0 has begun."""
+
+    def setUp(self):
+        super().setUp()
+        self.previous = build_release(RELEASE_1_8) + "/larder"
+        self.site = Host(self).start_store()
+        configure(self.site.s3, "copy", {})
+        self.host.trust(self.site)
+        self.host.define_remote("far", self.site.s3)
+
+        self.stored = self.put({"a folder with a long name/" * 6 + "deep": b"deep"})
+        (self.host.home / "passphrase").write_text("a passphrase that is long enough")
+        self.host.run(self.previous, "offsite", "setup", "far:copy", "--nightly", "--keep", "0",
+                      "--passphrase-file", self.host.home / "passphrase")
+
+    def count_requests(self, program):
+        """Returns how many requests a night sends to the bucket."""
+        def total():
+            metrics = succeeded(self.site.server.request("GET", "/admin/metrics")).body.decode()
+            return sum(map(int, re.findall(r'(?m)^larder_bucket_requests_total.*"copy".* (\d+)$', metrics)))
+
+        before = total()
+        self.host.run(program, "offsite", "run", "--once")
+        return total() - before
+
+    def test_its_copy_continues_with_no_more_requests(self):
+        self.assertIn("0 objects copied", self.run_night())
+        self.assertEqual(self.objects_in_copy(), self.stored)
+
+        # Each of these nights prunes another. The previous release can also read this release's lists.
+        idle = self.count_requests(self.previous)
+        self.assertGreater(idle, 0)
+        self.assertLessEqual(self.count_requests(BIN + "/larder"), idle)
+
+    def test_a_nights_requests_do_not_grow_with_the_store(self):
+        counts = []
+        for size in 1, 300:
+            self.put(random_objects("bulk/", size, 10))
+            for _ in range(3):
+                self.run_night()
+            self.put(random_objects(f"changes-{size}/", 5, 10))
+            counts.append(self.count_requests(BIN + "/larder"))
+
+        self.assertEqual(counts[0], counts[1])
 
 
 class Readers(RemoteTest):
@@ -233,18 +285,19 @@ class FullTarget(OpenCopyTest):
 
     def test_only_the_user_gives_up_what_a_continuous_copy_has_completed(self):
         """Ransomware could have deleted those objects."""
+        first = self.put({"first": b"first"})
         self.offsite("setup", self.target)
         with continuous_job(self.host):
             short_lived = self.put(random_objects("short-lived/", 10, MIB))
-            wait_for("the objects are copied", lambda: self.objects_in_copy() == short_lived)
+            wait_for("the objects are copied", lambda: self.objects_in_copy() == first | short_lived)
         last_round = lists_in(self.target)[-1]
         self.delete(*short_lived)
-        stored = self.put(random_objects("new/", 10, MIB))
+        stored = first | self.put(random_objects("new/", 10, MIB))
 
         self.assertIn("--allow-deletions 10", self.run_night(exit_status=1))
         self.assertIn("--allow-deletions 10", self.offsite("status", exit_status=1))
         self.offsite("run", "--allow-deletions", 9, exit_status=1)
-        self.assertEqual(self.objects_in_copy("--at", last_round.at), short_lived)
+        self.assertEqual(self.objects_in_copy("--at", last_round.at), first | short_lived)
 
         self.offsite("run", "--allow-deletions", 10)
         self.assertEqual(self.objects_in_copy(), stored)

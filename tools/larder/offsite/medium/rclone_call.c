@@ -29,6 +29,8 @@ void rclone_call_prepare(struct rclone_call *call, const char *verb)
         "--retries=1", "--low-level-retries=3",
         /* Two keys may differ only in how they compose an accent. */
         "--no-unicode-normalization",
+        /* rclone would otherwise skip a folder whose name differs from another's only in case. */
+        "--disable=CaseInsensitive",
         /* The access key need not be allowed to create buckets. */
         "--s3-no-check-bucket",
         /* A server that hashes a large file would look stalled. */
