@@ -51,11 +51,16 @@ struct backup_settings store_backup_settings(const struct roster *roster,
     return settings;
 }
 
+/* A secret has a name of its own kind, so that no reader can print it like an ordinary setting. */
 static void wire_settings(struct wire *wire, struct backup_settings *settings)
 {
     wire_open(wire, "settings");
-    for (size_t i = 0; i < SHARED_SETTINGS; i++)
-        wire_text_if_any(wire, roster_option_names[i], &settings->values[i]);
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
+        char name[64];
+        (void)snprintf(name, sizeof name, "%s%s", roster_option_is_secret(i) ? "secret-" : "",
+                       roster_option_names[i]);
+        wire_text_if_any(wire, name, &settings->values[i]);
+    }
     wire_close(wire);
 }
 

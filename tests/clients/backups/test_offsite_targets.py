@@ -1,4 +1,5 @@
 """A TARGET explains itself, keeps its marker, and is safe from earlier releases and other copies."""
+import gzip
 import json
 import re
 import subprocess
@@ -117,6 +118,9 @@ class Directory(TargetTest):
     def test_a_new_machine_keeps_the_nights_that_the_target_has(self):
         self.offsite("setup", self.target, "--nightly")
         (night,) = nights_of(self.target)
+
+        # Release 1.8.0 did not save --keep in its nights.
+        night.write_bytes(gzip.compress(re.sub(rb'"keep_seconds":\d+,', b"", gzip.decompress(night.read_bytes()))))
         old_night = night.rename(night.with_name(re.sub(r"-\d{8}T", "-20200101T", night.name)))
 
         output = self.offsite("setup", self.target, "--nightly", host=self.other_machine())

@@ -68,6 +68,18 @@ class Arrival(RemoteTest):
         self.assertNotIn("is full", output)
         self.assertEqual(self.objects_in_copy(exit_status=1), stored)
 
+    def test_a_limit_on_the_size_of_a_file_is_no_full_target(self):
+        stored = self.set_up_remote_copy()
+        stored |= self.put({"small": b"small"})
+        self.put({"large": bytes(STREAMED_SIZE)})
+        self.host.before_rclone(" rcat ", f"""[[ $* =~ --size=([0-9]+) ]]
+            (( BASH_REMATCH[1] < {STREAMED_SIZE // 2} )) || {{ cat >/dev/null; exit 1; }}""")
+
+        self.assertIn("lacks 1 object", self.run_night(exit_status=1))
+
+        self.assertEqual(self.objects_in_copy(exit_status=1), stored)
+        self.assertEqual(list(self.target.glob("@larder/unfinished/*")), [])
+
     def test_parallel_uploads_do_not_each_create_their_folder(self):
         """Google Drive would keep all those folders, and find only one of them."""
         stored = self.set_up_remote_copy()
@@ -204,6 +216,15 @@ class Readers(RemoteTest):
         self.assertCountEqual(self.target.glob("@larder/lists/*"), [night.path for night in self.nights()])
         self.assertEqual(len(self.nights()), 2)
 
+    def test_an_interrupted_reader_does_not_stop_pruning(self):
+        self.host.before_rclone(PREFETCH, "kill -INT $PPID")
+        self.assertIn("interrupted", self.offsite("check", exit_status=1))
+        self.host.remove_rclone_wrapper()
+
+        self.run_night()
+
+        self.assertNotIn(self.oldest, self.nights())
+
     def test_a_reader_that_cannot_write_continues_and_says_so(self):
         self.host.before_rclone(" copy ", '[ "${@: -1}" != nas: ] || exit 1')
 
@@ -267,9 +288,36 @@ class FullTarget(OpenCopyTest):
         self.check_mistaken_upload()
 
     @needs_openssh
+    def test_a_full_openssh_server_is_recognized_although_a_large_file_leaves_free_space(self):
+        self.use_openssh()
+        self.offsite("setup", self.typed, "--nightly")
+        self.put({"video": os.urandom(20 * MIB)})
+
+        self.assertIn("TARGET is full", self.run_night(exit_status=1))
+
+        self.assertEqual(len(self.nights()), 1)
+
+    @needs_openssh
     def test_a_shorter_keep_frees_space_on_an_openssh_server(self):
         self.use_openssh()
         self.check_shorter_keep()
+
+    def test_a_file_that_only_an_old_night_needs_is_never_freed(self):
+        """The file is no longer retired, because a listing once lacked it."""
+        old = self.set_up_nightly_copy("old")
+        self.delete("old")
+        file = self.file_of("old")
+        file.unlink()
+        for _ in range(8):
+            self.run_night()
+        file.parent.mkdir(exist_ok=True)
+        file.write_bytes(old["old"])
+
+        self.delete(*self.overflow())
+        self.put(random_objects("ordinary/", 8, MIB))
+        self.run_night()
+
+        self.assertEqual(self.objects_in_copy("--at", self.nights()[0].at), old)
 
     def test_a_first_copy_keeps_the_files_that_the_store_still_has(self):
         stored = self.put(random_objects("wanted/", 10, MIB))

@@ -361,7 +361,16 @@ class Restore(ServerTest):
         old.destroy()
         new, _ = self.take_over_after_one_bucket()
 
-        night = re.search(r"lacks the access keys.*--at (\S+)\.", new.restore(self.target, "--yes"))[1]
+        # A held state of the new store changes nothing about that.
+        succeeded(new.s3.put("/docs/lost", b"lost"))
+        new.larder("offsite", "run", "--once")
+        held = newest_night(self.target)
+        succeeded(new.s3.delete("/docs/lost"))
+        new.larder("offsite", "run", "--once")
+        held.with_name(held.name[:8] + "-held").touch()
+
+        output = new.restore(self.target, "--yes", exit_status=1)
+        night = re.search(r"lacks the access keys.*--at (\S+)\.", output)[1]
         self.assertNotIn("app", new.access_keys())
 
         new.restore(self.target, "--yes", "--at", night)

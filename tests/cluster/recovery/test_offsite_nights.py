@@ -299,7 +299,7 @@ class Faults(OpenCopyTest):
         self.lose_the_file_of_an_earlier_night(os.unlink)
 
         # The night notices this by itself, and so does each later one.
-        fault = f"missing in the copy: /docs/old (needed by the night of {self.nights()[0].at}"
+        fault = f"missing in the copy: /docs/old (last needed by the night of {self.nights()[0].at}"
         for _ in range(2):
             self.assertIn(fault, self.run_night())
             self.assertIn("or missing ones", self.offsite("status", exit_status=1))

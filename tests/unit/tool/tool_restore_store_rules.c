@@ -9,13 +9,13 @@ TEST(they_return_only_in_a_restore_of_everything_into_another_store)
         const char *name;
         struct offsite_options options;
         const char *path, *copied;
-        bool lacks_held_objects, applies;
+        bool lacks_former_store, applies;
     } rows[] = {
         {"another store", .path = "", .copied = "old", .applies = true},
         {"--settings-only", {.settings_only = true}, .path = "", .copied = "old", .applies = true},
         {"the same store", .path = "", .copied = "new"},
         {"a store that has taken over too early", .path = "", .copied = "new",
-         .lacks_held_objects = true, .applies = true},
+         .lacks_former_store = true, .applies = true},
         {"an unknown store", .path = "", .copied = ""},
         {"one bucket", .path = "photos", .copied = "old"},
         {"--without-keys", {.without_keys = true}, .path = "", .copied = "old"},
@@ -23,7 +23,7 @@ TEST(they_return_only_in_a_restore_of_everything_into_another_store)
     };
     FOR_EACH (row, rows) {
         bool applies = store_rules_concern(&row->options, row->path) &&
-                       store_rules_replace_store(row->copied, "new", row->lacks_held_objects);
+                       store_rules_replace_store(row->copied, "new", row->lacks_former_store);
         ck_row(applies == row->applies);
     }
 }

@@ -615,8 +615,9 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
             "Either the store has lost them, or clients have deleted them. To bring back a lost "
             "object, run 'larder offsite restore PATH'. Without PATH, deleted objects return too; "
-            "see larder-offsite(7), 'Withheld deletions'. To remove them all, and to overwrite all "
-            "that differ, run this command once with --allow-deletions %zu or more\"",
+            "see larder-offsite(7), 'Withheld deletions'. To move them all, and all "
+            "that differ, into " RCLONE_REMOVED
+            ", run this command once with --allow-deletions %zu or more\"",
             count, doubt, advised_count(follower, count));
     extras_log_unseen(extras, &follower->prefix, "only_in_target");
 
@@ -633,9 +634,9 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             LOG_ERROR, "follow",
             "event=overwrites_withheld why=\"%s. Either clients have overwritten the objects "
             "logged as 'differs', or they are newer in TARGET. To bring back a newer one, see "
-            "larder-offsite(7), 'Withheld deletions'. To overwrite them all in TARGET, run this "
-            "command once "
-            "with --allow-deletions %zu\"",
+            "larder-offsite(7), 'Withheld deletions'. To overwrite them all in TARGET, and keep "
+            "the old files in " RCLONE_REMOVED ", run this "
+            "command once with --allow-deletions %zu\"",
             doubt, advised_count(follower, 1));
     return is_same && !count;
 }
@@ -728,6 +729,9 @@ static bool move_aside(struct follower *follower, const struct buf *extras)
  * doubt, such a file may be the user's own, or the last copy of an object. */
 static bool replace_differing(struct follower *follower, struct extras *extras)
 {
+    if (has_withheld_news(follower, extras))
+        return false;
+
     SCOPED_BUF names = BUF_INIT;
     bool is_replaced = extras_list_differing(extras, &follower->remotes, &names);
     if (is_replaced) {

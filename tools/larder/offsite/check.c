@@ -6,6 +6,7 @@
 #include "tools/larder/offsite/job/findings.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/terminal/commands.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
@@ -54,9 +55,11 @@ static void report_findings(const struct check *check)
 {
     const struct file_check *files = &check->files;
     if (findings_add(&check->chosen.target, &files->bad_tags))
-        say("If the store still has such an object, the job copies it again within a day.\n");
+        say("If the store still has that version of an object, the job copies it again within a "
+            "day.\n");
     else if (files->corrupt)
-        say("If the store still has such an object, delete its file from TARGET, and the job will "
+        say("If the store still has that version of an object, delete its file from TARGET, and "
+            "the job will "
             "copy it again.\n");
 }
 
@@ -71,6 +74,7 @@ static bool run(struct check *check, const char *named, struct offsite_config *c
         return false;
     }
 
+    interrupt_watch();
     if (!chosen_state_open(&check->chosen, named ? named : config->target.data))
         return false;
     if (!check_files(check))
@@ -97,6 +101,8 @@ int offsite_check(const struct offsite_options *options)
 
     struct offsite_config config = {0};
     bool good = run(&check, options->from ? options->from : options->argument, &config);
+    if (!good && interrupt_seen())
+        output_error("the check is incomplete, because it was interrupted");
     good &= output_flush();
 
     file_check_free(&check.files);

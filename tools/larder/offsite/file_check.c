@@ -20,8 +20,8 @@ static void name_fault(const struct file_check *check, const char *fault, const 
     if (*file && strcmp(file, key + 1) != 0)
         buf_addf(&details, "%sfile %s", details.len ? ", " : "", file);
     if (check->earlier_ms)
-        buf_addf(&details, "%sneeded by the night of %s or its changes", details.len ? ", " : "",
-                 night_of(check->earlier_ms, true).name);
+        buf_addf(&details, "%slast needed by the night of %s or its changes",
+                 details.len ? ", " : "", night_of(check->earlier_ms, true).name);
 
     if (details.len)
         say("%s: %s (%s)\n", fault, key, buf_text(&details));
@@ -208,7 +208,7 @@ bool file_check_earlier_states(struct file_check *check, file_check_chooser *cho
     for (uint32_t next = CATALOG_LATEST; (list = catalog_list_up_to(catalog, next - 1));) {
         bool is_latest = next == CATALOG_LATEST;
         bool has_earlier_state = !is_latest || list->kind == LIST_CHANGES;
-        bool is_chosen = has_earlier_state && (!chooses || chooses(arg, next));
+        bool is_chosen = has_earlier_state && (!chooses || chooses(arg, list->number, next));
         if (is_chosen && !examine_lists(check, list->number, is_latest))
             return false;
 

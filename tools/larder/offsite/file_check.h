@@ -25,8 +25,9 @@ struct file_check {
 /* Examines the files of a newly opened state. */
 bool file_check_state(struct file_check *check, struct state *state) MUST_CHECK;
 
-/* Says whether to examine the states between the night `number` and the night before it. */
-typedef bool file_check_chooser(void *arg, uint32_t number);
+/* Says whether to examine a night with its changes lists. Those end with the number `last`, and the
+ * next night that TARGET still has is `next`. */
+typedef bool file_check_chooser(void *arg, uint32_t last, uint32_t next);
 /* Examines the files of all states before the latest, newest first. `chooses` may be NULL. */
 bool file_check_earlier_states(struct file_check *check, file_check_chooser *chooses,
                                void *arg) MUST_CHECK;

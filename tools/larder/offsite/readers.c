@@ -7,6 +7,8 @@
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/offsite/config.h"
+#include "tools/larder/offsite/target.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/output_observer.h"
 
@@ -21,7 +23,9 @@ enum { HOUR_MS = 60 * 60 * 1000, RENEWAL_MS = 4 * HOUR_MS, LIFETIME_MS = 23 * HO
 
 static void delete_mark(struct reader_mark *mark)
 {
+    bool was_shielded = interrupt_shield(true);
     (void)!medium_delete(mark->medium, &mark->name);
+    interrupt_shield(was_shielded);
     buf_clear(&mark->name);
 }
 
@@ -109,14 +113,16 @@ static void judge_mark(void *arg, const char *name, uint64_t size)
 enum readers readers_find(struct copy *copy)
 {
     struct marks marks = {0};
-    offsite_config_read_record(SEEN_FILE, &marks.seen_before);
+    char file[OFFSITE_RECORD_NAME_SIZE];
+    offsite_config_read_record(offsite_target_record(SEEN_FILE, copy->guarded, file),
+                               &marks.seen_before);
 
     enum readers readers = READERS_UNKNOWN;
     if (medium_list(copy->medium, CATALOG_FOLDER, judge_mark, &marks) &&
         copy_delete(copy, &marks.dead))
         readers = marks.seen_now.len || !buf_ok(&marks.seen_now) ? READERS_PRESENT : READERS_NONE;
     if (readers == READERS_PRESENT)
-        offsite_config_write_record(SEEN_FILE, &marks.seen_now);
+        offsite_config_write_record(file, &marks.seen_now);
 
     buf_free(&marks.seen_before);
     buf_free(&marks.seen_now);

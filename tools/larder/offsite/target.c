@@ -2,6 +2,7 @@
 #include "tools/larder/offsite/target.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -42,6 +43,14 @@ const char *offsite_target_join(const char *path, const char *name, struct buf *
     buf_clear(out);
     buf_addf(out, "%s%s%s", path, is_root || has_slash || !*name ? "" : "/", name);
     return buf_text(out);
+}
+
+const char *offsite_target_record(const char *file, const struct offsite_target *target,
+                                  char name[OFFSITE_RECORD_NAME_SIZE])
+{
+    (void)snprintf(name, OFFSITE_RECORD_NAME_SIZE, "%s%s%s", file, *target->id ? "-" : "",
+                   target->id);
+    return name;
 }
 
 bool offsite_directory_has(const char *path, const char *name)

@@ -54,6 +54,12 @@ bool offsite_target_normalize(const char *typed, struct buf *path) MUST_CHECK;
 enum offsite_versions { OFFSITE_VERSIONS_UNKNOWN, OFFSITE_VERSIONS_NONE, OFFSITE_VERSIONS_KEPT };
 enum offsite_versions offsite_target_versions(const struct offsite_target *target) MUST_CHECK;
 
+/* Returns the name of a file beside the configuration, which each disk that takes turns has for
+ * itself. */
+enum { OFFSITE_RECORD_NAME_SIZE = 64 };
+const char *offsite_target_record(const char *file, const struct offsite_target *target,
+                                  char name[OFFSITE_RECORD_NAME_SIZE]);
+
 /* Replaces a normalized path with that of its parent. Returns false if it has none. */
 bool offsite_path_remove_last(struct buf *path) MUST_CHECK;
 /* Sets `out` to rclone's path of `name` in the TARGET `path`, and returns it. */

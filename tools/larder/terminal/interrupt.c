@@ -37,7 +37,7 @@ bool interrupt_shield(bool shields)
     return was_shielded;
 }
 
-static bool should_abort_request(void)
+bool interrupt_aborts_requests(void)
 {
     return !is_shielded && interrupt_seen();
 }
@@ -46,7 +46,7 @@ void interrupt_watch(void)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     (void)sigemptyset(&action.sa_mask);
-    http_fetch_set_stop(should_abort_request); /* The server may be unresponsive. */
+    http_fetch_set_stop(interrupt_aborts_requests); /* The server may be unresponsive. */
     (void)sigaction(SIGINT, &action, NULL);
     (void)sigaction(SIGTERM, &action, NULL);
 }

@@ -13,9 +13,11 @@ void interrupt_watch(void);
 /* Returns whether a signal has arrived. Any thread may call this. */
 bool interrupt_seen(void);
 
-/* Sets whether this thread's HTTP requests continue after a signal, and returns the previous
+/* Sets whether this thread's requests continue after a signal, and returns the previous
  * setting. By default, a signal aborts the request in progress. */
 bool interrupt_shield(bool shields);
+/* Returns whether a signal has arrived, and this thread is not shielded. */
+bool interrupt_aborts_requests(void);
 
 /* Returns a descriptor that is readable once a signal has arrived, or -1. Do not close it. */
 int interrupt_fd(void);

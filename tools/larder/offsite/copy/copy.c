@@ -8,6 +8,7 @@
 #include "tools/larder/offsite/medium/scratch.h"
 #include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
 enum { CHUNK_SIZE = 128 * 1024 };
@@ -138,10 +139,12 @@ enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_
     }
 
     char chunk[CHUNK_SIZE];
-    for (size_t len; (len = medium_read(reader, chunk, sizeof chunk));)
+    for (size_t len; !interrupt_seen() && (len = medium_read(reader, chunk, sizeof chunk));)
         md5_update(digest, chunk, len);
 
     enum status st = medium_read_end(reader);
+    if (!st && interrupt_seen())
+        st = ST_IO;
     if (!st)
         st = md5_finish_hex(digest, md5);
     md5_free(digest);

@@ -47,8 +47,8 @@ bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
 /* Parses the value of --keep, and rounds it up to whole days. Returns NULL, or a phrase that can
  * follow the quoted text. */
 const char *keep_parse(const char *text, uint64_t *seconds) MUST_CHECK;
-/* Returns the period for a machine's first setup. That is 30 days, or long enough for the nights
- * that TARGET has, because the period of a lost machine is unknown. */
+/* Returns the period for a copy that has saved none. That is 30 days, or long enough for the nights
+ * that TARGET has. */
 uint64_t keep_default(const struct nights *nights, uint64_t now_ms);
 
 #endif

@@ -3,7 +3,6 @@
 #include "tools/larder/offsite/job/findings.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -12,15 +11,6 @@
 
 #define FINDINGS_FILE "offsite.corrupt"
 #define CHECKED_FILE  "offsite.checked"
-
-enum { FILE_NAME_SIZE = 64 };
-
-static const char *file_name(const char *file, const struct offsite_target *target,
-                             char name[FILE_NAME_SIZE])
-{
-    (void)snprintf(name, FILE_NAME_SIZE, "%s%s%s", file, *target->id ? "-" : "", target->id);
-    return name;
-}
 
 /* --- Findings --- */
 
@@ -35,15 +25,15 @@ static bool copies_store_of(const struct offsite_target *target)
 
 static bool write_tags(const struct offsite_target *target, const struct buf *tags)
 {
-    char tag[TAG_LENGTH + 1], name[FILE_NAME_SIZE];
+    char tag[TAG_LENGTH + 1], name[OFFSITE_RECORD_NAME_SIZE];
     if (!tags->len)
-        return offsite_config_delete(file_name(FINDINGS_FILE, target, name));
+        return offsite_config_delete(offsite_target_record(FINDINGS_FILE, target, name));
 
     SCOPED_BUF text = BUF_INIT;
     const struct file_tag *list = (const struct file_tag *)tags->data;
     for (size_t i = 0; i < tags->len / sizeof *list; i++)
         buf_addf(&text, "%s\n", tag_format(&list[i], tag));
-    return offsite_config_write(file_name(FINDINGS_FILE, target, name), &text);
+    return offsite_config_write(offsite_target_record(FINDINGS_FILE, target, name), &text);
 }
 
 bool findings_add(const struct offsite_target *target, const struct buf *tags)
@@ -60,8 +50,8 @@ bool findings_add(const struct offsite_target *target, const struct buf *tags)
 void findings_read(const struct offsite_target *target, struct buf *tags)
 {
     SCOPED_BUF text = BUF_INIT;
-    char name[FILE_NAME_SIZE];
-    offsite_config_read_record(file_name(FINDINGS_FILE, target, name), &text);
+    char name[OFFSITE_RECORD_NAME_SIZE];
+    offsite_config_read_record(offsite_target_record(FINDINGS_FILE, target, name), &text);
 
     struct file_tag tag;
     for (const char *line = buf_text(&text), *end; (end = strchr(line, '\n')); line = end + 1)
@@ -87,9 +77,10 @@ void findings_note_passed_check(const struct offsite_target *target)
     struct offsite_config config = {0};
     if (offsite_config_load(&config) && buf_equal(&config.target, &target->location)) {
         SCOPED_BUF text = BUF_INIT;
-        char name[FILE_NAME_SIZE];
+        char name[OFFSITE_RECORD_NAME_SIZE];
         buf_addf(&text, "%" PRIu64 " %s", loop_wall_ms(), buf_text(&target->location));
-        offsite_config_write_record(file_name(CHECKED_FILE, target, name), &text);
+        offsite_config_write_record(offsite_target_record(CHECKED_FILE, target, name), &text);
+        (void)write_tags(target, &(struct buf)BUF_INIT);
     }
     offsite_config_free(&config);
 }
@@ -97,8 +88,8 @@ void findings_note_passed_check(const struct offsite_target *target)
 uint64_t findings_passed_check_ms(const struct offsite_target *target)
 {
     SCOPED_BUF text = BUF_INIT;
-    char name[FILE_NAME_SIZE];
-    offsite_config_read_record(file_name(CHECKED_FILE, target, name), &text);
+    char name[OFFSITE_RECORD_NAME_SIZE];
+    offsite_config_read_record(offsite_target_record(CHECKED_FILE, target, name), &text);
 
     uint64_t time_ms;
     const char *rest = buf_text(&text);

@@ -19,7 +19,8 @@ void findings_read(const struct offsite_target *target, struct buf *tags);
 void findings_replace(const struct offsite_target *target, const struct buf *examined,
                       const struct buf *remaining);
 
-/* Records the present time, if this machine's job writes to this TARGET. */
+/* Records the present time, and forgets the findings, if this machine's job writes to this TARGET.
+ */
 void findings_note_passed_check(const struct offsite_target *target);
 /* Returns that time, or 0. */
 uint64_t findings_passed_check_ms(const struct offsite_target *target);

@@ -7,9 +7,9 @@
 
 #include "tools/larder/offsite/job/copy_job.h"
 
-/* Follows a night that has listed TARGET, and has added any hold. If the files of rounds would
- * raise the number of deletions to at most `allowed`, it deletes those too. Otherwise, it may
- * advise that. Returns false, after printing why, on failure. */
+/* Follows a night that has listed TARGET, and has added any hold. `allowed` is the value of
+ * --allow-deletions, with which the user also gives up the files that only rounds have copied.
+ * Returns false, after printing why, on failure. */
 bool reclaim_space(struct copy_job *job, uint64_t allowed) MUST_CHECK;
 
 #endif

@@ -93,7 +93,9 @@ bool retirement_load(struct copy *copy, struct state *state)
 
         for (; file; file = file_table_next(files, &tag, &cursor)) {
             file->is_ours = true;
-            file->since = state->has_gap || since > state->night.number ? 0 : (uint32_t)since;
+            /* The list of a night that has failed may have arrived all the same. */
+            bool may_be_named = state->has_gap || since > state->night.number || file->is_needed;
+            file->since = may_be_named ? 0 : (uint32_t)since;
         }
     }
     if (planted("prune-revived-file"))

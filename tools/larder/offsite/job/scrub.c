@@ -45,17 +45,19 @@ void scrub_begin(struct scrub *scrub, struct copy_job *job, const struct state *
     }
 }
 
-static bool is_night_due(void *arg, uint32_t number)
+/* Returns whether the files are due that any night after `last` and up to `next` has retired. */
+static bool is_night_due(void *arg, uint32_t last, uint32_t next)
 {
     const struct scrub *scrub = arg;
-    return scrub->is_due && number % PARTS == scrub->part;
+    uint64_t distance = (scrub->part + PARTS - (last + 1) % PARTS) % PARTS;
+    return scrub->is_due && distance < next - last;
 }
 
 bool scrub_finish(struct scrub *scrub, struct copy_job *job)
 {
     struct file_table *files = &job->copy.files;
     for (struct copy_file *file = files->files; file < files->files + files->count; file++)
-        file->is_checked = !file->since || !is_night_due(scrub, file->since);
+        file->is_checked = !file->since || !is_night_due(scrub, file->since - 1, file->since);
 
     /* Only the lists can say whether a bad file is still needed. */
     bool reads_all_lists = mark_findings(scrub, files);

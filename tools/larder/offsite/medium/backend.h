@@ -78,6 +78,8 @@ dev_t medium_directory_device(struct medium *medium) MUST_CHECK;
     for (const char *(name) = buf_text(names); (name) < buf_text(names) + (names)->len;            \
          (name) += strlen(name) + 1)
 
+/* Empties UNFINISHED_FOLDER. */
+bool medium_delete_unfinished(struct medium *medium) MUST_CHECK;
 /* Gives the writer a temporary name. The first call deletes what a kill has left of such files. */
 bool medium_choose_temporary(struct medium_writer *writer) MUST_CHECK;
 /* Returns the name that the file has until it is finished. */

@@ -156,7 +156,7 @@ void medium_add_name(void *names, const char *name, uint64_t size UNUSED)
     buf_add(names, name, strlen(name) + 1);
 }
 
-static bool delete_unfinished(struct medium *medium)
+bool medium_delete_unfinished(struct medium *medium)
 {
     SCOPED_BUF names = BUF_INIT;
     if (!medium_list(medium, UNFINISHED_FOLDER, medium_add_name, &names))
@@ -171,7 +171,7 @@ bool medium_choose_temporary(struct medium_writer *writer)
     struct medium *medium = writer->medium;
     (void)pthread_mutex_lock(&medium->sweep_lock);
     if (!medium->is_swept)
-        medium->is_swept = delete_unfinished(medium);
+        medium->is_swept = medium_delete_unfinished(medium);
     bool is_swept = medium->is_swept;
     (void)pthread_mutex_unlock(&medium->sweep_lock);
     if (!is_swept)

@@ -52,7 +52,7 @@ static void fail_to_start(void)
 static void start(struct rclone_call *call, int *slot)
 {
     int ends[2];
-    if (interrupt_seen())
+    if (interrupt_aborts_requests())
         return;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends)) {
         fail_to_start();
@@ -165,7 +165,7 @@ static void await(struct rclone_call *call, short events)
 {
     struct rclone_activity activity = rclone_activity_begin();
     while (call->state == CALL_RUNNING) {
-        if (interrupt_seen() || rclone_has_stalled(&activity, call->child.pid))
+        if (interrupt_aborts_requests() || rclone_has_stalled(&activity, call->child.pid))
             end_rclone(call);
         else if (poll_once(call, events))
             return;

@@ -33,8 +33,8 @@ struct remote {
 
     struct spool outgoing, incoming;
     atomic_bool has_outgoing;
-    _Atomic uint64_t
-        refused_size;     /* The files that have failed since the last probe, each plus 1. */
+    /* The bytes that were sent in vain since the last probe, plus one for each such file. */
+    _Atomic uint64_t refused_size;
     sem_t download_slots; /* A reader that runs rclone holds one of these. */
 };
 

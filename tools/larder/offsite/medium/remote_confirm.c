@@ -1,5 +1,6 @@
 /* Finds out which files a remote has received, and whether it is full. Neither depends on rclone's
  * exit status or messages alone, because those differ between remotes and releases. */
+#include <inttypes.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -10,9 +11,8 @@
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/interrupt.h"
 
-#define PROBE_NAME UNFINISHED_FOLDER "/probe"
-
-enum { PROBE_CHUNK = 64 * 1024, PROBE_CHUNKS_MIN = 16, PROBE_CHUNKS_MAX = 1024 };
+/* These count chunks. A probe has pieces of at least 1 MiB, and ends after 4 GiB. */
+enum { PROBE_CHUNK = 64 * 1024, PIECE_MIN = 16, PROBE_MAX = 64 * 1024 };
 
 /* --- The spool --- */
 
@@ -103,10 +103,12 @@ bool remote_confirm(struct medium *medium, struct sent_file **files, size_t coun
 /* --- Free space --- */
 
 /* The bytes are random, because TARGET may compress its files. */
-static bool write_probe(const struct remote *remote, uint64_t chunks)
+static bool write_piece(const struct remote *remote, uint64_t position, uint64_t chunks)
 {
+    SCOPED_BUF name = BUF_INIT;
+    buf_addf(&name, UNFINISHED_FOLDER "/probe-%" PRIu64, position);
     struct rclone_call call = {0};
-    remote_start_upload(remote, &call, PROBE_NAME, chunks * PROBE_CHUNK);
+    remote_start_upload(remote, &call, buf_text(&name), chunks * PROBE_CHUNK);
 
     char chunk[PROBE_CHUNK];
     bool is_written = true;
@@ -120,7 +122,23 @@ static bool write_probe(const struct remote *remote, uint64_t chunks)
     return is_written;
 }
 
-/* TARGET counts as full if it responds, but also refuses as many bytes under a harmless name. */
+/* Returns whether TARGET accepts so many chunks. After a refusal, it tries smaller pieces, because
+ * TARGET may only limit the size of a file. */
+static bool write_probe(const struct remote *remote, uint64_t chunks)
+{
+    uint64_t piece = chunks;
+    for (uint64_t written = 0; written < chunks;) {
+        if (write_piece(remote, written, piece))
+            written += piece;
+        else if (piece <= PIECE_MIN)
+            return false;
+        else
+            piece = piece / 4 > PIECE_MIN ? piece / 4 : PIECE_MIN;
+    }
+    return true;
+}
+
+/* TARGET counts as full if it responds, but also refuses as many bytes under harmless names. */
 void remote_probe_space(struct medium *medium)
 {
     struct remote *remote = remote_of(medium);
@@ -128,11 +146,8 @@ void remote_probe_space(struct medium *medium)
     if (!refused || medium->is_full || !remote_check_disk(remote))
         return;
 
-    uint64_t chunks = PROBE_CHUNKS_MIN + refused / PROBE_CHUNK;
-    bool has_space = write_probe(remote, chunks < PROBE_CHUNKS_MAX ? chunks : PROBE_CHUNKS_MAX);
-
-    SCOPED_BUF name = BUF_INIT;
-    medium_add_name(&name, PROBE_NAME, 0);
-    if (medium_delete(medium, &name) && !has_space)
+    uint64_t chunks = PIECE_MIN + refused / PROBE_CHUNK;
+    bool has_space = write_probe(remote, chunks < PROBE_MAX ? chunks : PROBE_MAX);
+    if (medium_delete_unfinished(medium) && !has_space)
         medium->is_full = remote_check_presence(remote);
 }

@@ -144,10 +144,10 @@ void remote_start_upload(const struct remote *remote, struct rclone_call *call, 
     rclone_call_start_writing(call);
 }
 
-/* Counts the writer's file for remote_probe_space(), and returns false. */
+/* Counts what was sent of the writer's file for remote_probe_space(), and returns false. */
 static bool note_refused(const struct medium_writer *writer)
 {
-    remote_of(writer->medium)->refused_size += writer->size + 1;
+    remote_of(writer->medium)->refused_size += writer->written + 1;
     return false;
 }
 

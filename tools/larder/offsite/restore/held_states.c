@@ -1,6 +1,7 @@
 /* Merges each held state with the chosen one, and asks the store for what only the former has. */
 #include "tools/larder/offsite/restore/held_states.h"
 
+#include "tools/larder/api/lineage.h"
 #include "tools/larder/offsite/mirror/old_nights.h"
 #include "tools/larder/offsite/restore/store_cursor.h"
 #include "tools/larder/terminal/output.h"
@@ -65,6 +66,9 @@ static bool check_hold(struct source *source, uint32_t number, struct client *st
 
     struct state held = {0};
     if (!state_open(&held, copy, number) || find_lost_object(source, &held, store)) {
+        const char *held_store = lineage_store(held.lineage);
+        source->lacks_former_store |=
+            store && *held_store && strcmp(held_store, source->chosen.present) != 0;
         source->held_ms = list->time_ms;
         say("The copied store has lost objects, which the latest state lacks too. To bring them "
             "back, restore with --at %s.\n",

@@ -148,7 +148,7 @@ static bool plan_own_part(struct restore *restore)
     restore->own = (struct restore_store){.options = restore->options,
                                           .store = &restore->store,
                                           .path = buf_text(&restore->source.path) + strlen("/"),
-                                          .lacks_held_objects = restore->source.held_ms != 0};
+                                          .lacks_former_store = restore->source.lacks_former_store};
     if (!restore_store_plan(&restore->own, chosen))
         return false;
     return output_flush();

@@ -149,16 +149,12 @@ bool restore_store_plan(struct restore_store *restore, struct chosen_state *chos
 
     const char *copied =
         chosen->state.lineage ? lineage_store(chosen->state.lineage) : chosen->copied;
-    if (!store_rules_replace_store(copied, chosen->present, restore->lacks_held_objects))
+    if (!store_rules_replace_store(copied, chosen->present, restore->lacks_former_store))
         return mention_former_store(chosen);
     if (!chosen_state_read_last_head(chosen))
         return false;
 
-    /* A state is also held after this store's own rebuild. */
     const char *former = lineage_store(chosen->last_head.lineage);
-    if (!*former && !strcmp(copied, chosen->present))
-        return true;
-
     const struct store_backup backup = store_backup_read(chosen->last_head.store);
     if (backup.keys == BACKUP_KEYS_ENCRYPTED)
         restore->obstacle = plan_return(restore, backup.encrypted, former);

@@ -24,7 +24,7 @@ struct restore_store {
     const struct offsite_options *options;
     const struct offsite_store *store;
     const char *path;        /* What is restored, or "" for everything. */
-    bool lacks_held_objects; /* See held_states.h. */
+    bool lacks_former_store; /* See struct source. */
 
     enum store_return state;
     const char *obstacle; /* Why the return is blocked. */

@@ -20,7 +20,8 @@ struct source {
     struct buf copy_of; /* What a mirror that was made by hand holds, or empty. */
     struct chosen_state chosen;
     struct summary summary;
-    uint64_t held_ms; /* The time of a held state whose objects would stay lost, or 0. */
+    uint64_t held_ms;        /* The time of a held state whose objects would stay lost, or 0. */
+    bool lacks_former_store; /* Such a state is of another store than the one that is restored. */
 
     pthread_mutex_t lock; /* It protects `corrupt`. */
     struct buf corrupt;   /* A struct file_tag for each file that was found to be corrupt. */

@@ -20,9 +20,9 @@ bool store_rules_concern(const struct offsite_options *options, const char *path
 }
 
 /* The copied store itself knows better, because it also knows the later revocations. */
-bool store_rules_replace_store(const char *copied, const char *present, bool lacks_held_objects)
+bool store_rules_replace_store(const char *copied, const char *present, bool lacks_former_store)
 {
-    return (*copied && strcmp(copied, present) != 0) || lacks_held_objects;
+    return (*copied && strcmp(copied, present) != 0) || lacks_former_store;
 }
 
 static bool is_default(const char *name, const char *value)

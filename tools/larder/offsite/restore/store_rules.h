@@ -12,7 +12,7 @@ bool store_rules_concern(const struct offsite_options *options, const char *path
  * state's store, or "". After `setup --take-over`, the rest of the other store is in a held state.
  */
 bool store_rules_replace_store(const char *copied, const char *present,
-                               bool lacks_held_objects) MUST_CHECK;
+                               bool lacks_former_store) MUST_CHECK;
 
 enum setting_step {
     STEP_NONE, /* The store has the saved value, or the copied store had the default. */
