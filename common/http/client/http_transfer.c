@@ -921,7 +921,8 @@ void http_transfer_resume(struct http_transfer *transfer)
     transfer->now.held = false;
     if (was_held && has_socket(transfer))
         watch_socket(transfer);
-    transfer->now.active_ms = loop_coarse_ms();
+    if (was_held || transfer->now.paused)
+        transfer->now.active_ms = loop_coarse_ms();
     if (transfer->now.paused)
         loop_later(transfer->all->loop, &transfer->later);
 }
