@@ -278,7 +278,7 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
 static enum status read_record(const struct master *master, const struct key *key,
                                struct record *rec)
 {
-    bool is_deleted = master->cluster && keylock_is_deleted(master->locks, key);
+    bool is_deleted = keylock_is_deleted(master->locks, key);
     enum status st = index_get_all(master->index, key, rec);
     if (!st && is_deleted && rec->state == KEY_DELETED)
         record_free(rec);

@@ -8,8 +8,8 @@
  *    then does not bring the object back. The sidecar goes last, because an object that came back
  *    without it would have its former ACL, tags and lock.
  * 3. delete_purged() removes the record, or keeps the unfinished work in it for the janitor.
- * 4. delete_finished() reports the result. In a cluster, it does not wait for step 3 if the record
- *    is only removed, because etcd would sync that commit too.
+ * 4. delete_finished() reports the result. It does not wait for step 3 if the record is only
+ *    removed, because that commit would wait for etcd, or for the syncs of other requests.
  *
  * If the first commit fails, nothing has changed. If replicas remain and no volume can store the
  * tombstone, the edit fails with ST_UNAVAILABLE, but the key stays deleted and the janitor
@@ -134,7 +134,7 @@ static void delete_purged(struct edit *edit)
     }
 
     bool is_queued = false;
-    if (edit->worker->master->cluster && edit->rec.state == KEY_ABSENT)
+    if (edit->rec.state == KEY_ABSENT)
         is_queued = edit_remove_later(edit);
     if (is_queued)
         delete_finished(edit, ST_OK);

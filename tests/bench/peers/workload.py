@@ -14,7 +14,7 @@ CLUSTER_TARGETS = {"put-large": 0.9, "get-large": 2.0, "multipart": 0.8, "get-co
                    "get-beside-1": 0.5, "get-beside-8": 0.25, "delete-4K": 0.95,
                    "hard-put-one": 0.8, "hard-put-three": 0.7, "hard-put-eight": 0.75, "put-4K-c32": 2.5,
                    "upload-aws": 1.1, "upload-mc": 1.1, "upload-rclone": 1.0, "upload-files": 1.1,
-                   "upload-long": 1.2}
+                   "upload-long": 1.2, "hard-delete-eight": 0.3, "hard-delete-many": 1.2}
 WRITER_TARGETS = {"get-beside-8": 0.8}  # These are for the rate of the PUTs beside the GETs.
 TWO_REPLICA_TARGETS = {"put-large": 1.1, "multipart": 1.0}  # That store runs only these rows.
 WRITTEN_TARGET, READ_TARGET = 1.15, 0.1  # bytes per uploaded byte, on one disk
