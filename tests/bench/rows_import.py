@@ -26,8 +26,8 @@ ENVIRONMENT = {
 
 
 @contextlib.contextmanager
-def new_store(b, name, programs=means.BIN):
-    store, port = means.Store(b.folder(name), volumes=1, subvolumes=1, programs=programs), free_port()
+def new_store(b, name, programs=means.BIN, sync="none"):
+    store, port = means.Store(b.folder(name), sync, volumes=1, subvolumes=1, programs=programs), free_port()
     store.master.argv += ["--s3", str(port)]
     store.s3_url = "http://127.0.0.1:%d" % port
     try:

@@ -1,7 +1,8 @@
 """The times of a first off-site copy and of its restore, against restic's for the same files.
 
-restic reads and writes a directory, whereas larder reads and writes a store with one replica. That store does
-not sync, but each time includes a final sync. OFFSITE_SMALL and OFFSITE_LARGE set the numbers of objects.
+restic reads and writes a directory, whereas larder reads and writes a store with one replica. The restored
+store syncs each write, as a user's does, and each time includes a final sync. OFFSITE_SMALL and OFFSITE_LARGE
+set the numbers of objects.
 """
 
 import os
@@ -58,7 +59,7 @@ class Contest:
         if not self.copy:
             self.larder_copy()
 
-        with new_store(self.b, "offsite-restored") as empty:
+        with new_store(self.b, "offsite-restored", sync="full") as empty:
             argv = [LARDER, "offsite", "restore", "--local", "--yes", "--from", self.copy]
             seconds, usage = seconds_until_synced(argv, new_home(self.new_folder(), empty))
         self.peak_mib = max(self.peak_mib, usage.peak_mib)

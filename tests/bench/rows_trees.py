@@ -1,7 +1,8 @@
 """Compares the `larder` command on `larder server` with mc on MinIO, for whole trees of files.
 
 Each store has one disk, signed requests and no TLS, and syncs as it does by default. The clients keep their
-default concurrency and checksums, and their whole run counts. The local files are in the page cache.
+default concurrency and checksums, and their whole run counts. The local files are in the page cache. All
+files are on a new ext4, because the machine's own may lack the journal that users' disks have.
 
 The small tree has 2,000 files of 256 bytes to 64 KiB in two levels of folders. The large tree has six files
 of 6 to 64 MB. BENCH_SECONDS multiplies these numbers of files.
@@ -21,6 +22,7 @@ import time
 import unittest
 from pathlib import Path
 
+import hard_disks
 import means
 from means import Failed, Server, free_port
 from rows import Row
@@ -88,10 +90,10 @@ class Larder:
 class Mc:
     title, bucket = "MinIO", "store/bench/"
 
-    def __init__(self, stack):
+    def __init__(self, stack, folder):
         owner = unittest.TestCase()
         stack.callback(owner.doCleanups)
-        self.server = Minio(owner)
+        self.server = Minio(owner, parent=folder)
         self.server.mc("mb", "store/bench")
 
     def run(self, operation, *paths):
@@ -197,9 +199,18 @@ class Tree:
         return f"CPU time with {self.client.title}: client {client:.2f} s, servers {servers:.2f} s"
 
 
-def measure(b, rows, top, files):
+def measure(b, rows, folder, files):
+    if reason := hard_disks.missing():
+        raise unittest.SkipTest(reason)
+
     with contextlib.ExitStack() as stack:
-        clients = [Larder(stack, top + "-store"), Mc(stack)]
+        disk = hard_disks.HardDisk(folder, f"{math.ceil(8 * b.seconds)}G")
+        stack.callback(disk.unmount)
+        disk.format()
+        disk.mount(slow=False)
+
+        top = disk.path + "/tree"
+        clients = [Larder(stack, top + "-store"), Mc(stack, disk.path)]
         write_tree(top, files)
         trees = [Tree(client, top, files) for client in clients]
 

@@ -33,9 +33,9 @@ def mc_environment(test, home, url, user=ROOT_USER, password=ROOT_PASSWORD):
 class Minio(Server):
     """Runs until the test ends. It keeps its data if the test kills it and starts it again."""
 
-    def __init__(self, test, drives=1, **variables):
+    def __init__(self, test, drives=1, parent=None, **variables):
         self.test, port = test, free_port()
-        self.dir = test.enterContext(tempfile.TemporaryDirectory(prefix="larder-minio."))
+        self.dir = test.enterContext(tempfile.TemporaryDirectory(prefix="larder-minio.", dir=parent))
         self.drives = [f"{self.dir}/data{number}" for number in range(drives)]
         self.import_options = ["--minio-data", ",".join(self.drives)]
         argv = [program(test, "minio"), "server", "--address", f"127.0.0.1:{port}", *self.drives]
