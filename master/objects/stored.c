@@ -38,6 +38,7 @@
 #include "master/objects/versions/sidecar.h"
 #include "master/repair/late_md5.h"
 #include "master/repair/locked_record.h"
+#include "master/replicas/joined_content.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"
@@ -256,6 +257,22 @@ bool stored_matches_response(const struct stored *object, const struct http_call
     if (is_md5 && object->rec.md5[0])
         return !strncmp(tag + 1, object->rec.md5, MD5_HEX);
     return matches_upload(object, call, is_md5);
+}
+
+struct joined_content stored_content_of(const struct http_call *call)
+{
+    return joined_content_parse(http_call_header(call, STORED_MULTIPART),
+                                http_call_header(call, "ETag"),
+                                http_call_header(call, HEADER_DIGEST));
+}
+
+bool stored_identifies_response(const struct stored *object, const struct http_call *call)
+{
+    if (object->rec.md5[0])
+        return true;
+
+    const struct joined_content file = stored_content_of(call);
+    return joined_content_matches(&file, &object->meta);
 }
 
 /* Ends a lookup, after applying the object's sidecar. If another shard has described the object,

@@ -14,6 +14,7 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/record.h"
 #include "common/format/objects/version.h"
+#include "master/replicas/joined_content.h"
 
 struct http_call;
 struct http_call_spec;
@@ -123,5 +124,10 @@ struct http_call *stored_call(struct worker *worker, const struct stored *object
 /* Returns false if a volume's response is for a different object. That can happen because a key
  * that is deleted and stored again reuses the same file name. */
 bool stored_matches_response(const struct stored *object, const struct http_call *call);
+/* Returns what a response says about the content of a joined file. */
+struct joined_content stored_content_of(const struct http_call *call);
+/* Returns true if another replica can be recognized as having the content of this response. */
+bool stored_identifies_response(const struct stored *object,
+                                const struct http_call *call) MUST_CHECK;
 
 #endif

@@ -147,18 +147,16 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wante
     return balanced;
 }
 
-uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
-                         size_t count)
+/* Returns the bits of volumes_nearest(), even if no location is remote. The caller has the lock. */
+static uint64_t find_on_host(struct volumes *volumes, const char *address,
+                             const char *const *locations, size_t count, bool *any_remote)
 {
     uint64_t nearest = 0;
-    bool any_remote = false;
-
-    (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
         const char *disk;
         const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
         if (!volume || !address_same_host(address, volume->facts.address)) {
-            any_remote = true;
+            *any_remote = true;
             continue;
         }
 
@@ -167,6 +165,28 @@ uint64_t volumes_nearest(struct volumes *volumes, const char *address, const cha
             !disks_is_in_doubt(volume, disk))
             nearest |= (uint64_t)1 << i;
     }
+    return nearest;
+}
+
+uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
+                         size_t count)
+{
+    bool any_remote = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    uint64_t nearest = find_on_host(volumes, address, locations, count, &any_remote);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return any_remote ? nearest : 0;
+}
+
+uint64_t volumes_beside(struct volumes *volumes, const char *location, const char *const *locations,
+                        size_t count)
+{
+    const char *disk;
+    bool any_remote = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    const struct volume *volume = volumes_by_location(volumes, location, &disk);
+    uint64_t beside =
+        volume ? find_on_host(volumes, volume->facts.address, locations, count, &any_remote) : 0;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return beside;
 }

@@ -12,7 +12,7 @@ from means import MIB, Failed, fetch, load
 from rows import Row
 from rows_cpu import process_cpu_seconds
 from rows_s3 import ask, enable_s3
-from slow_index import SlowIndex
+from slow_reads import SlowReads
 from waiting import wait_for
 
 ACCESS_MS, COLD_PER_SECOND = 7, 100
@@ -45,7 +45,7 @@ def slow_disk_row(b, stack):
     keys = 300_000
     slow, fast = (new_store(b, stack, name, "--threads", "1", "--cache", "8M", volumes=1)
                   for name in ("index-slow", "index-fast"))
-    disk = SlowIndex(os.path.join(slow.dir, "disk"))
+    disk = SlowReads(os.path.join(slow.dir, "disk"))
     disk.apply_to(slow.master)
     for store in slow, fast:
         store.fill(keys)

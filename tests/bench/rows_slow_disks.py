@@ -206,7 +206,8 @@ def hard_row(name, against):
     what = WORKLOADS[name][0] + ", on four hard disks"
     if name == "hard-get-seek":
         return Row(name, what, against, 1.1, "ms", "ratio most")
-    return Row(name, what, against, None if name == "hard-get-scrub" else 0.9, "MiB/s")
+    targets = {"hard-get-one": 1.3, "hard-get-eight": 1, "hard-get-upload": 1, "hard-get-scrub": None}
+    return Row(name, what, against, targets.get(name, 0.9), "MiB/s")
 
 
 def all_rows(b):

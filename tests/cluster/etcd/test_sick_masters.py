@@ -1,6 +1,6 @@
 """Tests masters that respond but cannot work; the fault suite has the cases that need root.
 
-Such a master calls itself "sick" in its response to /admin/ready. SlowIndex delays the master's reads from
+Such a master calls itself "sick" in its response to /admin/ready. SlowReads delays the master's reads from
 its index. cluster.writer() returns the leader.
 """
 import random
@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, ClusterTest, fetch
 from masters import MastersTest
-from slow_index import FOREVER_MS, SlowIndex
+from slow_reads import FOREVER_MS, SlowReads
 from timing import races, real_timeouts
 from waiting import wait_for
 
@@ -45,7 +45,7 @@ class SoleMasterTest(ClusterTest):
             self.expect(upload.result(), 201)
 
         cluster.master.stop()
-        disk = SlowIndex(cluster.path("slow"))
+        disk = SlowReads(cluster.path("slow"))
         disk.apply_to(cluster.master)
         cluster.start_master()
         cluster.settle()

@@ -1,6 +1,6 @@
 """Once a master has seen that its index is on a slow disk, a cached key does not wait for that disk.
 
-SlowIndex delays the master's reads from its index by a number of milliseconds, and release() lets the waiting
+SlowReads delays the master's reads from its index by a number of milliseconds, and release() lets the waiting
 reads finish. A native GET or HEAD succeeds with a 302 to a volume server.
 """
 import random
@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from harness import SLOW, ClusterTest, fetch
 from s3 import endpoint_of, with_endpoint
-from slow_index import FOREVER_MS, SlowIndex
+from slow_reads import FOREVER_MS, SlowReads
 from waiting import wait_for
 
 # The keys are long and random, so that they do not fit in the cache, and a block holds only a few.
@@ -54,7 +54,7 @@ class SlowIndexTest(ClusterTest):
 
         # Restart the master on a disk whose reads the test can delay.
         cluster.master.stop()
-        self.disk = SlowIndex(cluster.path("slow"))
+        self.disk = SlowReads(cluster.path("slow"))
         self.disk.apply_to(cluster.master)
         cluster.start_master()
         cluster.settle()

@@ -17,7 +17,7 @@ from harness import ClusterTest, Raw, fetch
 from masters import MastersTest
 from sessions import policy, statement
 from shards import ShardsTest
-from slow_index import FOREVER_MS, SlowIndex
+from slow_reads import FOREVER_MS, SlowReads
 from supervised import Endpoint, ServerTest, objects, snapshot
 from timing import real_timeouts
 from waiting import wait_for
@@ -196,7 +196,7 @@ class SlowDisk(ClusterTest):
             self.expect(store.put("/" + random.Random(number).randbytes(490).hex(), b"x"), 201)
         self.expect(report_age(store.master, hours=31), 200)
         store.master.stop()
-        disk = SlowIndex(store.path("slow"))
+        disk = SlowReads(store.path("slow"))
         disk.apply_to(store.master)
         store.start_master()
 

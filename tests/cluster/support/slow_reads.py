@@ -1,4 +1,4 @@
-"""A slow disk under a master's index."""
+"""A slow disk under a master's index, or under a volume's large objects."""
 import os
 import struct
 
@@ -8,19 +8,19 @@ from harness import SUPPORT
 FOREVER_MS = 600_000
 
 
-class SlowIndex:
-    """Delays the reads of the index's tables. Its files are `path` and `path`.so."""
+class SlowReads:
+    """Delays the reads of the index's tables, and of large files. Its files are `path` and `path`.so."""
 
     def __init__(self, path):
         self.path, self.releases = path, 0
-        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so", SUPPORT + "/slow_tables.c")
+        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so", SUPPORT + "/slow_reads.c")
         with open(path, "wb") as file:
             file.write(bytes(24))
 
-    def apply_to(self, master):
-        """The master uses this disk from its next start on."""
+    def apply_to(self, server):
+        """The server uses this disk from its next start on."""
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
-        master.environment = {**os.environ, "LD_PRELOAD": self.path + ".so", "SLOW_TABLES": self.path,
+        server.environment = {**os.environ, "LD_PRELOAD": self.path + ".so", "SLOW_READS": self.path,
                               "ASAN_OPTIONS": asan}
 
     def delay(self, milliseconds):

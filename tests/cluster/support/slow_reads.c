@@ -1,6 +1,6 @@
 /*
- * A library for LD_PRELOAD that delays each read of a LevelDB table. The file in SLOW_TABLES holds
- * a `struct control`. It is mapped, so a change takes effect at once.
+ * A library for LD_PRELOAD that delays each read of a LevelDB table or of a large file. The file in
+ * SLOW_READS holds a `struct control`. It is mapped, so a change takes effect at once.
  */
 #include <fcntl.h>
 #include <stdatomic.h>
@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -24,7 +25,7 @@ static struct control *control;
 
 __attribute__((constructor)) static void map_control(void)
 {
-    const char *path = getenv("SLOW_TABLES");
+    const char *path = getenv("SLOW_READS");
     int fd = path ? open(path, O_RDWR | O_CLOEXEC) : -1;
     void *mapped = mmap(NULL, sizeof *control, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (mapped == MAP_FAILED)
@@ -41,10 +42,16 @@ static bool is_table(int fd)
     return len > 4 && !memcmp(path + len - 4, ".ldb", 4);
 }
 
+static bool is_large(int fd)
+{
+    struct stat file;
+    return !fstat(fd, &file) && file.st_size >= 32 << 20;
+}
+
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
 ssize_t pread(int fd, void *to, size_t len, off_t offset)
 {
-    if (control && control->delay_ms && is_table(fd)) {
+    if (control && control->delay_ms && (is_table(fd) || is_large(fd))) {
         int64_t releases = control->releases;
         control->waiting++;
         for (int64_t waited = 0; waited < control->delay_ms && releases == control->releases;

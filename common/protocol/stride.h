@@ -1,0 +1,30 @@
+/*
+ * With a *stride*, several replicas share one download. A *stripe* is an aligned piece of the
+ * object. A master sends HEADER_STRIDE with the value N, and a Range that begins at a stripe. If
+ * the response repeats that header, its body has only that stripe and every Nth after it, up to the
+ * range's end.
+ */
+#ifndef LARDER_COMMON_PROTOCOL_STRIDE_H
+#define LARDER_COMMON_PROTOCOL_STRIDE_H
+
+#include <stdint.h>
+
+#define HEADER_STRIDE "Larder-Stride"
+
+/* A hard disk reads a stripe in more time than it needs to skip to the next. */
+enum { STRIPE_BYTES = 4 * 1024 * 1024, STRIDE_MAX = 4 };
+
+/* Returns the length of the body for a range of `length` bytes. */
+static inline uint64_t stride_length(uint64_t length, unsigned stride)
+{
+    const uint64_t round = (uint64_t)stride * STRIPE_BYTES, rest = length % round;
+    return length / round * STRIPE_BYTES + (rest < STRIPE_BYTES ? rest : STRIPE_BYTES);
+}
+
+/* Converts a position in the body into one in the range. */
+static inline uint64_t stride_offset(uint64_t position, unsigned stride)
+{
+    return position + position / STRIPE_BYTES * (stride - 1) * STRIPE_BYTES;
+}
+
+#endif
