@@ -11,8 +11,11 @@
 
 #define HEADER_STRIDE "Larder-Stride"
 
-/* A hard disk reads a stripe in more time than it needs to skip to the next. */
-enum { STRIPE_BYTES = 4 * 1024 * 1024, STRIDE_MAX = 4 };
+enum {
+    /* With smaller stripes, a hard disk would spend most of its time moving to the next one. */
+    STRIPE_BYTES = 4 * 1024 * 1024,
+    STRIDE_MAX = 4 /* Each replica's server holds two stripes in memory. */
+};
 
 /* Returns the length of the body for a range of `length` bytes. */
 static inline uint64_t stride_length(uint64_t length, unsigned stride)

@@ -1,7 +1,7 @@
 /*
- * Commits that no client waits for. In a cluster, each group of changes costs an append to the log
- * in etcd, and the next group waits for that append. Such a commit therefore stays in the queue for
- * a few milliseconds, so that it can share the log entry of the next change.
+ * Commits that no client waits for. Each group of changes costs a write to the index, and in a
+ * cluster an append to the log in etcd. The next group waits for both. Such a commit therefore
+ * stays in the queue for a few milliseconds, so that it can join the group of the next change.
  */
 #ifndef LARDER_MASTER_INDEX_LATER_H
 #define LARDER_MASTER_INDEX_LATER_H

@@ -422,9 +422,10 @@ bool volumes_lagging(struct volumes *volumes, const char *location);
  * not in doubt. Returns 0 if all locations are on that host, because none is then nearer. */
 uint64_t volumes_nearest(struct volumes *volumes, const char *address, const char *const *locations,
                          size_t count);
-/* Does the same for the host of `location`, even if all locations are on that host. */
-uint64_t volumes_beside(struct volumes *volumes, const char *location, const char *const *locations,
-                        size_t count);
+/* Returns a bit for each of `locations` that can be read at full speed, and is on the same host as
+ * `location`. */
+uint64_t volumes_on_same_host(struct volumes *volumes, const char *location,
+                              const char *const *locations, size_t count);
 
 /* Returns only the memo that volumes_lookup() would compute, or 0 if the result cannot be
  * cached. */

@@ -178,8 +178,8 @@ uint64_t volumes_nearest(struct volumes *volumes, const char *address, const cha
     return any_remote ? nearest : 0;
 }
 
-uint64_t volumes_beside(struct volumes *volumes, const char *location, const char *const *locations,
-                        size_t count)
+uint64_t volumes_on_same_host(struct volumes *volumes, const char *location,
+                              const char *const *locations, size_t count)
 {
     const char *disk;
     bool any_remote = false;

@@ -804,6 +804,7 @@ static void deliver(struct http_transfer *transfer)
     if (!st && !is_from_proxy) {
         transfer->now.held = call->spec.pause_after_write && !http_call_is_rejected(call);
         st = http_call_deliver(call, transfer->received.data, transfer->received.len);
+        transfer->now.active_ms = loop_now_ms(); /* A command's `write` may block for long. */
     }
 
     drop_received(transfer);

@@ -24,8 +24,8 @@ TEST(only_a_long_read_that_waits_for_its_disk_gets_stripes)
     FOR_EACH (row, rows) {
         const uint64_t position = row->read_mib * MIB, end = position + row->left_mib * MIB;
         struct stripes_meter meter = {.has_started = row->has_started};
-        ck_row(!stripes_are_due(&meter, 0, end, 0, START_MS));
-        ck_row(stripes_are_due(&meter, position, end, row->waited_ms, START_MS + row->passed_ms) ==
+        ck_row(!stripes_measure(&meter, 0, end, 0, START_MS));
+        ck_row(stripes_measure(&meter, position, end, row->waited_ms, START_MS + row->passed_ms) ==
                row->is_due);
     }
 }
@@ -33,8 +33,8 @@ TEST(only_a_long_read_that_waits_for_its_disk_gets_stripes)
 TEST(the_wait_for_the_first_byte_does_not_count)
 {
     struct stripes_meter meter = {0};
-    ck_assert(!stripes_are_due(&meter, 0, 100ULL * MIB, 900, START_MS));
-    ck_assert(!stripes_are_due(&meter, 3ULL * MIB, 100ULL * MIB, 902, START_MS + 3));
+    ck_assert(!stripes_measure(&meter, 0, 100ULL * MIB, 900, START_MS));
+    ck_assert(!stripes_measure(&meter, 3ULL * MIB, 100ULL * MIB, 902, START_MS + 3));
 }
 
 TEST(the_lanes_cover_a_range_exactly)
