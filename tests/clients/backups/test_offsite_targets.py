@@ -120,7 +120,8 @@ class Directory(TargetTest):
         (night,) = nights_of(self.target)
 
         # Release 1.8.0 did not save --keep in its nights.
-        night.write_bytes(gzip.compress(re.sub(rb'"keep_seconds":\d+,', b"", gzip.decompress(night.read_bytes()))))
+        lines = gzip.decompress(night.read_bytes())
+        night.write_bytes(gzip.compress(re.sub(rb'"keep_seconds":\d+,', b"", lines)))
         old_night = night.rename(night.with_name(re.sub(r"-\d{8}T", "-20200101T", night.name)))
 
         output = self.offsite("setup", self.target, "--nightly", host=self.other_machine())

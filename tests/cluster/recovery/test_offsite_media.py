@@ -134,7 +134,8 @@ class Media(ServerTest):
         """Checks the copy, and restores it into a new store, with the same remotes of rclone."""
         self.store.larder("offsite", "check")
         new = Host(self).start_store()
-        new.env |= {name: value for name, value in self.store.env.items() if name in ("SSL_CERT_FILE", "PATH")}
+        new.env |= {name: value for name, value in self.store.env.items()
+                    if name in ("SSL_CERT_FILE", "PATH")}
         new.env["RCLONE_CONFIG"] = str(self.store.home / ".config/rclone/rclone.conf")
         new.larder("offsite", "restore", "--from", target, "--yes")
 

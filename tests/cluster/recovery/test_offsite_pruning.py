@@ -231,7 +231,8 @@ class Pruning(ServerTest):
         fi""")
         with self.through_rclone():
             self.fail_night("lacks 1 object", days=1)
-            self.assertEqual(self.stored.keys() - self.model.objects_at(self.model.lists[-1]), {PLAIN_KEYS[2]})
+            copied = self.model.objects_at(self.model.lists[-1])
+            self.assertEqual(self.stored.keys() - copied, {PLAIN_KEYS[2]})
             self.host.remove_rclone_wrapper()
             self.run_night()
 

@@ -18,8 +18,8 @@ from backup_requests import account_of, versions
 from harness import BIN
 from kinds import GOVERNED, OLD_DATE, OLD_MS, import_claim, succeeded
 from locks import versioning
-from offsite_drill import (PREFETCH, SETTINGS, VERSIONING, Host, configure, needs_rclone, new_directory, policy,
-                           statement)
+from offsite_drill import (PREFETCH, SETTINGS, VERSIONING, Host, configure, needs_rclone, new_directory,
+                           policy, statement)
 from s3 import MIB, text
 from supervised import Endpoint, ServerTest
 

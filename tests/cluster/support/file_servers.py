@@ -15,7 +15,7 @@ from waiting import wait_for
 
 OPENSSH, SAMBA, NEWEST_RCLONE = CACHE / "openssh-server", CACHE / "samba", CACHE / "rclone/bin"
 
-needs_openssh = unittest.skipUnless(OPENSSH.exists() and not os.geteuid(), "needs root and the OpenSSH server")
+needs_openssh = unittest.skipUnless(OPENSSH.exists() and not os.geteuid(), "needs root and sshd")
 needs_samba = unittest.skipUnless(SAMBA.exists() and not os.geteuid(), "needs root and Samba")
 needs_newest_rclone = unittest.skipUnless(NEWEST_RCLONE.exists(), "needs the newest rclone")
 

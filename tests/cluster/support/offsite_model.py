@@ -14,7 +14,8 @@ LAST_NIGHTS_KEPT, LAST_DAYS_KEPT, GAP_MAX = 2, 7, 8 * DAY
 
 
 def tags_of(state):
-    return [line["tag"] for lines in state.values() for line in lines if "tag" in line and not line.get("lacks")]
+    return [line["tag"] for lines in state.values() for line in lines
+            if "tag" in line and not line.get("lacks")]
 
 
 class CopyModel:
