@@ -337,7 +337,8 @@ static bool process_items(struct batch *batch)
     }
 
     const struct workers_callbacks work = {job_new, job_run, job_free, batch};
-    batch->workers = workers_new(plan->options->jobs ? plan->options->jobs : BATCH_JOBS, &work);
+    unsigned jobs = plan->options->jobs;
+    batch->workers = workers_new(jobs ? jobs : client_affordable_threads(BATCH_JOBS), &work);
     if (!batch->workers) {
         output_error("could not start threads; try fewer --jobs");
         return false;

@@ -23,7 +23,7 @@ enum { BATCH_JOBS = 32 };
 /* The options that all commands with bulk operations share. */
 struct batch_options {
     char *master;
-    unsigned jobs; /* The number of worker threads, or 0 for BATCH_JOBS. */
+    unsigned jobs; /* The number of worker threads, or 0 for at most BATCH_JOBS. */
     bool raw;
 };
 

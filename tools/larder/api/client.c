@@ -320,6 +320,18 @@ void client_raise_fd_limit(void)
     }
 }
 
+unsigned client_affordable_threads(unsigned wanted)
+{
+    enum { DESCRIPTORS_PER_THREAD = 16 }; /* Its event loops, connections and files. */
+    struct rlimit limit;
+    client_raise_fd_limit();
+    if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur / DESCRIPTORS_PER_THREAD >= wanted)
+        return wanted;
+    return limit.rlim_cur < DESCRIPTORS_PER_THREAD
+               ? 1
+               : (unsigned)(limit.rlim_cur / DESCRIPTORS_PER_THREAD);
+}
+
 /* Returns whether the last response is an error that leaves open if the change was made. A master
  * says so in a header. A proxy returns 502 or 504 if it has lost the master's response. */
 static bool response_leaves_outcome_open(const struct client *client)

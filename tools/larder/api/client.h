@@ -67,6 +67,8 @@ static inline void client_free_at(struct client **client)
 
 /* Raises the limit on open files to its maximum, for commands that open many connections. */
 void client_raise_fd_limit(void);
+/* Raises that limit, and returns how many of the wanted threads can then have their own clients. */
+unsigned client_affordable_threads(unsigned wanted) MUST_CHECK;
 
 /* Returns the masters' URLs, followed by NULL. The master that responded most recently comes
  * first. */

@@ -176,6 +176,12 @@ struct client_credentials offsite_token_credentials(const struct offsite_token *
                                        .ca = buf_text(&token->ca)};
 }
 
+struct client *offsite_token_further_client(const struct offsite_token *token)
+{
+    const struct client_credentials credentials = offsite_token_credentials(token);
+    return client_new_as(buf_text(&token->masters), &credentials);
+}
+
 struct client *offsite_token_client(const struct offsite_token *token)
 {
     const char *masters = buf_text(&token->masters);
@@ -185,9 +191,7 @@ struct client *offsite_token_client(const struct offsite_token *token)
     /* Read the system's CAs again, because they may change while a job runs. */
     if (!token->ca.len && strstr(masters, "https://"))
         (void)!http_tls_load_system_cas();
-
-    const struct client_credentials credentials = offsite_token_credentials(token);
-    return client_new_as(masters, &credentials);
+    return offsite_token_further_client(token);
 }
 
 /* Makes the process trust the client's CAs. S3 requests and rclone add those to the system's, which

@@ -37,6 +37,8 @@ void offsite_store_close(struct offsite_store *store);
 struct client_credentials offsite_token_credentials(const struct offsite_token *token);
 /* Connects only to the token's masters. Returns NULL after an error. */
 struct client *offsite_token_client(const struct offsite_token *token) MUST_CHECK;
+/* Returns a client for another thread. It does not read the system's CAs again, which is slow. */
+struct client *offsite_token_further_client(const struct offsite_token *token) MUST_CHECK;
 enum token_verdict { TOKEN_ACCEPTED, TOKEN_KEY_REFUSED, TOKEN_FAILED };
 enum token_verdict offsite_try_token(const struct offsite_token *token) MUST_CHECK;
 

@@ -16,7 +16,7 @@ bool downloader_open(struct downloader *downloader, const struct offsite_store *
     if (downloader->client)
         return true;
 
-    downloader->client = offsite_token_client(&store->token);
+    downloader->client = offsite_token_further_client(&store->token);
     if (!downloader->client)
         return false;
     if (remote_open(&downloader->s3, &store->s3))

@@ -46,9 +46,7 @@ static bool connect_for(struct uploader *uploader, const struct key *key)
     if (uploader->native)
         return true;
 
-    const struct offsite_token *token = &uploader->store->token;
-    const struct client_credentials credentials = offsite_token_credentials(token);
-    uploader->native = client_new_as(buf_text(&token->masters), &credentials);
+    uploader->native = offsite_token_further_client(&uploader->store->token);
     if (uploader->native)
         client_find_leader(uploader->native);
     return uploader->native != NULL;
