@@ -69,14 +69,14 @@ TEST(deletes_a_key)
     ck_index("", TOMBSTONE);
     ck_trace("bury "); /* The purge begins only after the commit. */
 
-    /* The client gets its response once the purge has ended and the tombstone is removed. */
-    burial_ends(NULL, NULL);
-    ck_trace("commit-lazy ");
-    ck_assert_str_eq(fake_index.event, ""); /* The event is not repeated. */
+    /* The client gets its response once the purge has ended. The tombstone is removed later. */
     ck_assert_uint_eq(client.answers, 0);
+    burial_ends(NULL, NULL);
+    ck_trace("commit-later reply:204 ");
+    ck_assert_str_eq(fake_index.event, ""); /* The event is not repeated. */
     index_commits();
     ck_index("", "");
-    ck_trace("unlock reply:204 ");
+    ck_trace("unlock ");
 }
 
 TEST(deletes_an_unlinked_key)
@@ -244,7 +244,7 @@ TEST(the_end_cannot_be_saved)
     index_commits();
     burial_ends(NULL, NULL);
     index_commits();
-    ck_trace("lock commit bury commit-lazy unlock reply:204 ");
+    ck_trace("lock commit bury commit-later reply:204 unlock ");
     ck_index("", TOMBSTONE);
 }
 

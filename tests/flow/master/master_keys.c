@@ -1,6 +1,7 @@
 /* Tests GET /admin/keys and ?record. */
 #include "common/base/json.h"
 #include "master/admin/admin.h"
+#include "master/index/keylock.h"
 #include "master/repair/erasure/conversion_need.h"
 #include "tests/flow/fakes/fake_http.h"
 #include "tests/flow/fakes/fake_loop.h"
@@ -32,6 +33,7 @@ enum status index_get_meta(struct index *index UNUSED, const struct key *key UNU
 static void setup(void)
 {
     master_is_new();
+    fake_master.locks = keylock_new();
     volumes_are(6);
     scan_is(10);
     memset(&fake_pool, 0, sizeof fake_pool);
@@ -41,6 +43,7 @@ static void teardown(void)
 {
     ck_assert_ptr_null(fake_pool.job);
     scan_is(0);
+    keylock_free(fake_master.locks);
     client_free();
 }
 

@@ -137,7 +137,7 @@ static void continue_job(void)
     job.resume = NULL;
     resume(job.arg, ST_OK);
     deliver_posts();
-    while (!job.done && !job.resume) {
+    while (world.pending || (!job.done && !job.resume)) {
         advance_edit();
         deliver_posts();
     }

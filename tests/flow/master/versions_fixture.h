@@ -187,10 +187,9 @@ void index_commit(struct index *index UNUSED, struct index_change *change)
     world.pending = change;
 }
 
-/* Only a master in a cluster delays commits. */
-void index_commit_later(struct index *index UNUSED, struct index_change *change UNUSED)
+void index_commit_later(struct index *index, struct index_change *change)
 {
-    ck_abort();
+    index_commit(index, change);
 }
 
 void index_hurry(struct index *index UNUSED)
@@ -413,10 +412,10 @@ static inline void advance_edit(void)
     }
 }
 
-/* Completes whatever the edit waits for, until it has ended. Returns its status. */
+/* Completes whatever the edit waits for, and a DELETE's last commit. Returns its status. */
 static inline enum status finish(void)
 {
-    while (!world.ended)
+    while (!world.ended || world.pending)
         advance_edit();
     return world.status;
 }
