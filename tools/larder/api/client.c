@@ -322,7 +322,8 @@ void client_raise_fd_limit(void)
 
 unsigned client_affordable_threads(unsigned wanted)
 {
-    enum { DESCRIPTORS_PER_THREAD = 16 }; /* Its event loops, connections and files. */
+    /* A download's thread has 18 open with three volumes, and a connection to each further one. */
+    enum { DESCRIPTORS_PER_THREAD = 32 };
     struct rlimit limit;
     client_raise_fd_limit();
     if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur / DESCRIPTORS_PER_THREAD >= wanted)
