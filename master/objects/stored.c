@@ -38,7 +38,6 @@
 #include "master/objects/versions/sidecar.h"
 #include "master/repair/late_md5.h"
 #include "master/repair/locked_record.h"
-#include "master/replicas/joined_content.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/volume_request.h"
 #include "master/volumes/volumes.h"

@@ -27,6 +27,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -326,11 +327,11 @@ unsigned client_affordable_threads(unsigned wanted)
     enum { DESCRIPTORS_PER_THREAD = 32 };
     struct rlimit limit;
     client_raise_fd_limit();
-    if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur / DESCRIPTORS_PER_THREAD >= wanted)
+    if (getrlimit(RLIMIT_NOFILE, &limit))
         return wanted;
-    return limit.rlim_cur < DESCRIPTORS_PER_THREAD
-               ? 1
-               : (unsigned)(limit.rlim_cur / DESCRIPTORS_PER_THREAD);
+
+    rlim_t affordable = MAX(limit.rlim_cur / DESCRIPTORS_PER_THREAD, 1);
+    return (unsigned)MIN(affordable, wanted);
 }
 
 /* Returns whether the last response is an error that leaves open if the change was made. A master
