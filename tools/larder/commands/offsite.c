@@ -178,8 +178,7 @@ int offsite_run(int argc, char **argv)
          "with 'run', make one copy now, and exit"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &o.allow_deletions, 0, 0, NULL, "N",
          "with 'run', make one copy, and give up at most N objects that the store lacks, as "
-         "'status' "
-         "advises for a held state or a full TARGET (default: 0)"},
+         "'status' advises for a held state or a full TARGET (default: 0)"},
         {"stamp", 0, OPTION_TEXT, &o.stamp, 0, 0, NULL, "FILE",
          "with 'run', keep FILE's modification time as old as the copy is behind (default: none)"},
         {"supervised", 0, OPTION_TEXT, &o.supervised, 0, 0, NULL, "DIR",

@@ -59,8 +59,7 @@ static void report_findings(const struct check *check)
             "day.\n");
     else if (files->corrupt)
         say("If the store still has that version of an object, delete its file from TARGET, and "
-            "the job will "
-            "copy it again.\n");
+            "the job will copy it again.\n");
 }
 
 /* Checks the TARGET `named`, or this machine's if that is NULL. */

@@ -98,11 +98,9 @@ static bool check_findings(const struct offsite_target *target)
     SCOPED_BUF tags = BUF_INIT;
     findings_read(target, &tags);
     if (tags.len)
-        output_error(
-            "a check has found corrupt files in the copy, or missing ones. The next night repairs "
-            "them if the store still has the objects. Otherwise, they are lost, and 'larder "
-            "offsite "
-            "check' names them until their nights expire");
+        output_error("a check has found corrupt files in the copy, or missing ones. The next night "
+                     "repairs them if the store still has the objects. Otherwise, they are lost, "
+                     "and 'larder offsite check' names them until their nights expire");
     return !tags.len;
 }
 

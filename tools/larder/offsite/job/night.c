@@ -368,12 +368,10 @@ enum job_result night_make(struct copy_job *job, uint64_t allowed_deletions)
         output_error("could not make a night, because the store's index was replaced several times "
                      "meanwhile");
     else if (result == JOB_FAILED && is_full(job))
-        output_error(
-            "TARGET is full. larder removes no night early to make space, because ransomware "
-            "may have filled it; see what each night has changed in 'larder offsite status'. "
-            "If the store's objects are intact, follow any advice above, delete a mistaken upload "
-            "from "
-            "the store, or use a larger disk or a shorter --keep. If no recent night is complete, "
-            "only --keep 0 frees space");
+        output_error("TARGET is full. larder removes no night early to make space, because "
+                     "ransomware may have filled it; see what each night has changed in 'larder "
+                     "offsite status'. If the store's objects are intact, follow any advice above, "
+                     "delete a mistaken upload from the store, or use a larger disk or a shorter "
+                     "--keep. If no recent night is complete, only --keep 0 frees space");
     return result == JOB_BROKEN ? JOB_FAILED : result;
 }

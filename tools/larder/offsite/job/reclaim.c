@@ -151,12 +151,10 @@ static bool choose_and_delete(struct reclaim *reclaim, uint64_t allowed)
         return delete_doomed(reclaim);
 
     if (may_give_up_rounds)
-        output_error(
-            "TARGET still has some objects that the store had only between two nights. If you want "
-            "none of "
-            "them back, give up the states between the last nights with 'larder offsite run "
-            "--allow-deletions %" PRIu64 "'",
-            with_rounds);
+        output_error("TARGET still has some objects that the store had only between two nights. If "
+                     "you want none of them back, give up the states between the last nights with "
+                     "'larder offsite run --allow-deletions %" PRIu64 "'",
+                     with_rounds);
     return true;
 }
 

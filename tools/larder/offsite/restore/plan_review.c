@@ -216,12 +216,10 @@ static void check_early_opening(struct review *review, const struct restored_buc
                        &bucket->forfeited);
     if (bucket->forfeited && !review->options->without_history) {
         review->verdict = PLAN_REFUSED;
-        output_error(
-            "cannot restore only a part of /%s/, because the rest would lose its history for good. "
-            "Restore "
-            "the whole bucket, or get these objects as files with --to DIR. To give up that "
-            "history, add --without-history",
-            bucket->name);
+        output_error("cannot restore only a part of /%s/, because the rest would lose its history "
+                     "for good. Restore the whole bucket, or get these objects as files with --to "
+                     "DIR. To give up that history, add --without-history",
+                     bucket->name);
     }
 
     if (bucket->course == COURSE_UNFINISHED && review->options->settings_only) {
@@ -239,11 +237,10 @@ static bool refuse_if_unencrypted(struct plan *plan, struct restored_bucket *buc
                          restore_needs_encrypted_disks(bucket->saved);
     if (bucket->is_refused)
         output_error(
-            "cannot restore /%s/, because its settings promise encryption, but this store's "
-            "disks are not declared as encrypted. Encrypt them as in larder-encryption(7), and "
-            "repeat the restore with a new token, if you use one. To get only its current objects, "
-            "unencrypted, restore it "
-            "alone with --without-settings",
+            "cannot restore /%s/, because its settings promise encryption, but this store's disks "
+            "are not declared as encrypted. Encrypt them as in larder-encryption(7), and repeat "
+            "the restore with a new token, if you use one. To get only its current objects, "
+            "unencrypted, restore it alone with --without-settings",
             bucket->name);
     plan->has_refused_bucket |= bucket->is_refused;
     return bucket->is_refused;

@@ -186,10 +186,10 @@ void restore_store_begin(struct restore_store *restore)
 
 static void explain_second_attempt(void)
 {
-    output_note("To try again without restoring the objects, repeat the command with "
-                "--settings-only, and name a file that has the former root password with "
-                "--root-password-file. If you "
-                "do not want the access keys and the store's settings, add --without-keys.");
+    output_note(
+        "To try again without restoring the objects, repeat the command with --settings-only, and "
+        "name a file that has the former root password with --root-password-file. If you do not "
+        "want the access keys and the store's settings, add --without-keys.");
 }
 
 bool restore_store_finish(struct restore_store *restore, bool has_tags)
