@@ -16,8 +16,7 @@ class AlteringRelay(TcpRelay):
     """Stands in front of a volume server. It counts the downloads and the digests in their responses."""
 
     downloads = digests = 0
-    downloads_to_alter = 0
-    alters_digests = False
+    alters_content = alters_digests = False
 
     def on_request(self, connection, data):
         self.downloads += b"larder-block-digest" in data.lower()
@@ -27,7 +26,7 @@ class AlteringRelay(TcpRelay):
         self.digests += bool(DIGEST.search(data))
         if self.alters_digests:
             data = DIGEST.sub(rb"\g<1>" + b"0" * 32, data)
-        return data.replace(MARK, MARK.upper()) if self.downloads <= self.downloads_to_alter else data
+        return data.replace(MARK, MARK.upper()) if self.alters_content else data
 
 
 class DownloadDigest(ClusterTest):
@@ -56,7 +55,7 @@ class DownloadDigest(ClusterTest):
         self.assertEqual((self.relay.downloads, self.relay.digests), (1, 0))
 
     def test_bytes_that_change_on_the_way_are_noticed(self):
-        self.relay.downloads_to_alter = 100
+        self.relay.alters_content = True
         finished = self.store.run_larder("get", "/large", self.file, exit_status=1)
         self.assertIn("is corrupt", finished.stderr)
         self.assertGreater(self.relay.digests, 0)

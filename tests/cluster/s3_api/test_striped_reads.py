@@ -37,6 +37,10 @@ class StripedReads(CiphertextTest):
         self.ok(self.s3.put(self.name, VALUE, fields))
         self.disk.delay(3 * SLOW)
 
+    def replace_object(self):
+        self.disk.delay(0)
+        self.ok(self.s3.put(self.name, VALUE[::-1]))
+
     def request(self, fields=None):
         connection = http.client.HTTPConnection("127.0.0.1", self.s3.port, timeout=60 * SLOW)
         self.addCleanup(connection.close)
@@ -90,8 +94,7 @@ class StripedReads(CiphertextTest):
     def test_replaced_object(self):
         self.put()
         response = self.begin_striped_download()
-        self.disk.delay(0)
-        self.ok(self.s3.put(self.name, VALUE[::-1]))
+        self.replace_object()
         self.assert_completes(response)
 
     def test_corrupt_replica(self):
@@ -119,8 +122,7 @@ class StripedReads(CiphertextTest):
     def test_replaced_object_and_killed_server_give_no_byte_of_the_new_value(self):
         self.put()
         response = self.begin_striped_download()
-        self.disk.delay(0)
-        self.ok(self.s3.put(self.name, VALUE[::-1]))
+        self.replace_object()
         self.store.volumes[1].kill()
 
         try:
