@@ -10,9 +10,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unicase.h>
+#include <uninorm.h>
 #include <unistd.h>
-#include <wchar.h>
-#include <wctype.h>
+#include <unistr.h>
 
 #include "common/base/table.h"
 #include "common/format/objects/key.h"
@@ -28,47 +29,81 @@ struct name_rules name_rules_probe(const char *directory)
     if (dir < 0)
         return (struct name_rules){0};
 
-    char name[32], upper[32], dotted[33];
+    /* Each spelling differs from the first in one way. */
+    enum { ORIGINAL, UPPER_CASE, FINAL_DOT, DECOMPOSED, COMPATIBLE, SPELLINGS };
+    static const char *const endings[SPELLINGS] = {[ORIGINAL] = "a2\u00e9",
+                                                   [UPPER_CASE] = "A2\u00e9",
+                                                   [FINAL_DOT] = "a2\u00e9.",
+                                                   [DECOMPOSED] = "a2e\u0301",
+                                                   [COMPATIBLE] = "a\u00b2\u00e9"};
+    char names[SPELLINGS][40];
     uint64_t random = hash_seed();
-    (void)snprintf(name, sizeof name, ".larder-%" PRIx64, random);
-    (void)snprintf(upper, sizeof upper, ".LARDER-%" PRIx64, random);
-    (void)snprintf(dotted, sizeof dotted, "%s.", name);
+    for (size_t i = 0; i < SPELLINGS; i++)
+        (void)snprintf(names[i], sizeof names[i], ".larder-%" PRIx64 "%s", random, endings[i]);
 
     struct name_rules rules = {0};
-    int file = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int file = openat(dir, names[ORIGINAL], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file >= 0) {
         (void)close(file);
-        rules.ignores_case = !faccessat(dir, upper, F_OK, 0);
-        rules.ignores_final_dots = !faccessat(dir, dotted, F_OK, 0);
-        (void)unlinkat(dir, name, 0);
+        rules.ignores_case = !faccessat(dir, names[UPPER_CASE], F_OK, 0);
+        rules.ignores_final_dots = !faccessat(dir, names[FINAL_DOT], F_OK, 0);
+        rules.ignores_composition = !faccessat(dir, names[DECOMPOSED], F_OK, 0);
+        rules.ignores_variants = !faccessat(dir, names[COMPATIBLE], F_OK, 0);
+        (void)unlinkat(dir, names[ORIGINAL], 0);
     }
     (void)close(dir);
     return rules;
 }
 
-/* Appends the key in upper case, and without any dots that the file system ignores. If the system
- * has no locale for UTF-8, only ASCII letters change. */
-static void fold(struct name_claims *claims, const char *key, struct buf *out)
+bool name_rules_ignore_any(struct name_rules rules)
 {
-    if (!claims->locale)
-        claims->locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
-    locale_t previous = uselocale(claims->locale);
+    return rules.ignores_case || rules.ignores_final_dots || rules.ignores_composition;
+}
 
-    for (size_t len; *key; key += len) {
-        len = strspn(key, ".");
-        if (claims->rules.ignores_final_dots && len && len == strcspn(key, "/"))
+/* Appends the key in Unicode's normal form. A file system that ignores both composition and case
+ * also folds single letters into several, as in "ß" and "ss". */
+static void normalize(struct name_rules rules, const char *key, struct buf *out)
+{
+    const uint8_t *text = (const uint8_t *)key;
+    size_t len = strlen(key);
+    if (!rules.ignores_composition || u8_check(text, len)) {
+        buf_adds(out, key);
+        return;
+    }
+
+    uninorm_t form = rules.ignores_variants ? UNINORM_NFKD : UNINORM_NFD;
+    uint8_t *normal = rules.ignores_case ? u8_casefold(text, len, NULL, form, NULL, &len)
+                                         : u8_normalize(form, text, len, NULL, &len);
+    if (normal)
+        buf_add(out, normal, len);
+    else
+        out->failed = true;
+    free(normal);
+}
+
+/* Appends one spelling for all keys that have the same file. */
+static void fold(struct name_rules rules, const char *key, struct buf *out)
+{
+    SCOPED_BUF normal = BUF_INIT;
+    normalize(rules, key, &normal);
+    out->failed |= normal.failed;
+
+    size_t len;
+    for (const char *at = buf_text(&normal); *at; at += len) {
+        len = strspn(at, ".");
+        if (rules.ignores_final_dots && len && len == strcspn(at, "/"))
             continue;
 
-        wchar_t letter;
-        len = mbrtowc(&letter, key, MB_LEN_MAX, &(mbstate_t){0});
-        if (len <= MB_LEN_MAX) {
-            buf_addf(out, "%lc", towupper((wint_t)letter));
+        ucs4_t letter;
+        int width = u8_strmbtouc(&letter, (const uint8_t *)at);
+        len = width > 0 ? (size_t)width : 1;
+        if (width > 0 && rules.ignores_case) {
+            uint8_t upper[4];
+            buf_add(out, upper, (size_t)u8_uctomb(upper, uc_toupper(letter), sizeof upper));
         } else {
-            buf_addc(out, *key);
-            len = 1;
+            buf_add(out, at, len);
         }
     }
-    (void)uselocale(previous);
 }
 
 static int by_text(const void *a, const void *b)
@@ -78,12 +113,12 @@ static int by_text(const void *a, const void *b)
 
 bool name_claims_add(struct name_claims *claims, const char *key, struct buf *why)
 {
-    if (!claims->rules.ignores_case || key[strlen(key) - 1] == '/')
+    if (!name_rules_ignore_any(claims->rules) || key[strlen(key) - 1] == '/')
         return true;
 
     /* An entry is the folded key, followed by the key itself. */
     SCOPED_BUF entry = BUF_INIT;
-    fold(claims, key, &entry);
+    fold(claims->rules, key, &entry);
     buf_addf(&entry, "%c%s", 0, key);
     void *node = buf_ok(&entry) ? tsearch(entry.data, &claims->tree, by_text) : NULL;
     if (!node) {
@@ -109,7 +144,7 @@ const char *name_claims_find(struct name_claims *claims, const char *key)
         return NULL;
 
     SCOPED_BUF folded = BUF_INIT;
-    fold(claims, key, &folded);
+    fold(claims->rules, key, &folded);
     void *node = buf_ok(&folded) ? tfind(buf_text(&folded), &claims->tree, by_text) : NULL;
     return node ? *(const char **)node + folded.len + 1 : NULL;
 }
@@ -117,7 +152,5 @@ const char *name_claims_find(struct name_claims *claims, const char *key)
 void name_claims_clear(struct name_claims *claims)
 {
     tdestroy(claims->tree, free);
-    if (claims->locale)
-        freelocale(claims->locale);
     *claims = (struct name_claims){.rules = claims->rules};
 }

@@ -1,11 +1,10 @@
 /*
- * Finds keys that would get the same file, because the file system ignores the case of letters, as
- * exFAT does. The first key *claims* the file's name. Only one thread may use a set of claims.
+ * Finds keys that would get the same file, because the file system ignores a difference between
+ * their names, as exFAT ignores the case of letters. The first key *claims* the file's name. Only
+ * one thread may use a set of claims.
  */
 #ifndef LARDER_TOOLS_NAME_CLAIMS_H
 #define LARDER_TOOLS_NAME_CLAIMS_H
-
-#include <locale.h>
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -14,17 +13,21 @@
 struct name_rules {
     bool ignores_case;
     bool ignores_final_dots;
+    bool ignores_composition; /* "é" is the same as "e" with a combining accent. */
+    bool ignores_variants;    /* In addition, "²" is the same as "2". */
 };
+
+/* Returns true if two different keys can get the same file. */
+bool name_rules_ignore_any(struct name_rules rules) MUST_CHECK;
 
 /* Finds out the rules of a directory by creating a temporary file. For a missing directory, it uses
  * the nearest parent that exists. If it cannot create the file, nothing counts as ignored. */
 struct name_rules name_rules_probe(const char *directory) MUST_CHECK;
 
 /* The caller sets `rules`, and zeroes the rest. The keys are kept in memory, but only if the file
- * system ignores case. */
+ * system ignores any difference. */
 struct name_claims {
     struct name_rules rules;
-    locale_t locale;
     void *tree; /* The root of a tsearch() tree. */
 };
 

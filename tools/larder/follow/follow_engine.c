@@ -393,7 +393,7 @@ static size_t put_withheld_last(const struct withheld *withheld, const char **ev
 /* Requests a comparison if the event's key may share its file with another key. */
 static void check_claim(struct follower *follower, const char *event)
 {
-    if (!follower->claims.rules.ignores_case)
+    if (!name_rules_ignore_any(follower->claims.rules))
         return;
 
     SCOPED_BUF key = BUF_INIT, why = BUF_INIT;
