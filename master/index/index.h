@@ -107,6 +107,10 @@ enum status index_get_all(struct index *index, const struct key *key,
  * key is certainly not suspect, has no replica that is marked as bad, and has no pending MD5. The
  * caller then need not read the key's work. True may be a false positive. */
 bool index_may_be_suspect(const struct index *index, const struct key *key);
+/* Returns true if this garbage of the key's record is an intent that the index already had when it
+ * was opened. Its file may belong to an upload that another copy of the index has completed. */
+bool index_is_inherited_intent(const struct index *index, const struct key *key,
+                               const struct record *rec, const struct garbage_entry *file);
 /* Scans the work, and forgets the keys that are no longer suspect. Blocks. */
 void index_recheck_suspects(struct index *index);
 /* Reads the metadata of the version in `rec`. `meta` points into the caller's buffer `text`.

@@ -44,6 +44,7 @@ struct index {
     _Atomic uint64_t version;                       /* See index_version(). */
     _Atomic uint64_t notifications_revision;        /* See index_notifications_revision(). */
     _Atomic uint64_t suspects[INDEX_SUSPECT_WORDS]; /* A bitmap of the hashes of suspect keys. */
+    struct buf inherited; /* The sorted hashes of index_inherited.c. They never change. */
 
     pthread_rwlock_t db_lock; /* Locked for writing only to reopen or replace the database. */
     struct ldb *db;
@@ -202,6 +203,9 @@ enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
 void index_drop_snapshots(struct index *index);
 /* Stops the thread of index_warm(), if it was started. */
 void index_warm_stop(struct index *index);
+
+/* Scans the work for index_is_inherited_intent(). Call it once, before any change. Blocks. */
+enum status index_note_inherited(struct index *index) MUST_CHECK;
 
 /* --- index_notifications.c --- */
 

@@ -47,11 +47,6 @@ bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *
     return false;
 }
 
-static bool is_entombed(const struct record *rec, const struct garbage_entry *file)
-{
-    return rec->has_tombstone && file->generation <= rec->tombstone;
-}
-
 bool failed_write_outranks(const struct record *rec)
 {
     for (size_t i = 0; i < rec->garbage.count; i++) {
@@ -60,7 +55,7 @@ bool failed_write_outranks(const struct record *rec)
         /* If the record has a version, only a later generation outranks it. Otherwise any file
          * does, unless a volume stores a tombstone that covers it. */
         if (rec->location_count ? file->generation > rec->generation
-                                : !is_entombed(rec, file) || !rec->holder_count)
+                                : !record_entombs(rec, file->generation) || !rec->holder_count)
             return true;
     }
     return false;
@@ -230,7 +225,7 @@ static bool is_failed(const struct settling *settling, const struct garbage_entr
     if (!naming_is_null(file->naming))
         return file->generation != edit->rec.generation;
     if (!settling->has_null)
-        return !is_entombed(&edit->rec, file);
+        return !record_entombs(&edit->rec, file->generation);
 
     /* The key has a null version. The file matters if a rebuild would prefer it to that version,
      * and the edit concerns either the null version or a current version that is older than the

@@ -7,7 +7,8 @@
  *    the index would make the overwritten version current again.
  * 2. erase() deletes the garbage that is due. Files of the current version must first pass
  *    check_surplus(). If step 1 has found no holder, as on full disks, erase() leaves a "shield":
- *    one readable form of the last version, which outranks the overwritten ones in a rebuild.
+ *    one readable form of the last version, which outranks the overwritten ones in a rebuild. The
+ *    files of an inherited intent (index.h) are set aside instead of being deleted.
  * 3. If garbage remains and the key has a tombstone without holders, mark() writes the tombstone.
  *    It may now fit into the space that step 2 has freed.
  * 4. erase() deletes the shield as soon as there is a holder, or the overwritten files are gone.
@@ -29,6 +30,7 @@
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
+#include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -168,6 +170,14 @@ static bool may_erase_shield(const struct purge *purge)
     return purge->has_shield && !find_shield(purge).is_needed;
 }
 
+static bool must_set_aside(const struct purge *purge, const struct replica_file *target)
+{
+    const struct master *master = purge->worker->master;
+    const struct garbage_entry file = {.generation = target->generation, .naming = target->naming};
+    return index_is_inherited_intent(master->index, purge->key, purge->rec, &file) &&
+           volumes_support(master->volumes, target->location, FEATURE_SET_ASIDE);
+}
+
 /* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
  * to write or remove tombstones. */
 static enum status send_deletes(struct purge *purge, const char *header, fanout_done *done)
@@ -175,10 +185,15 @@ static enum status send_deletes(struct purge *purge, const char *header, fanout_
     struct fanout_item *items = calloc(purge->count + 1, sizeof *items);
     if (!items)
         return ST_NO_MEMORY;
+
+    char set_aside[64];
+    (void)snprintf(set_aside, sizeof set_aside, HEADER_SET_ASIDE ": %" PRIu64, loop_wall_ms());
     for (size_t i = 0; i < purge->count; i++) {
         const struct replica_file *target = &purge->targets[i];
         items[i] = (struct fanout_item){target->location, target->generation, target->naming,
                                         target->label, header};
+        if (!header && must_set_aside(purge, target))
+            items[i].header = set_aside;
     }
     enum status st = fanout_start(purge->worker, purge->request, "DELETE", purge->key, items,
                                   purge->count, TIMEOUT_MS, done, purge);
@@ -346,6 +361,14 @@ static enum status unmark(struct purge *purge)
     return send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
 }
 
+static void log_set_aside(const struct purge *purge, const struct replica_file *file)
+{
+    SCOPED_BUF key = BUF_INIT;
+    key_encode(&key, purge->key->bytes, purge->key->len);
+    log_event(LOG_WARN, "bury", "event=set-aside place=%s generation=%" PRIu64 " key=%s",
+              file->location, file->generation, buf_text(&key));
+}
+
 /* Drops the deleted files from the garbage list, and chooses the next step. */
 static void purge_erased(void *arg, const struct fanout_response *responses, size_t count)
 {
@@ -356,6 +379,8 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
         struct replica_file *target = &purge->targets[i];
         const struct garbage_entry file = {target->generation, target->naming, target->label,
                                            target->location, 0};
+        if (!responses[i].st && responses[i].http == 204 && must_set_aside(purge, target))
+            log_set_aside(purge, target);
         if (is_gone_for_good(purge, &responses[i], target->location))
             record_drop_file(rec, &file);
     }

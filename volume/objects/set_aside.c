@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/stat.h>
 
 #include "common/base/buf.h"
 #include "common/protocol/features.h"
@@ -47,6 +48,13 @@ enum status set_aside_file(const struct store_op *op, uint64_t number)
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
+
+    /* Most interrupted uploads have no file, and must not leave empty directories behind. */
+    struct stat file;
+    if (subvolume_disk(sub)->stat_at(root, op->file, &file) && errno == ENOENT) {
+        (void)subvolume_disk(sub)->close(root);
+        return ST_NOT_FOUND;
+    }
 
     struct parents to;
     st = parents_open(&to, sub, root, buf_text(&path), true, op->request);

@@ -463,6 +463,19 @@ enum status record_mark_deleted(struct record *rec)
 /* A rebuilt index may have forgotten earlier generations. Using the current time as a minimum
  * avoids repeating them. A clock that goes backwards is harmless, because the result also exceeds
  * every generation in the record. */
+bool record_is_intent(const struct record *rec, const struct garbage_entry *file)
+{
+    if (record_entombs(rec, file->generation))
+        return false;
+    if (!rec->location_count)
+        return true;
+
+    /* A later version does not supersede one that has an ID, and takes its garbage along. */
+    if (!naming_is_null(file->naming))
+        return file->generation != rec->generation;
+    return file->generation > rec->generation;
+}
+
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms)
 {
     if (rec->state == KEY_ABSENT)

@@ -233,6 +233,16 @@ enum status record_mark_deleted(struct record *rec) MUST_CHECK;
 /* Makes the tombstone cover at least `generation`. */
 enum status record_entomb(struct record *rec, uint64_t generation) MUST_CHECK;
 
+/* Returns true if the record's tombstone covers the generation. */
+static inline bool record_entombs(const struct record *rec, uint64_t generation)
+{
+    return rec->has_tombstone && generation <= rec->tombstone;
+}
+
+/* Returns true if this garbage belongs to a write that was not completed, and that no later write
+ * or deletion has superseded. */
+bool record_is_intent(const struct record *rec, const struct garbage_entry *file) MUST_CHECK;
+
 /* Returns the generation for a new version. That is 0 if the key is absent. Otherwise it is higher
  * than every generation in the record, and at least `now_ms`. The time is used because an index
  * that was rebuilt may not know all the generations that the lost index assigned, and those must

@@ -12,6 +12,7 @@ import os
 import pathlib
 import shutil
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import minikeyvalue
 from command_runner import ANY
@@ -168,18 +169,18 @@ class OwnersTest(ClusterTest):
         self.start_master_again(cluster)
         self.assert_intact(cluster, values)
 
-    def test_a_copy_that_passes_for_the_index_sets_the_newer_files_aside(self):
-        cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
-        [volume] = cluster.volumes
-        values = self.put_objects(cluster, folder="before", count=3)
-        cluster.settle()
+    def copy_running_index(self, cluster):
+        """Copies the index as `cp` would. Returns the disks' owner files as they are at that moment."""
         cluster.master.pause()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
+        owner_files = pathlib.Path(cluster.volumes[0].dir).rglob(".larder/owner")
+        owners = {path: path.read_bytes() for path in owner_files}
         cluster.master.resume()
-        owners = {path: path.read_bytes() for path in pathlib.Path(volume.dir).rglob(".larder/owner")}
+        return owners
 
-        # A power failure comes before the disks have recorded how far the index has advanced.
-        newer = self.put_objects(cluster, folder="after", count=3)
+    def lose_power_and_start_on_copy(self, cluster, owners):
+        """The power fails before the disks have recorded how far the index has advanced since the copy."""
+        [volume] = cluster.volumes
         cluster.master.kill()
         volume.kill()
         for path in pathlib.Path(volume.dir).rglob(".larder/owner"):
@@ -188,19 +189,53 @@ class OwnersTest(ClusterTest):
             path.write_bytes(line)
         volume.start()
 
-        # The copy is accepted, and its audit finds files that it does not know.
         shutil.rmtree(cluster.path("index"))
         os.rename(cluster.path("copy"), cluster.path("index"))
         self.start_master_again(cluster)
+
+    def recover_set_aside(self, cluster):
+        directories = pathlib.Path(cluster.volumes[0].dir).rglob(".larder/set-aside")
+        cluster.run_larder("recover", "--all-unknown", *directories)
+
+    def test_a_copy_that_passes_for_the_index_sets_the_newer_files_aside(self):
+        cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
+        values = self.put_objects(cluster, folder="before", count=3)
+        cluster.settle()
+        owners = self.copy_running_index(cluster)
+        newer = self.put_objects(cluster, folder="after", count=3)
+        self.lose_power_and_start_on_copy(cluster, owners)
+
+        # The copy is accepted, and its audit finds files that it does not know.
         self.expect(cluster.get("/after/0"), 404)
         self.run_audit(cluster.master)
-        self.assertEqual(len(cluster.files(volume)), len(values))
+        self.assertEqual(len(cluster.files(cluster.volumes[0])), len(values))
         self.assertRegex(cluster.master.log_text(), "event=set-aside .* key=/after/0")
 
-        # The operator brings the objects back.
-        directories = pathlib.Path(volume.dir).rglob(".larder/set-aside")
-        cluster.run_larder("recover", "--all-unknown", *directories)
+        self.recover_set_aside(cluster)
         self.assert_intact(cluster, values | newer)
+
+    def test_a_copy_from_during_an_upload_sets_that_upload_aside(self):
+        cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
+        [volume] = cluster.volumes
+        self.put_objects(cluster, count=1)
+        cluster.settle()
+
+        # The upload waits for the frozen volume server, so the copy has only its intent.
+        with racing(), ThreadPoolExecutor() as pool:
+            volume.pause()
+            upload = pool.submit(fetch, "PUT", cluster.key_url("/report"), b"acknowledged")
+            wait_for("the intent is committed", cluster.work_left)
+            owners = self.copy_running_index(cluster)
+            volume.resume()
+            self.expect(upload.result(), 201)
+        self.lose_power_and_start_on_copy(cluster, owners)
+
+        cluster.wait_idle()
+        self.expect(cluster.get("/report"), 404)
+        self.assertRegex(cluster.master.log_text(), "event=set-aside .* key=/report")
+
+        self.recover_set_aside(cluster)
+        self.assert_intact(cluster, {"/report": b"acknowledged"})
 
     def test_a_copy_of_the_current_index_refuses_writes(self):
         """A master starts on a copy of the current index while the first master is running."""

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 #define HEX32 "900150983cd24fb0d6963f7d28e17f72"
@@ -372,6 +373,49 @@ START_TEST(generations_only_grow)
 }
 END_TEST
 
+START_TEST(an_intent_is_garbage_that_nothing_has_superseded)
+{
+    static const struct row {
+        const char *name;
+        uint64_t current, tombstone; /* 0 means that the record has none. */
+        struct garbage_entry file;
+        bool is_intent;
+    } rows[] = {
+        {.name = "a new key",
+         .file = {.generation = 0, .naming = NAMING_LARDER},
+         .is_intent = true},
+        {.name = "an overwrite",
+         .current = 5,
+         .file = {.generation = 6, .naming = NAMING_LARDER},
+         .is_intent = true},
+        {.name = "a write after a deletion",
+         .tombstone = 5,
+         .file = {.generation = 6, .naming = NAMING_LARDER},
+         .is_intent = true},
+        {.name = "an overtaken version",
+         .current = 5,
+         .file = {.generation = 4, .naming = NAMING_VERSION},
+         .is_intent = true},
+        {.name = "an overwritten object",
+         .current = 5,
+         .file = {.generation = 4, .naming = NAMING_LARDER}},
+        {.name = "a deleted object",
+         .tombstone = 5,
+         .file = {.generation = 5, .naming = NAMING_LARDER}},
+        {.name = "a surplus replica",
+         .current = 5,
+         .file = {.generation = 5, .naming = NAMING_VERSION}},
+    };
+    FOR_EACH (row, rows) {
+        const struct record rec = {.generation = row->current,
+                                   .location_count = row->current != 0,
+                                   .tombstone = row->tombstone,
+                                   .has_tombstone = row->tombstone};
+        ck_row(record_is_intent(&rec, &row->file) == row->is_intent);
+    }
+}
+END_TEST
+
 START_TEST(lists_of_locations)
 {
     struct record rec;
@@ -470,6 +514,7 @@ int main(void)
                                   nothing_to_write_for_states_without_a_value,
                                   moves_between_states,
                                   generations_only_grow,
+                                  an_intent_is_garbage_that_nothing_has_superseded,
                                   lists_of_locations,
                                   lists_of_garbage_and_holders,
                                   holders_and_maybes,
