@@ -77,9 +77,7 @@ struct oidc_options {
 /* The same options, as elements of an array of struct option_spec. */
 #define OIDC_OPTION_SPECS(to) OIDC_OPTIONS(OIDC_SPEC, OIDC_HELP, to)
 #define OIDC_SPEC(name, kind, target, argument, help)                                              \
-    {                                                                                              \
-        name, 0, kind, target, 0, 0, NULL, argument, help                                          \
-    }
+    {name, 0, kind, target, 0, 0, NULL, argument, help}
 #define OIDC_HELP(text, value) text " (default: " value ")"
 
 /* Normalizes the options in place, so that an empty text becomes NULL and `issuer` loses

@@ -36,8 +36,8 @@ static bool is_set, has_previous, follows_leak;
 static struct cluster_secret own, previous;
 _Static_assert(sizeof own.key == SHA256_SIZE, "a secret's key is a SHA-256 digest");
 
-static const char *const ticket_kinds[] = {
-    [TICKET_FOR_VOLUME] = "volume", [TICKET_FOR_MASTER] = "master"};
+static const char *const ticket_kinds[] = {[TICKET_FOR_VOLUME] = "volume",
+                                           [TICKET_FOR_MASTER] = "master"};
 
 /* --- What is signed --- */
 

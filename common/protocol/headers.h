@@ -12,7 +12,7 @@
 
 /* --- Any request or response --- */
 
-#define HEADER_BROWSER       "Larder-Browser" /* The console acts for the browser at this address. */
+#define HEADER_BROWSER "Larder-Browser" /* The console acts for the browser at this address. */
 #define HEADER_BROWSER_PROOF "Larder-Browser-Proof"
 #define HEADER_EMPTY         "Larder-Empty" /* An object may be empty, or a claimed disk must be. */
 #define HEADER_ERROR         "Larder-Error" /* The reason for a refusal, for programs to read. */
@@ -20,7 +20,7 @@
 #define HEADER_REQUEST_ID    "Larder-Request-Id"
 #define HEADER_SHARD         "Larder-Shard"
 #define HEADER_SIGNATURE     "Larder-Signature"
-#define HEADER_TLS           "Larder-Tls" /* A TLS port has received a request that was not encrypted. */
+#define HEADER_TLS "Larder-Tls" /* A TLS port has received a request that was not encrypted. */
 
 /* --- Between clients and a master --- */
 
@@ -114,9 +114,9 @@
 /* These belong to ROUTE_STORED, as does HEADER_VERSION (master/objects/shard_client.h). */
 #define HEADER_BYPASS_GOVERNANCE "Larder-Bypass-Governance"
 #define HEADER_FIND_MARKER       "Larder-Find-Marker" /* A GET describes a key's delete marker. */
-#define HEADER_NEEDS_MD5         "Larder-Needs-MD5" /* A GET computes a pending MD5, and gets ST_BUSY. */
-#define HEADER_REPORT_ABSENT     "Larder-Report-Absent"
-#define HEADER_RESULT            "Larder-Result" /* The response's enum status. */
+#define HEADER_NEEDS_MD5 "Larder-Needs-MD5" /* A GET computes a pending MD5, and gets ST_BUSY. */
+#define HEADER_REPORT_ABSENT "Larder-Report-Absent"
+#define HEADER_RESULT        "Larder-Result" /* The response's enum status. */
 
 /* --- The supervisor and the console --- */
 

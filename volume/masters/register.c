@@ -288,7 +288,7 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
     new->base = config_base(config, port);
     new->client = http_client_new(loop, 1);
 
-    bool ok = new->base != NULL &&new->client != NULL;
+    bool ok = new->base != NULL && new->client != NULL;
 
     /* The last registration has no fixed master. It is the one for the shards. */
     for (size_t i = 0; i <= count && ok; i++)

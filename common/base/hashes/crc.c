@@ -38,7 +38,7 @@ static uint64_t update(int kind, uint64_t crc, const unsigned char *at, size_t l
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, make_tables);
-    uint64_t(*t)[256] = tables[kind];
+    uint64_t (*t)[256] = tables[kind];
 
     for (; len >= 8; len -= 8, at += 8) {
         uint64_t w;

@@ -28,8 +28,10 @@ void record_move(struct record *rec, enum key_state to)
     static const bool moves[5][5] = {
         [KEY_ABSENT] = {[KEY_PENDING] = true},
         /* The write succeeded, or it failed and its files got a tombstone or have been removed. */
-        [KEY_PENDING] =
-            {[KEY_PENDING] = true, [KEY_LIVE] = true, [KEY_DELETED] = true, [KEY_ABSENT] = true},
+        [KEY_PENDING] = {[KEY_PENDING] = true,
+                         [KEY_LIVE] = true,
+                         [KEY_DELETED] = true,
+                         [KEY_ABSENT] = true},
         /* The object was overwritten, unlinked or deleted. */
         [KEY_LIVE] = {[KEY_LIVE] = true, [KEY_UNLINKED] = true, [KEY_DELETED] = true},
         [KEY_UNLINKED] = {[KEY_UNLINKED] = true, [KEY_LIVE] = true, [KEY_DELETED] = true},

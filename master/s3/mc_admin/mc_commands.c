@@ -12,15 +12,10 @@
 #define PREFIX MINIO_ADMIN_PATH "v3/"
 
 #define ON_ACCOUNTS(method, name, parameters)                                                      \
-    {                                                                                              \
-        ON_STORE, HTTP_##method, name, MC_COMMAND | NO_BUCKET, S3_NO_ACTION, mc_start, parameters, \
-            ""                                                                                     \
-    }
+    {ON_STORE, HTTP_##method, name, MC_COMMAND | NO_BUCKET, S3_NO_ACTION, mc_start, parameters, ""}
 /* Setting a quota also needs the admin permission; see s3_check_quota_change(). */
 #define ON_QUOTA(method, name)                                                                     \
-    {                                                                                              \
-        ON_BUCKET, HTTP_##method, name, MC_COMMAND, ACTION_GetBucketQuota, mc_start, "bucket ", "" \
-    }
+    {ON_BUCKET, HTTP_##method, name, MC_COMMAND, ACTION_GetBucketQuota, mc_start, "bucket ", ""}
 
 static const struct mc_command commands[] = {
     {ON_ACCOUNTS(PUT, "AddUser", "accessKey "), "add-user", mc_add_user, MC_BODY_USER, MC_DECRYPTS},

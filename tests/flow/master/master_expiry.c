@@ -69,7 +69,7 @@ static const struct row {
     enum obstacle obstacle;
     enum obstacle later_obstacle; /* This arises with the first deletion or check of an upload. */
     unsigned failed, locked, protected_objects; /* The expected counts of the lifecycle job. */
-} * row;
+} *row;
 
 static enum obstacle obstacle;
 static size_t page_size;

@@ -149,7 +149,7 @@ TEST(an_answer_that_is_no_array_is_no_listing)
     ck_assert_uint_eq(count_files("db"), 0);
 }
 
-#define FILE_OF(name)      "{\"name\":\"" name "\",\"type\":\"file\",\"size\":5,\"md5\":\"" MD5_A "\"}"
+#define FILE_OF(name) "{\"name\":\"" name "\",\"type\":\"file\",\"size\":5,\"md5\":\"" MD5_A "\"}"
 #define DIRECTORY_OF(name) "{\"name\":\"" name "\",\"type\":\"directory\""
 #define BELOW              ",\"below\":"
 

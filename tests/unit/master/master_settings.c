@@ -100,8 +100,8 @@ static void encode_random_settings(struct buf *json, uint64_t number, struct buf
         buf_addf(tags, "<Tag><Key>é%d</Key><Value>%d</Value></Tag>", i, rand_r(&seed));
     buf_adds(tags, "</TagSet></Tagging>");
 
-    const char *documents[SETTING_COUNT] = {
-        [SETTING_VERSIONING] = VERSIONING_ENABLED_DOCUMENT, [SETTING_TAGS] = tags->data};
+    const char *documents[SETTING_COUNT] = {[SETTING_VERSIONING] = VERSIONING_ENABLED_DOCUMENT,
+                                            [SETTING_TAGS] = tags->data};
     settings_encode(json, number, documents);
 }
 

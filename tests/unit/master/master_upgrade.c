@@ -19,11 +19,8 @@
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 
-#define CURRENT RELEASE_CURRENT
-#define UPGRADED_SHARD                                                                             \
-    {                                                                                              \
-        .release = CURRENT, .status.worst_release = CURRENT                                        \
-    }
+#define CURRENT        RELEASE_CURRENT
+#define UPGRADED_SHARD {.release = CURRENT, .status.worst_release = CURRENT}
 
 static const struct store {
     const char *name;

@@ -242,14 +242,8 @@ TEST(each_list_has_its_fate)
     }
 }
 
-#define STAYS(kind)                                                                                \
-    {                                                                                              \
-        kind, 0, FATE_PINNED                                                                       \
-    }
-#define EXPIRES(kind)                                                                              \
-    {                                                                                              \
-        kind, 0, FATE_EXPIRED                                                                      \
-    }
+#define STAYS(kind)   {kind, 0, FATE_PINNED}
+#define EXPIRES(kind) {kind, 0, FATE_EXPIRED}
 
 TEST(a_full_target_loses_only_checkpoints_unless_the_user_gives_up_the_rounds)
 {

@@ -11,31 +11,13 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/commands/machine/survivors.h"
 
-#define DOWN                                                                                       \
-    {                                                                                              \
-        .has_seat = true, .responds = false                                                        \
-    }
-#define UP_WITHOUT_QUORUM                                                                          \
-    {                                                                                              \
-        .has_seat = true, .responds = true, .has_index = true                                      \
-    }
-#define UP_WITHOUT_INDEX                                                                           \
-    {                                                                                              \
-        .has_seat = true, .responds = true                                                         \
-    }
-#define UP_WITH_LEADER                                                                             \
-    {                                                                                              \
-        .has_seat = true, .responds = true, .has_index = true, .has_leader = true                  \
-    }
-#define UP_WITHOUT_SEAT                                                                            \
-    {                                                                                              \
-        .responds = true, .has_index = true                                                        \
-    }
+#define DOWN              {.has_seat = true, .responds = false}
+#define UP_WITHOUT_QUORUM {.has_seat = true, .responds = true, .has_index = true}
+#define UP_WITHOUT_INDEX  {.has_seat = true, .responds = true}
+#define UP_WITH_LEADER  {.has_seat = true, .responds = true, .has_index = true, .has_leader = true}
+#define UP_WITHOUT_SEAT {.responds = true, .has_index = true}
 /* Its master runs without a cluster. */
-#define SOLE_MASTER                                                                                \
-    {                                                                                              \
-        .responds = true, .has_index = true, .is_sole = true                                       \
-    }
+#define SOLE_MASTER {.responds = true, .has_index = true, .is_sole = true}
 
 enum { MACHINES_MAX = 4 };
 

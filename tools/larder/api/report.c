@@ -90,7 +90,7 @@ void report_each_volume(const struct volume_list *volumes,
                         void *arg)
 {
     size_t count = volumes->count;
-    char(*machines)[ADDRESS_HOST_SIZE] = calloc(count + 1, sizeof *machines);
+    char (*machines)[ADDRESS_HOST_SIZE] = calloc(count + 1, sizeof *machines);
     for (size_t i = 0; i < count; i++) {
         if (machines)
             report_find_machine(volumes, &volumes->items[i], machines[i]);

@@ -26,7 +26,7 @@ static inline void label_set_add_code(struct label_set *set, struct code code)
 
 static inline void label_set_remove(struct label_set *set, struct label label)
 {
-    *label_set_numbers(set, label.code) &= (uint16_t) ~(1U << label.number);
+    *label_set_numbers(set, label.code) &= (uint16_t)~(1U << label.number);
 }
 
 /* Moves one label from the set to *label. Returns false if the set is empty. */

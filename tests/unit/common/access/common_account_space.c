@@ -44,7 +44,7 @@ static void reset(void)
     buf_free(&removed_names);
 }
 
-#define DAYS_AFTER_EXPIRY(days) (EXPIRY_MS + (days)*DAY_MS)
+#define DAYS_AFTER_EXPIRY(days) (EXPIRY_MS + (days) * DAY_MS)
 
 TEST(only_old_service_accounts_leave_a_crowded_table)
 {

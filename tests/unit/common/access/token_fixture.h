@@ -19,10 +19,7 @@
 #define ANOTHER_SECRET "fedcba9876543210"
 
 /* Initializes a struct option_list. */
-#define LIST(...)                                                                                  \
-    {                                                                                              \
-        (char *[]){__VA_ARGS__}, sizeof((char *[]){__VA_ARGS__}) / sizeof(char *)                  \
-    }
+#define LIST(...) {(char *[]){__VA_ARGS__}, sizeof((char *[]){__VA_ARGS__}) / sizeof(char *)}
 
 static inline const char *or_else(const char *text, const char *fallback)
 {

@@ -21,7 +21,7 @@ struct shelf {
     struct jar {
         const char *label;
         bool is_open;
-    } * jars;
+    } *jars;
     size_t size_count, jar_count;
 };
 

@@ -46,12 +46,7 @@ struct layout_volume {
 };
 
 #define THREE_ZONES                                                                                \
-    {                                                                                              \
-        {"a", 1}, {"a", 2}, {"a", 4}, {"b", 1}, {"b", 2}, {"b", 4}, {"c", 1}, {"c", 2},            \
-        {                                                                                          \
-            "c", 4                                                                                 \
-        }                                                                                          \
-    }
+    {{"a", 1}, {"a", 2}, {"a", 4}, {"b", 1}, {"b", 2}, {"b", 4}, {"c", 1}, {"c", 2}, {"c", 4}}
 
 /* Returns the number of volumes. */
 static size_t add_layout(const struct layout_volume *layout)

@@ -21,9 +21,7 @@
 /* A row for OIDC_OPTIONS, whose help is one or two initializers. It drops the target, because
  * settings_parse() looks that up. */
 #define SSO_ROW(name, kind, target, argument, ...)                                                 \
-    {                                                                                              \
-        name, kind, argument, __VA_ARGS__, .to = TO_MASTER, .rule = RULE_SSO                       \
-    }
+    {name, kind, argument, __VA_ARGS__, .to = TO_MASTER, .rule = RULE_SSO}
 
 enum {
     PORT_MAX = 65535,
