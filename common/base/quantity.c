@@ -6,6 +6,7 @@
 
 #include <ctype.h>
 #include <limits.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -135,11 +136,9 @@ static bool add_scaled(unsigned long long *sum, const struct number *number,
 {
     unsigned long long product;
     unsigned long long rest;
-    return !__builtin_mul_overflow(number->whole, scale, &product) &&
-           !__builtin_mul_overflow(number->numerator, scale, &rest) &&
-           !__builtin_add_overflow(product, (rest + number->denominator - 1) / number->denominator,
-                                   &product) &&
-           !__builtin_add_overflow(*sum, product, sum);
+    return !ckd_mul(&product, number->whole, scale) && !ckd_mul(&rest, number->numerator, scale) &&
+           !ckd_add(&product, product, (rest + number->denominator - 1) / number->denominator) &&
+           !ckd_add(sum, *sum, product);
 }
 
 static const char *parse_sum(enum quantity kind, const char *text, size_t len,

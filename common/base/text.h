@@ -6,6 +6,7 @@
 #define LARDER_COMMON_TEXT_H
 
 #include <stdbool.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -51,8 +52,7 @@ static inline MUST_CHECK bool decimal_parse_bytes(const char *text, size_t len, 
         return false;
     for (size_t i = 0; i < len; i++) {
         unsigned digit = (unsigned)(text[i] - '0');
-        if (digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
-            __builtin_add_overflow(value, digit, &value))
+        if (digit > 9 || ckd_mul(&value, value, 10) || ckd_add(&value, value, digit))
             return false;
     }
     *number = value;

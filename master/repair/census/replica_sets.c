@@ -8,6 +8,7 @@
  */
 #include "master/repair/census/replica_sets.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -236,8 +237,7 @@ static void merge_sets(struct replica_sets *sets)
         normalize(sets, set);
         struct set *same = table_find(&sets->table, set);
         for (size_t kind = 0; same && kind < KEY_KINDS; kind++)
-            sets->forgotten |=
-                __builtin_add_overflow(same->keys[kind], set->keys[kind], &same->keys[kind]);
+            sets->forgotten |= ckd_add(&same->keys[kind], same->keys[kind], set->keys[kind]);
 
         if (!same) {
             const struct set *added = table_add(&sets->table, set, sets->max_bytes);

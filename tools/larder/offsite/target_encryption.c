@@ -7,13 +7,14 @@
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/service.h"
-#include "tools/larder/terminal/embed.h"
 #include "tools/larder/terminal/output.h"
 
 #define REMOTE         "larderencrypted:"
 #define REMOTE_SETTING "RCLONE_CONFIG_LARDERENCRYPTED_"
 
-EMBED(offsite_encrypted_readme, "tools/larder/offsite/target_encrypted.txt");
+static const unsigned char offsite_encrypted_readme[] = {
+#embed "target_encrypted.txt"
+};
 
 /* Appends the form in which rclone accepts a password. The passphrase travels on standard input,
  * because other users can see a command's arguments. */
@@ -89,7 +90,7 @@ bool target_encryption_check_unused(const struct offsite_target *target)
 bool target_encryption_write_readme(const struct offsite_target *target)
 {
     SCOPED_BUF text = BUF_INIT;
-    buf_adds(&text, offsite_encrypted_readme);
+    buf_add(&text, offsite_encrypted_readme, sizeof offsite_encrypted_readme);
 
     /* This struct only borrows the paths. */
     const struct offsite_target plain = {.path = target->location, .base = target->base};

@@ -9,14 +9,15 @@
 #include "tools/larder/offsite/target_encryption.h"
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/offsite/target_rules.h"
-#include "tools/larder/terminal/embed.h"
 #include "tools/larder/terminal/output.h"
 
 /* This file has the new marker while the old one is replaced. SFTP and exFAT cannot replace a file
  * atomically, and a copy without a marker stops its job. */
 #define SPARE_MARKER OFFSITE_MARKER ".next"
 
-EMBED(offsite_readme, "tools/larder/offsite/target_readme.txt");
+static const unsigned char offsite_readme[] = {
+#embed "target_readme.txt"
+};
 
 /* --- Reading --- */
 
@@ -146,7 +147,7 @@ static bool write_readme(struct offsite_target *target)
         return false;
 
     SCOPED_BUF text = BUF_INIT;
-    buf_adds(&text, offsite_readme);
+    buf_add(&text, offsite_readme, sizeof offsite_readme);
     target->has_readme = offsite_target_put(target, OFFSITE_README, &text);
     return target->has_readme;
 }
