@@ -1,6 +1,5 @@
 /* Holds the master's options, which are documented in larder-master(8). */
-#ifndef LARDER_MASTER_CONFIG_H
-#define LARDER_MASTER_CONFIG_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -111,5 +110,3 @@ bool config_adopt(struct config *config, const char *settings) MUST_CHECK;
 void config_address(const struct config *config, unsigned port, char *address, size_t size);
 
 void config_free(struct config *config);
-
-#endif

@@ -1,6 +1,5 @@
 /* The entry points of the master's native port, which serves the native API and /admin/. */
-#ifndef LARDER_MASTER_ROUTER_H
-#define LARDER_MASTER_ROUTER_H
+#pragma once
 
 struct http_request;
 
@@ -9,5 +8,3 @@ void router_handle(struct http_request *req, void *arg);
 /* Adds the headers that every response carries, and records the request's latency. This is the
  * server's http_server_options.answering. */
 void router_responding(struct http_request *req, void *arg);
-
-#endif

@@ -1,6 +1,5 @@
 /* Starts and stops the master as a whole. Call these functions on the main thread. */
-#ifndef LARDER_MASTER_SERVER_H
-#define LARDER_MASTER_SERVER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -28,5 +27,3 @@ void server_reload_if_changed(struct server *server);
  * changes and frees the server. Returns false if some requests did not finish. The server is then
  * not freed, and the process must exit immediately. */
 bool server_stop(struct server *server);
-
-#endif

@@ -1,7 +1,6 @@
 /* What the background jobs that run from a timer have in common. Such a job embeds this struct as
  * its first member. */
-#ifndef LARDER_MASTER_TIMED_JOB_H
-#define LARDER_MASTER_TIMED_JOB_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -27,5 +26,3 @@ void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job),
 void timed_job_stop(void *arg);
 bool timed_job_idle(const void *arg) MUST_CHECK;
 void timed_job_free(void *arg);
-
-#endif

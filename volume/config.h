@@ -2,8 +2,7 @@
  * The options of larder-volume, from the command line and the configuration file. They are set
  * before any thread starts and never change, so any thread may read them.
  */
-#ifndef LARDER_VOLUME_CONFIG_H
-#define LARDER_VOLUME_CONFIG_H
+#pragma once
 
 #include <limits.h>
 #include <stdbool.h>
@@ -60,5 +59,3 @@ void config_free(struct config *config);
 /* Returns the address that is registered with the masters: --base if it was given, otherwise the
  * listening address with `port`. The caller frees the string. Returns NULL if memory runs out. */
 char *config_base(const struct config *config, uint16_t port) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Starts and stops a volume server, with its event loops, thread pools and disks. service.h has the
  * part of it that requests can access.
  */
-#ifndef LARDER_VOLUME_SERVER_H
-#define LARDER_VOLUME_SERVER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -31,5 +30,3 @@ bool server_stop(struct server *server, unsigned timeout_ms) MUST_CHECK;
 void server_free(struct server *server);
 
 uint16_t server_port(const struct server *server);
-
-#endif

@@ -3,8 +3,7 @@
  * loop runs, and it outlives every request. Of the struct's own members, only the atomic ones
  * change afterwards. Request handlers use this struct instead of including server.h.
  */
-#ifndef LARDER_VOLUME_SERVICE_H
-#define LARDER_VOLUME_SERVICE_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -65,5 +64,3 @@ struct service {
     atomic_bool has_given_notice; /* see stop_notice.h */
     uint64_t started_ms;          /* Unix time in milliseconds */
 };
-
-#endif

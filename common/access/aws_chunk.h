@@ -5,8 +5,7 @@
  * Unlike the decoder in http_chunk.h, this one reports signatures and trailers. It also accepts the
  * bare LF and the empty lines that minio-go puts between trailers.
  */
-#ifndef LARDER_COMMON_AWS_CHUNK_H
-#define LARDER_COMMON_AWS_CHUNK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -37,5 +36,3 @@ enum aws_chunk_event {
 enum aws_chunk_event aws_chunk_next(struct aws_chunk *chunk, char byte) MUST_CHECK;
 /* Returns whether the body may end at this point. */
 bool aws_chunk_complete(const struct aws_chunk *chunk) MUST_CHECK;
-
-#endif

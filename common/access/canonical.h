@@ -2,8 +2,7 @@
  * Builds the canonical text of a request for S3's signature versions 4 and 2. The text is appended
  * to `out`, and the functions have no other effect.
  */
-#ifndef LARDER_COMMON_CANONICAL_H
-#define LARDER_COMMON_CANONICAL_H
+#pragma once
 
 #include "common/http/http_head.h"
 
@@ -38,5 +37,3 @@ bool canonical_v2_covers(const char *parameter) MUST_CHECK;
 
 /* Returns whether `name` is in the ';'-separated list `names`, ignoring case. */
 bool canonical_list_has(const char *names, const char *name) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Parses, formats and computes the checksums that S3 clients send in x-amz-checksum- headers. The
  * algorithms are CRC32, CRC32C, CRC64NVME, SHA1 and SHA256.
  */
-#ifndef LARDER_COMMON_CHECKSUM_H
-#define LARDER_COMMON_CHECKSUM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -93,5 +92,3 @@ void checksum_add(struct checksum *sum, const void *data, size_t len);
 void checksum_add_part(struct checksum *sum, enum checksum_type type,
                        const struct checksum_value *part, uint64_t size);
 void checksum_free(struct checksum *sum);
-
-#endif

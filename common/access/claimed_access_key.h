@@ -1,7 +1,6 @@
 /* Finds the access key that a request claims, for logs. Unlike signature.h, it proves nothing, and
  * also reads a request whose signature is malformed or has expired. */
-#ifndef LARDER_COMMON_CLAIMED_ACCESS_KEY_H
-#define LARDER_COMMON_CLAIMED_ACCESS_KEY_H
+#pragma once
 
 struct http_head;
 
@@ -11,5 +10,3 @@ enum { CLAIMED_ACCESS_KEY_SIZE = 256 };
 void claimed_access_key_read(const struct http_head *head, char claimed[CLAIMED_ACCESS_KEY_SIZE]);
 /* Shortens an unknown access key to four characters and "...", because it may be a secret key. */
 void claimed_access_key_conceal(char claimed[CLAIMED_ACCESS_KEY_SIZE]);
-
-#endif

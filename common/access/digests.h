@@ -3,8 +3,7 @@
  * (RFC 9530), and Digest (RFC 3230). Every supported algorithm is verified. Other algorithms are
  * skipped, as the RFCs allow, provided that the same header also names a supported one.
  */
-#ifndef LARDER_COMMON_DIGESTS_H
-#define LARDER_COMMON_DIGESTS_H
+#pragma once
 
 #include <stddef.h>
 
@@ -34,5 +33,3 @@ void digests_free(struct digests *digests);
 /* Verifies the digest headers of a request that has no body. Returns the same errors as
  * digests_new(). */
 enum status digests_check_empty(const struct http_head *head, const char **why) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  *
  * Items with the same URL and the same client ID add up.
  */
-#ifndef LARDER_COMMON_OIDC_EXTRA_H
-#define LARDER_COMMON_OIDC_EXTRA_H
+#pragma once
 
 #include "common/access/oidc_options.h"
 
@@ -17,5 +16,3 @@ enum { OIDC_EXTRA_MAX = 8 };
  * and appends the reason to `why`, if an item is invalid. Call oidc_extra_free() in both cases. */
 bool oidc_extra_parse(struct oidc_options *options, struct buf *why) MUST_CHECK;
 void oidc_extra_free(struct oidc_options *options);
-
-#endif

@@ -1,7 +1,6 @@
 /* The options for OpenID Connect, which larder-master and `larder server` share; see
  * larder-sso(7). */
-#ifndef LARDER_COMMON_OIDC_OPTIONS_H
-#define LARDER_COMMON_OIDC_OPTIONS_H
+#pragma once
 
 #include "common/base/options/options.h"
 
@@ -113,5 +112,3 @@ void oidc_normalize_issuer(char *url);
 const char *oidc_options_claim(const struct oidc_options *options);
 /* Returns the policy in an item of `subjects` if the item is for `subject`, and otherwise NULL. */
 const char *oidc_options_policy_for(const char *item, const char *subject);
-
-#endif

@@ -7,8 +7,7 @@
  * The caller must therefore commit nothing until the sink's `end` reports success. Verification
  * fails with ST_INCOMPLETE, ST_PAYLOAD_HASH, ST_SIGNATURE or ST_CHECKSUM.
  */
-#ifndef LARDER_COMMON_PAYLOAD_H
-#define LARDER_COMMON_PAYLOAD_H
+#pragma once
 
 #include "common/http/http_source.h"
 
@@ -48,5 +47,3 @@ const char *payload_why(const struct payload *p);
 /* Frees the payload, and accepts NULL. Once reading has started, do not call it before responding
  * to the request. A sink may respond and then free the payload from within its `data` callback. */
 void payload_free(struct payload *p);
-
-#endif

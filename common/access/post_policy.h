@@ -3,8 +3,7 @@
  * the form may contain (larder-s3(7), 'Uploads from HTML forms'). The function does not block, and
  * may run on any thread.
  */
-#ifndef LARDER_COMMON_POST_POLICY_H
-#define LARDER_COMMON_POST_POLICY_H
+#pragma once
 
 #include <stdint.h>
 
@@ -23,5 +22,3 @@ struct post_verdict {
  * ST_NO_MEMORY. The policy's signature is not checked here. */
 enum status post_policy_check(const char *policy, const struct buf *fields, uint64_t now_ms,
                               struct post_verdict *verdict) MUST_CHECK;
-
-#endif

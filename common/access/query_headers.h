@@ -2,8 +2,7 @@
  * A presigned URL carries headers such as x-amz-meta-owner as query parameters, because the client
  * that uses the URL sends no special headers. This module turns them back into headers.
  */
-#ifndef LARDER_COMMON_QUERY_HEADERS_H
-#define LARDER_COMMON_QUERY_HEADERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ bool query_headers_covers(const struct parameter *parameter) MUST_CHECK;
  * two different values; ST_METADATA_TOO_LARGE if there are too many headers; or ST_NO_MEMORY.
  */
 enum status query_headers_merge(const struct http_head *head, struct http_head **merged) MUST_CHECK;
-
-#endif

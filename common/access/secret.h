@@ -9,8 +9,7 @@
  *
  * After secret_setup(), the functions may be called from any thread.
  */
-#ifndef LARDER_COMMON_SECRET_H
-#define LARDER_COMMON_SECRET_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -99,5 +98,3 @@ bool secret_has_signed(const struct http_head *head) MUST_CHECK;
 const char *secret_refusal(const struct http_head *head, enum ticket_for server) MUST_CHECK;
 /* Returns whether the request has a genuine ticket that is refused only because of its time. */
 bool secret_ticket_has_expired(const struct http_head *head, enum ticket_for server) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * secret and a purpose. The encrypted form is the base64 of a random nonce, the ciphertext and the
  * tag. The functions may be called from any thread.
  */
-#ifndef LARDER_COMMON_SECRET_CIPHER_H
-#define LARDER_COMMON_SECRET_CIPHER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -34,5 +33,3 @@ bool secret_encrypt_with(const struct cluster_secret *secret, struct buf *out, c
 enum decrypted secret_decrypt_with(const struct cluster_secret *secret, struct buf *out,
                                    const char *purpose, const char *encrypted,
                                    size_t len) MUST_CHECK;
-
-#endif

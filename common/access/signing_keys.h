@@ -6,8 +6,7 @@
  * under an account. A changed or removed secret key therefore needs no invalidation, and the cache
  * holds no secret keys. It has a fixed size. The functions may be called from any thread.
  */
-#ifndef LARDER_COMMON_SIGNING_KEYS_H
-#define LARDER_COMMON_SIGNING_KEYS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -29,5 +28,3 @@ bool signing_key_derive(const char *secret, const char *scope,
 bool signing_keys_find(const struct signing_key_id *id, unsigned char key[SHA256_SIZE]) MUST_CHECK;
 /* Caches a key, which may evict another one. */
 void signing_keys_add(const struct signing_key_id *id, const unsigned char key[SHA256_SIZE]);
-
-#endif

@@ -18,8 +18,7 @@
  * unknown header in the signature only if the name starts with "Larder-". With any other name, it
  * would compute a different signature and refuse the request.
  */
-#ifndef LARDER_COMMON_STORED_CHECKSUM_H
-#define LARDER_COMMON_STORED_CHECKSUM_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -52,5 +51,3 @@ void stored_checksum_add_to_index(struct buf *lines, const struct checksum_value
 /* Appends the line for an upload marker, if `algorithm` is set. */
 enum status stored_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
                                        enum checksum_type type) MUST_CHECK;
-
-#endif

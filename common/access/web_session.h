@@ -15,8 +15,7 @@
  * The account's secret key, which signs the description, comes from the stored *sign-in secret* and
  * the cluster secret. Replacing either ends all sessions.
  */
-#ifndef LARDER_COMMON_WEB_SESSION_H
-#define LARDER_COMMON_WEB_SESSION_H
+#pragma once
 
 #include "common/access/accounts/account_details.h"
 
@@ -79,5 +78,3 @@ struct account *web_session_open(struct credentials *credentials,
 bool web_session_has_secret(struct credentials *credentials) MUST_CHECK;
 /* Gives the table a new sign-in secret. Returns false if that fails. */
 bool web_session_replace_secret(struct account_table *table) MUST_CHECK;
-
-#endif

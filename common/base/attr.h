@@ -1,6 +1,5 @@
 /* This file gives readable names to the compiler attributes that larder uses. */
-#ifndef LARDER_COMMON_ATTR_H
-#define LARDER_COMMON_ATTR_H
+#pragma once
 
 /* Makes the compiler warn if a caller ignores the function's result. */
 #define MUST_CHECK __attribute__((warn_unused_result))
@@ -11,5 +10,3 @@
 
 /* Marks a parameter that a callback's type requires but the function does not use. */
 #define UNUSED __attribute__((unused))
-
-#endif

@@ -3,8 +3,7 @@
  * beats so that they share one wakeup, because waking up costs an idle process more than its jobs
  * do. The periodic checks from several machines then arrive together too.
  */
-#ifndef LARDER_COMMON_BEAT_H
-#define LARDER_COMMON_BEAT_H
+#pragma once
 
 #include "common/base/loop.h"
 
@@ -23,5 +22,3 @@ static inline unsigned beat_delay_ms(unsigned period_ms)
     unsigned late_ms = (unsigned)((loop_wall_ms() + BEAT_EARLY_MS) % period_ms);
     return late_ms > BEAT_EARLY_MS ? period_ms + BEAT_EARLY_MS - late_ms : period_ms;
 }
-
-#endif

@@ -6,8 +6,7 @@
  * The struct owns its memory. After copying the struct, use only one of the two copies. A buffer
  * has no lock, so only one thread at a time may use it.
  */
-#ifndef LARDER_COMMON_BUF_H
-#define LARDER_COMMON_BUF_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -67,5 +66,3 @@ bool buf_equal(const struct buf *a, const struct buf *b) MUST_CHECK;
 
 /* Frees the memory and leaves an empty buffer, which can be used again. */
 void buf_free(struct buf *b);
-
-#endif

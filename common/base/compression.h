@@ -1,6 +1,5 @@
 /* Inflates a stream, and reads and writes gzip files, with zlib. */
-#ifndef LARDER_COMMON_COMPRESSION_H
-#define LARDER_COMMON_COMPRESSION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -60,5 +59,3 @@ enum gzip_result {
 /* Replaces `line` with the next line, including its newline. */
 enum gzip_result gzip_read_line(struct gzip *gzip, struct buf *line, size_t max) MUST_CHECK;
 bool gzip_rewind(struct gzip *gzip) MUST_CHECK;
-
-#endif

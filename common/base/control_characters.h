@@ -1,6 +1,5 @@
 /* Recognizes the characters that a terminal obeys instead of showing them. */
-#ifndef LARDER_COMMON_CONTROL_CHARACTERS_H
-#define LARDER_COMMON_CONTROL_CHARACTERS_H
+#pragma once
 
 /* Returns the code point of a valid UTF-8 character if it is a control character, or overrides the
  * direction of text. Otherwise returns -1. */
@@ -19,5 +18,3 @@ static inline int control_code(const void *character)
     int code = 0x2000 | (at[1] & 0x3f) << 6 | (at[2] & 0x3f);
     return (code >= 0x202a && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069) ? code : -1;
 }
-
-#endif

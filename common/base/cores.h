@@ -1,6 +1,5 @@
 /* Chooses how many event loops a server runs by default. */
-#ifndef LARDER_COMMON_CORES_H
-#define LARDER_COMMON_CORES_H
+#pragma once
 
 #include <stdint.h>
 
@@ -10,5 +9,3 @@ unsigned cores_loops_for(long cores, uint64_t descriptors);
 /* Applies that rule to the cores on which this process may run, and to its hard limit on open
  * files. */
 unsigned cores_default_loops(void);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * Any thread may call these functions.
  */
-#ifndef LARDER_COMMON_IDLE_H
-#define LARDER_COMMON_IDLE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -31,5 +30,3 @@ unsigned idle_delay_ms(unsigned period_ms);
 /* Returns whether a job may skip its check at this tick. `*checked_ms` belongs to the job, and is 0
  * at first. If the function returns false, it records the time of the check there. */
 bool idle_may_skip(uint64_t *checked_ms);
-
-#endif

@@ -1,7 +1,6 @@
 /* These functions escape JSON strings, and parse JSON with jansson. To write a document, use
  * json_writer.h. */
-#ifndef LARDER_COMMON_JSON_H
-#define LARDER_COMMON_JSON_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -76,5 +75,3 @@ static inline const char *string_member(const struct json *object, const char *n
     const char *text = json_text(json_member(object, name));
     return text ? text : "";
 }
-
-#endif

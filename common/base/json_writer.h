@@ -13,8 +13,7 @@
  * a comma unless the buffer is empty or ends in '{' or '['. One function can therefore add members
  * to an object that another has opened. The caller checks buf_ok() at the end.
  */
-#ifndef LARDER_COMMON_JSON_WRITER_H
-#define LARDER_COMMON_JSON_WRITER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,5 +42,3 @@ void json_put_raw(struct buf *out, const char *name, const char *json);
 
 /* Ends the line, for people who read the output. A comma that follows goes before the break. */
 void json_break(struct buf *out);
-
-#endif

@@ -5,8 +5,7 @@
  * Never log the content of objects, tokens or secrets. Log each error only once, in the code that
  * detects it.
  */
-#ifndef LARDER_COMMON_LOG_H
-#define LARDER_COMMON_LOG_H
+#pragma once
 
 #include <stdint.h>
 
@@ -42,5 +41,3 @@ void log_reopen(void);
 
 /* Returns the number of lines that have been lost since the process started. */
 uint64_t log_lost(void);
-
-#endif

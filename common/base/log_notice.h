@@ -1,6 +1,5 @@
 /* Logs the few ordinary events that an operator must see even at the level "warn" (log.h). */
-#ifndef LARDER_COMMON_LOG_NOTICE_H
-#define LARDER_COMMON_LOG_NOTICE_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/log.h"
@@ -8,5 +7,3 @@
 /* Works like log_event(), but omits the line only if the lowest level is LOG_ERROR. */
 void log_notice(enum log_level level, const char *component, const char *format, ...)
     PRINTF_LIKE(3, 4);
-
-#endif

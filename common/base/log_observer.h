@@ -1,6 +1,5 @@
 /* Lets a command keep a record of what it logs (log.h). */
-#ifndef LARDER_COMMON_LOG_OBSERVER_H
-#define LARDER_COMMON_LOG_OBSERVER_H
+#pragma once
 
 #include <stddef.h>
 
@@ -10,5 +9,3 @@
 typedef void log_observer(enum log_level level, const char *line, size_t len);
 /* Sets the observer, which may be NULL. Call this while there are no other threads. */
 void log_observe(log_observer *observer);
-
-#endif

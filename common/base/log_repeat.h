@@ -1,6 +1,5 @@
 /* Keeps a failure that happens again and again from flooding the log. */
-#ifndef LARDER_COMMON_LOG_REPEAT_H
-#define LARDER_COMMON_LOG_REPEAT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -9,5 +8,3 @@
 /* Returns true if this thread has logged the same `failure` for the same `subject` within the last
  * ten seconds. Otherwise, it assumes that the caller does so now. It remembers only a few lines. */
 bool log_is_repeat(const char *subject, const char *failure) MUST_CHECK;
-
-#endif

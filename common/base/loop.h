@@ -18,8 +18,7 @@
  * - A few functions in master/shards, if they cannot allocate their own state. Their comments say
  *   so.
  */
-#ifndef LARDER_COMMON_LOOP_H
-#define LARDER_COMMON_LOOP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -130,5 +129,3 @@ uint64_t loop_now_ms(void);
 uint64_t loop_coarse_ms(void);
 /* Returns the milliseconds since 1970, for times that are stored or displayed. */
 uint64_t loop_wall_ms(void);
-
-#endif

@@ -1,6 +1,5 @@
 /* Gives the times of clocks and files in nanoseconds. */
-#ifndef LARDER_COMMON_NANOSECONDS_H
-#define LARDER_COMMON_NANOSECONDS_H
+#pragma once
 
 #include <stdint.h>
 #include <time.h>
@@ -17,5 +16,3 @@ static inline uint64_t nanoseconds_now(clockid_t clock)
     (void)clock_gettime(clock, &now);
     return nanoseconds(now);
 }
-
-#endif

@@ -6,8 +6,7 @@
  * build, the environment variable LARDER_PLANTED names the active fault. In all other builds,
  * planted() is constant, so the compiler removes the faulty code.
  */
-#ifndef LARDER_COMMON_PLANTED_H
-#define LARDER_COMMON_PLANTED_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -27,6 +26,4 @@ static inline bool planted(const char *fault)
     (void)fault;
     return false;
 }
-#endif
-
 #endif

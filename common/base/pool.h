@@ -2,8 +2,7 @@
  * A thread pool runs work that may block, such as disk I/O, on behalf of event loops. Its queue has
  * a limited length. Jobs start in the order of submission, but may finish in any order.
  */
-#ifndef LARDER_COMMON_POOL_H
-#define LARDER_COMMON_POOL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -45,5 +44,3 @@ void pool_continue(struct pool *pool, struct pool_job *job);
 
 /* Returns the number of waiting jobs. Any thread may call it. */
 size_t pool_queued(struct pool *pool);
-
-#endif

@@ -2,8 +2,7 @@
  * This module parses durations and sizes as people write them. Examples of durations are "90",
  * "1m30s", "1.5h" and "2 min". Examples of sizes are "64k", "1 GiB" and "1,5G".
  */
-#ifndef LARDER_COMMON_QUANTITY_H
-#define LARDER_COMMON_QUANTITY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ bool quantity_has_unit(const char *text, size_t len) MUST_CHECK;
 bool quantity_lacks_unit(const char *text, const char *standard) MUST_CHECK;
 /* Writes a duration, rounded down to its largest unit up to days, such as "49d". Returns `text`. */
 const char *quantity_duration_text(unsigned long long ms, char text[QUANTITY_TEXT]);
-
-#endif

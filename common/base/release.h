@@ -4,8 +4,7 @@
  * A store is upgraded one machine at a time, so a program works beside those of the previous
  * release. It refuses any earlier one. Stored data is another matter: that of every release opens.
  */
-#ifndef LARDER_COMMON_RELEASE_H
-#define LARDER_COMMON_RELEASE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -34,5 +33,3 @@ enum release release_of_server(const char *server) MUST_CHECK;
 /* Returns true if `a` is a greater obstacle to a feature of this release than `b`. A server that is
  * known to be old is a greater obstacle than one whose release is unknown. */
 bool release_is_worse(enum release a, enum release b) MUST_CHECK;
-
-#endif

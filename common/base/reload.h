@@ -4,8 +4,7 @@
  * SIGHUP that carries a number. The server sends the result to the abstract Unix socket that is
  * named after that number.
  */
-#ifndef LARDER_COMMON_RELOAD_H
-#define LARDER_COMMON_RELOAD_H
+#pragma once
 
 #include <signal.h>
 #include <stdbool.h>
@@ -22,5 +21,3 @@ bool reload_request(pid_t server, struct buf *why) MUST_CHECK;
 /* Sends the result to the sender of a SIGHUP, if it is waiting for one. `failures` is empty after a
  * successful reload. This function does not block. */
 void reload_respond(const siginfo_t *hangup, const struct buf *failures);
-
-#endif

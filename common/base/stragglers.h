@@ -6,8 +6,7 @@
  * commits are slow, a short wait keeps those changes in one group. A lone writer never waits,
  * because the waits end half a second after the last shared commit.
  */
-#ifndef LARDER_COMMON_STRAGGLERS_H
-#define LARDER_COMMON_STRAGGLERS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -27,5 +26,3 @@ void stragglers_note_commit(struct stragglers *history, size_t changes, uint64_t
 /* Returns how many microseconds to wait before taking a group, which has `changes` so far. */
 unsigned stragglers_wait_us(const struct stragglers *history, size_t changes,
                             uint64_t now_ms) MUST_CHECK;
-
-#endif

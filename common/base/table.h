@@ -2,8 +2,7 @@
  * These are the building blocks of in-memory tables: a hash function, growable arrays and large
  * allocations.
  */
-#ifndef LARDER_COMMON_TABLE_H
-#define LARDER_COMMON_TABLE_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -27,5 +26,3 @@ void *grow_list(void *list, size_t count, size_t *capacity, size_t size) MUST_CH
 void *pages_map(size_t len) MUST_CHECK;
 /* Releases memory from pages_map(). `len` must be the original length. Accepts NULL. */
 void pages_unmap(void *memory, size_t len);
-
-#endif

@@ -2,8 +2,7 @@
  * These functions compare text, and convert it to and from bytes or numbers (decimal, hex and
  * base64). They also deal with the encodings and white space that occur in files written by hand.
  */
-#ifndef LARDER_COMMON_TEXT_H
-#define LARDER_COMMON_TEXT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdckdint.h>
@@ -160,5 +159,3 @@ void text_quote_for_shell(struct buf *out, const char *text);
 int text_choice(const char *choices, const char *word, size_t len) MUST_CHECK;
 /* Returns whether text_choice() finds `word`, which may be NULL. */
 bool text_is_one_of(const char *choices, const char *word) MUST_CHECK;
-
-#endif

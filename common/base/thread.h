@@ -2,8 +2,7 @@
  * These helpers start threads and let them wait. The threads block all signals, so that the main
  * thread receives them. Timeouts use the monotonic clock.
  */
-#ifndef LARDER_COMMON_THREAD_H
-#define LARDER_COMMON_THREAD_H
+#pragma once
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -47,5 +46,3 @@ bool thread_pause(struct thread *thread, unsigned ms);
 void thread_wake(struct thread *thread);
 /* Destroys the lock and the condition variable. Call it after thread_stop(). */
 void thread_release(struct thread *thread);
-
-#endif

@@ -36,8 +36,7 @@
  * For the first block, the previous CHAIN is one byte with the value VERSION minus 1, followed by
  * 15 zero bytes.
  */
-#ifndef LARDER_COMMON_CHECKPOINT_H
-#define LARDER_COMMON_CHECKPOINT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -147,5 +146,3 @@ const struct buf *checkpoint_reader_key(const struct checkpoint_reader *reader);
 uint64_t checkpoint_reader_offset(const struct checkpoint_reader *reader);
 /* Returns a message such as "byte 1234: ..." that explains ST_CORRUPT or ST_NOT_IMPLEMENTED. */
 const char *checkpoint_reader_error(const struct checkpoint_reader *reader);
-
-#endif

@@ -3,8 +3,7 @@
  * a checkpoint reader. An interrupted download is resumed. The call blocks, so it must not run on
  * an event loop.
  */
-#ifndef LARDER_COMMON_CHECKPOINT_FETCH_H
-#define LARDER_COMMON_CHECKPOINT_FETCH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -48,5 +47,3 @@ struct checkpoint_fetch {
  * ran out of memory, the caller must supply the message instead. Nothing is logged.
  */
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * All functions block. On failure, those that take `why` store a message in it, unless `why` is
  * NULL. There may be no message for ST_NO_MEMORY.
  */
-#ifndef LARDER_COMMON_CHECKPOINT_LOAD_H
-#define LARDER_COMMON_CHECKPOINT_LOAD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -68,5 +67,3 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why) MUST_CHECK;
 enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                   bool (*stopped)(void *arg), void *arg,
                                   struct checkpoint_header *head, struct buf *why) MUST_CHECK;
-
-#endif

@@ -13,8 +13,7 @@
  * A part's frames have the ID of the upload. The ID in the part's own label only masks its
  * checksum.
  */
-#ifndef LARDER_COMMON_CIPHER_LABEL_H
-#define LARDER_COMMON_CIPHER_LABEL_H
+#pragma once
 
 #include "common/encryption/client_key.h"
 #include "common/encryption/segments.h"
@@ -67,5 +66,3 @@ enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
  * algorithm. */
 bool cipher_label_mask(const struct cipher_label *label, const struct client_key *key,
                        const char *algorithm, char *base64) MUST_CHECK;
-
-#endif

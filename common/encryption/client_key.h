@@ -1,7 +1,6 @@
 /* The key that a client sends to have an object encrypted (SSE-C). It is never stored, and is used
  * only to derive other keys; see larder-files(5), 'Encrypted objects'. */
-#ifndef LARDER_COMMON_CLIENT_KEY_H
-#define LARDER_COMMON_CLIENT_KEY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -28,5 +27,3 @@ struct derivation {
 /* Derives `len` bytes with HKDF-SHA256. */
 bool client_key_derive(const unsigned char secret[CLIENT_KEY_SIZE], const struct derivation *how,
                        unsigned char *out, size_t len) MUST_CHECK;
-
-#endif

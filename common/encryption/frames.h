@@ -7,8 +7,7 @@
  * Every attempt to upload a segment draws a new salt, and so has its own key. The nonce can
  * therefore be the frame's position in the segment.
  */
-#ifndef LARDER_COMMON_FRAMES_H
-#define LARDER_COMMON_FRAMES_H
+#pragma once
 
 #include "common/encryption/client_key.h"
 #include "common/encryption/segments.h"
@@ -45,5 +44,3 @@ void frames_expect(struct frames *frames, const struct frame_span *span);
 bool frames_open(struct frames *frames, unsigned char *frame) MUST_CHECK;
 /* Returns whether the object may end with the frame that was opened last. */
 bool frames_may_end(const struct frames *frames) MUST_CHECK;
-
-#endif

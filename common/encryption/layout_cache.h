@@ -8,8 +8,7 @@
  *
  * A process has one cache, which any thread may use.
  */
-#ifndef LARDER_COMMON_LAYOUT_CACHE_H
-#define LARDER_COMMON_LAYOUT_CACHE_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "common/encryption/frames.h"
@@ -37,5 +36,3 @@ struct frame_span layout_cache_span(struct layout_read *read, struct segment_cur
                                     uint64_t offset, uint64_t length);
 /* Call this for each frame of that span, after frames_open() has verified it. */
 void layout_cache_learn(struct layout_read *read, const struct frame_head *head);
-
-#endif

@@ -10,8 +10,7 @@
  * A run is [FIRST:]COUNT[xSIZE]. FIRST is needed only after a gap in the part numbers. If the sizes
  * are left out, a frame can be found only by reading the object from its start.
  */
-#ifndef LARDER_COMMON_SEGMENTS_H
-#define LARDER_COMMON_SEGMENTS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -67,5 +66,3 @@ struct frame_span {
  * one frame, so that an empty object is verified too. */
 struct frame_span segments_span(struct segment_cursor first, uint64_t stored, uint64_t offset,
                                 uint64_t length);
-
-#endif

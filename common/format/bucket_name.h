@@ -1,6 +1,5 @@
 /* S3's rules for the name of a new bucket, which make it usable in a host name. */
-#ifndef LARDER_COMMON_BUCKET_NAME_H
-#define LARDER_COMMON_BUCKET_NAME_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -9,5 +8,3 @@
 
 /* Returns NULL, or the reason why no bucket can be created with this name. */
 const char *bucket_name_check(const char *name) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * (larder-protocol(7), 'Log in etcd'). An entry holds a group of index changes, as a list of
  * operations that each set or remove one LevelDB key. The module does no I/O.
  */
-#ifndef LARDER_COMMON_ENTRY_H
-#define LARDER_COMMON_ENTRY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -66,5 +65,3 @@ bool entry_op_uses_versions(const struct entry_op *op);
 bool entry_op_uses_fragments(const struct entry_op *op);
 /* Returns the marks (format_marks.h) that an index needs once it has applied the operation. */
 unsigned entry_op_marks(const struct entry_op *op);
-
-#endif

@@ -3,8 +3,7 @@
  * leases. The gateway encodes numbers as strings and bytes as base64, and omits members that are
  * zero or empty. These functions do no I/O.
  */
-#ifndef LARDER_COMMON_ETCD_RESPONSE_H
-#define LARDER_COMMON_ETCD_RESPONSE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -54,5 +53,3 @@ void etcd_response_free(struct etcd_response *response);
 
 /* Returns the pair that has this key, or NULL if there is none. */
 const struct etcd_kv *etcd_response_find(const struct etcd_response *response, const char *key);
-
-#endif

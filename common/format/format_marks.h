@@ -3,8 +3,7 @@
  * would misread. The mark's name follows the ID in INDEX_ID or .larder/id, which makes those
  * releases refuse the ID. A set of marks is a combination of enum format_mark.
  */
-#ifndef LARDER_COMMON_FORMAT_MARKS_H
-#define LARDER_COMMON_FORMAT_MARKS_H
+#pragma once
 
 /* Backups store these numbers. */
 enum format_mark { FORMAT_VERSIONS = 1, FORMAT_FRAGMENTS = 2, FORMAT_CLIENT_KEYS = 4 };
@@ -15,5 +14,3 @@ const char *format_marks_text(unsigned marks, char separator, char text[FORMAT_M
 /* Reads such a text, and advances *at. The caller must refuse what remains, because it may be the
  * mark of a later release. */
 unsigned format_marks_read(const char **at, char separator);
-
-#endif

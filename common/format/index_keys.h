@@ -3,8 +3,7 @@
  * whereas the keys of objects begin with '/'. Numbers are stored as decimal text. The entry that
  * holds the shard map is named in shard_map.h.
  */
-#ifndef LARDER_COMMON_INDEX_KEYS_H
-#define LARDER_COMMON_INDEX_KEYS_H
+#pragma once
 
 /* --- Prefixes, which are followed by a key, a bucket or volume name, or an epoch ID --- */
 
@@ -141,5 +140,3 @@
  * shard, because LevelDB keeps a deletion marker for each of them and has to skip those markers one
  * by one. */
 #define INDEX_LAST "!z"
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads and writes times in the form of ISO 8601 that S3 uses, such as 2030-01-31T12:00:00.000Z. */
-#ifndef LARDER_COMMON_ISO_TIME_H
-#define LARDER_COMMON_ISO_TIME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -14,5 +13,3 @@ enum { ISO_TIME_TEXT = 32 };
 bool iso_time_parse(const char *text, uint64_t *ms) MUST_CHECK;
 /* Writes a time in UTC with milliseconds, and returns `text`. */
 const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT]);
-
-#endif

@@ -1,7 +1,6 @@
 /* Writes keys into JSON responses. They are percent-encoded, so that any byte can be
  * represented. */
-#ifndef LARDER_COMMON_JSON_KEY_H
-#define LARDER_COMMON_JSON_KEY_H
+#pragma once
 
 #include <stddef.h>
 
@@ -16,5 +15,3 @@ static inline void json_put_key(struct buf *out, const char *name, const void *k
     key_encode(out, key, len);
     buf_addc(out, '"');
 }
-
-#endif

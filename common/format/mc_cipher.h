@@ -4,8 +4,7 @@
  * A message starts with a salt of 32 bytes, one byte for the suite, and a nonce of 8 bytes. The
  * text follows in fragments of 16 KiB, each with a tag. The last fragment may be shorter.
  */
-#ifndef LARDER_COMMON_FORMAT_MC_CIPHER_H
-#define LARDER_COMMON_FORMAT_MC_CIPHER_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -45,5 +44,3 @@ struct mc_download {
 /* These functions return false if the response is corrupt or truncated, or if `write` fails. */
 bool mc_download_add(struct mc_download *download, const char *data, size_t len) MUST_CHECK;
 bool mc_download_end(struct mc_download *download) MUST_CHECK;
-
-#endif

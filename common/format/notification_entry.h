@@ -10,8 +10,7 @@
  * are the object's Content-Type and user metadata, as in stored_headers.h. The second line is left
  * out if LEAST is 0, as it is in every new entry.
  */
-#ifndef LARDER_COMMON_NOTIFICATION_ENTRY_H
-#define LARDER_COMMON_NOTIFICATION_ENTRY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,5 +38,3 @@ bool notification_entry_decode(struct notification_entry *entry, char *text) MUS
 /* Appends the body of the POST. `number` is the entry's number in its queue. */
 void notification_entry_json(struct buf *out, const struct notification_entry *entry,
                              uint64_t number);
-
-#endif

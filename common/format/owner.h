@@ -16,8 +16,7 @@
  *
  *   STORE NUMBER LAST NAME=MASTERS NAME=MASTERS …
  */
-#ifndef LARDER_COMMON_OWNER_H
-#define LARDER_COMMON_OWNER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -106,5 +105,3 @@ static inline bool owner_has_left(const struct owner_list *list, unsigned shard)
 {
     return shard <= list->last_name && !owner_find_shard(list, shard);
 }
-
-#endif

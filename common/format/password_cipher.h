@@ -5,8 +5,7 @@
  * Each call needs 64 MiB and about 0.1 s, so never make it on an event loop. Both functions append
  * to `out`, which must not be used after a failure.
  */
-#ifndef LARDER_COMMON_FORMAT_PASSWORD_CIPHER_H
-#define LARDER_COMMON_FORMAT_PASSWORD_CIPHER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ struct buf;
 bool password_encrypt(const char *password, const struct buf *text, struct buf *out) MUST_CHECK;
 /* Returns false if the password is wrong, or if the message is corrupt. */
 bool password_decrypt(const char *password, const struct buf *message, struct buf *out) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Parses a point in time, as people write it. */
-#ifndef LARDER_COMMON_PAST_TIME_H
-#define LARDER_COMMON_PAST_TIME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -28,5 +27,3 @@ enum default_zone { IN_LOCAL_TIME, IN_UTC };
  * whole second means its start. `zone` applies to a time that names none. */
 const char *future_time_parse(const char *text, uint64_t now_ms, enum default_zone zone,
                               uint64_t *ms) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * on a full store, so the small files that record it may use a part of the disk's reserve. Masters
  * and volume servers both decide this from the file's name.
  */
-#ifndef LARDER_COMMON_RESERVE_H
-#define LARDER_COMMON_RESERVE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -14,5 +13,3 @@
 
 /* Returns true for delete markers, sidecars and the settings of buckets. */
 bool reserve_is_open_to(const struct key *key, enum naming naming) MUST_CHECK;
-
-#endif

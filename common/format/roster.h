@@ -6,8 +6,7 @@
  * A machine has a *seat* if it runs one of the three members of etcd. The *founder* is the machine
  * that runs the only master, or whose index began the cluster's log.
  */
-#ifndef LARDER_COMMON_ROSTER_H
-#define LARDER_COMMON_ROSTER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -190,5 +189,3 @@ enum etcd_port { ETCD_PEER_PORT = 1, ETCD_CLIENT_PORT = 2 };
 /* Appends the URL of the machine's etcd. */
 void roster_add_etcd_url(const struct roster_machine *machine, enum etcd_port port,
                          struct buf *out);
-
-#endif

@@ -3,8 +3,7 @@
  * disks. A server that has this option lets its idle disks sleep, and the timeouts for those disks
  * are longer by SPIN_UP_MS.
  */
-#ifndef LARDER_COMMON_WAKE_HOURS_H
-#define LARDER_COMMON_WAKE_HOURS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -49,5 +48,3 @@ static inline unsigned wake_hours_spin_up_ms(struct wake_hours hours)
 {
     return hours.minutes ? SPIN_UP_MS : 0;
 }
-
-#endif

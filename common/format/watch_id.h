@@ -19,8 +19,7 @@
  *
  * These functions keep no state, and may be called from any thread.
  */
-#ifndef LARDER_COMMON_WATCH_ID_H
-#define LARDER_COMMON_WATCH_ID_H
+#pragma once
 
 #include "common/format/placement/shard_map.h"
 
@@ -40,5 +39,3 @@ bool watch_id_parse(struct watch_id *id, const char *text) MUST_CHECK;
 void watch_id_write(const struct watch_id *id, struct buf *out);
 /* Returns the position of the given shard, or NULL if the ID has none. */
 const struct watch_position *watch_id_find(const struct watch_id *id, unsigned shard);
-
-#endif

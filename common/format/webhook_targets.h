@@ -2,8 +2,7 @@
  * The file of webhook targets (larder-notifications(7)). Each line has a name, a URL and an
  * optional token. A URL may be as secret as a token, so no message quotes either.
  */
-#ifndef LARDER_COMMON_WEBHOOK_TARGETS_H
-#define LARDER_COMMON_WEBHOOK_TARGETS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -47,5 +46,3 @@ bool webhook_targets_parse(struct webhook_targets *targets, const char *text, si
                            struct buf *why) MUST_CHECK;
 bool webhook_targets_read(struct webhook_targets *targets, const char *path,
                           struct buf *why) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * deeper than 8 levels, more than 1 KiB of distinct names, and a single text or tag of more than
  * 128 KiB. The functions do not block, and may be called from any thread.
  */
-#ifndef LARDER_COMMON_XML_H
-#define LARDER_COMMON_XML_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -93,5 +92,3 @@ struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg) MU
 bool xml_stream_add_eager(struct xml_stream *stream, const char *data, size_t len,
                           bool last) MUST_CHECK;
 void xml_stream_free(struct xml_stream *stream); /* Accepts NULL. */
-
-#endif

@@ -3,8 +3,7 @@
  * archive. Each entry must be deflated or empty. Checksums are not verified, so the transport must
  * protect the bytes.
  */
-#ifndef LARDER_COMMON_FORMAT_ZIP_STREAM_H
-#define LARDER_COMMON_FORMAT_ZIP_STREAM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -27,5 +26,3 @@ bool zip_stream_is_complete(const struct zip_stream *zip) MUST_CHECK;
 /* Computes ZIP's checksum, which S3 calls CRC32. It works like the functions of
  * common/base/hashes/crc.h. */
 uint32_t zip_crc32_update(uint32_t crc, const void *data, size_t len);
-
-#endif

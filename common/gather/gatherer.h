@@ -4,8 +4,7 @@
  * intact, it also uses the intact blocks of corrupt fragments (volume/requests/salvage.c). It runs
  * on one event loop of its host (host.h), and its memory does not depend on the object's size.
  */
-#ifndef LARDER_COMMON_GATHERER_H
-#define LARDER_COMMON_GATHERER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -51,5 +50,3 @@ bool gatherer_found_missing(const struct gatherer *gatherer);
 /* Returns true if a source was busy, unresponsive or not allowed. The same read may then have a
  * better result later, although no file has changed. */
 bool gatherer_missed_source(const struct gatherer *gatherer);
-
-#endif

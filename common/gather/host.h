@@ -2,8 +2,7 @@
  * A *host* is the program in which a gatherer runs: a volume server, or a master that relays an
  * object. This struct is all that the gatherer knows of it.
  */
-#ifndef LARDER_COMMON_GATHER_HOST_H
-#define LARDER_COMMON_GATHER_HOST_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -36,5 +35,3 @@ struct gather_host {
     void (*release_memory)(void *arg, size_t bytes);
     void *arg;
 };
-
-#endif

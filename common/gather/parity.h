@@ -3,8 +3,7 @@
  * data fragment d, in GF(256) modulo 0x11d. Every fragment is therefore a weighted sum of any K
  * others, byte by byte, and encoding and decoding are the same operation.
  */
-#ifndef LARDER_COMMON_PARITY_H
-#define LARDER_COMMON_PARITY_H
+#pragma once
 
 #include <stddef.h>
 
@@ -25,5 +24,3 @@ bool parity_prepare(struct parity *parity, struct code code, const unsigned *num
 /* Computes `len` bytes from the bytes at the same offset of the inputs, which are in the order of
  * `numbers`. A short data fragment must be padded with zeros. */
 void parity_compute(struct parity *parity, unsigned char **inputs, unsigned char *out, size_t len);
-
-#endif

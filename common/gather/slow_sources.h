@@ -7,8 +7,7 @@
  *
  * The functions may be called on any thread. `now_ms` is the monotonic time.
  */
-#ifndef LARDER_COMMON_SLOW_SOURCES_H
-#define LARDER_COMMON_SLOW_SOURCES_H
+#pragma once
 
 #include <stdint.h>
 
@@ -30,5 +29,3 @@ void slow_sources_note_response(struct slow_sources *slow, const char *address,
 /* Returns the plan's slow sources as a bit mask, in which bit N stands for source N. */
 unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *plan,
                            uint64_t now_ms) MUST_CHECK;
-
-#endif

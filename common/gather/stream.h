@@ -6,8 +6,7 @@
  * gets the rest after that byte has been read (volume/requests/hold.h). A stream belongs to one
  * event loop.
  */
-#ifndef LARDER_COMMON_STREAM_H
-#define LARDER_COMMON_STREAM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -78,5 +77,3 @@ void stream_resume(struct stream *stream); /* Does nothing unless the stream is 
  * same request automatically. This function is for retrying, because that request may fail, for
  * example if the source has no free connection. */
 void stream_release(struct stream *stream);
-
-#endif

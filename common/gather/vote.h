@@ -11,8 +11,7 @@
  * one *tie*. A tie is decided for either the first or the second ballot, and each attempt at a
  * repair tries a different combination of these decisions.
  */
-#ifndef LARDER_COMMON_VOTE_H
-#define LARDER_COMMON_VOTE_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ struct vote_inputs {
  * Returns ST_UNAVAILABLE if neither this attempt nor a later one can succeed. */
 enum status vote_count(struct vote *vote, const struct gather_plan *plan,
                        const struct vote_inputs *inputs, unsigned char *out) MUST_CHECK;
-
-#endif

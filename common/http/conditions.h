@@ -2,8 +2,7 @@
  * Conditional requests and ranges for GET and HEAD (RFC 9110, sections 13 and 14), and the date
  * format of HTTP. These functions keep no state and do no I/O.
  */
-#ifndef LARDER_COMMON_CONDITIONS_H
-#define LARDER_COMMON_CONDITIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ void date_format(time_t when, char text[DATE_SIZE]);
 /* Parses any of the three date formats that a server must accept (RFC 9110, 5.6.7), and returns
  * false for other text. It does not check that the day of the week fits the date. */
 bool date_parse(const char *text, time_t *when) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * sequence of frames. A frame is a line "NUMBER LENGTH\n" followed by LENGTH bytes, which are one
  * ordinary HTTP request or the response to it. These functions do no I/O.
  */
-#ifndef LARDER_COMMON_HTTP_BATCH_FORMAT_H
-#define LARDER_COMMON_HTTP_BATCH_FORMAT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -49,5 +48,3 @@ bool http_batch_read_response(struct http_batch_frame *frame,
 /* Does the same, but does not compare the rest of the frame with the Content-Length. */
 bool http_batch_read_headers(struct http_batch_frame *frame,
                              struct http_response *response) MUST_CHECK;
-
-#endif

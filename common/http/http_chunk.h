@@ -3,8 +3,7 @@
  * CRLF. A size has at most 16 hex digits and is below 2^63. The decoder skips up to 256 bytes of
  * extensions per chunk, and up to 8 KiB of trailers. It does no I/O and allocates no memory.
  */
-#ifndef LARDER_COMMON_HTTP_CHUNK_H
-#define LARDER_COMMON_HTTP_CHUNK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -49,5 +48,3 @@ enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *byt
 /* Records that the caller has consumed `len` bytes of data. `len` must not exceed the *data_len
  * from the last call of http_chunk_next(). */
 void http_chunk_consume(struct http_chunk *chunk, size_t len);
-
-#endif

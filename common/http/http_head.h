@@ -6,8 +6,7 @@
  * larder-api(7), 'HTTP', lists the limits on the head and their status codes. The limits bound the
  * memory that a client can occupy before its request is examined.
  */
-#ifndef LARDER_COMMON_HTTP_HEAD_H
-#define LARDER_COMMON_HTTP_HEAD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -94,5 +93,3 @@ bool http_is_token(const char *text); /* The same for every byte. "" passes. */
 /* Returns whether a byte may appear in a header value (RFC 9110, 5.5). A tab is allowed, and so is
  * every byte that is not a control character. */
 bool http_is_value_char(char c);
-
-#endif

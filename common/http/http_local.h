@@ -11,8 +11,7 @@
  * The event loops look up names in DIR, so it belongs on a file system in memory. Abstract sockets
  * would need no directory, but any container that shares the network could take their names.
  */
-#ifndef LARDER_COMMON_HTTP_LOCAL_H
-#define LARDER_COMMON_HTTP_LOCAL_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/un.h>
@@ -48,5 +47,3 @@ bool http_local_choose(struct sockaddr_un *chosen, const char *address) MUST_CHE
 /* Prepares a new connection. Returns false if the peer is another user, or has already closed the
  * connection. Nothing may then be read or sent. */
 bool http_local_approve(int socket) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * already stored. An implementation embeds this struct as its first member. A source belongs to one
  * event loop.
  */
-#ifndef LARDER_COMMON_HTTP_SOURCE_H
-#define LARDER_COMMON_HTTP_SOURCE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -18,5 +17,3 @@ struct http_source {
     void (*read)(struct http_source *source, const struct http_body_sink *sink, void *arg);
     void (*resume)(struct http_source *source);
 };
-
-#endif

@@ -7,8 +7,7 @@
  * 3. multipart_next() and multipart_take() yield the file, and swallow what follows it.
  * 4. multipart_end() checks that the form was complete.
  */
-#ifndef LARDER_COMMON_MULTIPART_H
-#define LARDER_COMMON_MULTIPART_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -70,5 +69,3 @@ bool multipart_next_field(const struct buf *fields, size_t *at, const char **nam
                           const char **value) MUST_CHECK;
 /* Returns the value of the first field with this name in any letter case, or NULL. */
 const char *multipart_field(const struct buf *fields, const char *name);
-
-#endif

@@ -1,6 +1,5 @@
 /* Announces that the certificate of this process, or one of its issuers, is about to expire. */
-#ifndef LARDER_COMMON_TLS_EXPIRY_H
-#define LARDER_COMMON_TLS_EXPIRY_H
+#pragma once
 
 #include <stdint.h>
 
@@ -22,5 +21,3 @@ void tls_expiry_set(struct tls_expiry chain);
 uint64_t tls_expiry_announced(void);
 /* Logs the warning if it is due, and repeats it daily. Call it regularly. */
 void tls_expiry_log(void);
-
-#endif

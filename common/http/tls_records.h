@@ -2,8 +2,7 @@
  * Moves many TLS records with one system call. A record has at most 16 KiB, and OpenSSL spends one
  * send() or two read()s on each. Those calls cost more than the encryption.
  */
-#ifndef LARDER_COMMON_TLS_RECORDS_H
-#define LARDER_COMMON_TLS_RECORDS_H
+#pragma once
 
 #include <stddef.h>
 
@@ -22,5 +21,3 @@ void tls_records_expect(struct ssl_st *ssl, size_t len);
  * The handshake must be complete. After the first call, `ssl` never reads from its socket again. */
 size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len, char *to,
                            size_t size, int *error);
-
-#endif

@@ -2,8 +2,7 @@
  * An *arrival* announces files that `larder recover` is about to put into a volume's directory. It
  * is the query of POST /admin/findings?key=K&arrival=LOCATION (larder-protocol(7), 'Damage').
  */
-#ifndef LARDER_COMMON_ARRIVAL_H
-#define LARDER_COMMON_ARRIVAL_H
+#pragma once
 
 #include "common/format/objects/record.h"
 
@@ -32,5 +31,3 @@ bool arrival_is_valid(const struct arrival *arrival) MUST_CHECK;
  * the same key. `meta` is NULL if the index has no metadata for that version. */
 bool arrival_matches(const struct arrival *arrival, const struct record *rec,
                      const struct meta *meta) MUST_CHECK;
-
-#endif

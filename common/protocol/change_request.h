@@ -1,8 +1,7 @@
 /* Reads a JSON request whose member "action" says what to change. Unlike other messages (wire.h),
  * it is refused unless all of it is understood, so that a mistyped member cannot look like a
  * success. */
-#ifndef LARDER_COMMON_PROTOCOL_CHANGE_REQUEST_H
-#define LARDER_COMMON_PROTOCOL_CHANGE_REQUEST_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -18,5 +17,3 @@ struct wire change_request_open(const struct buf *body, struct wire_memory *memo
 /* Returns NULL, or what is wrong with the request. Call it after the request has been read. */
 const char *change_request_check(const struct change_request_rules *rules,
                                  const struct wire_memory *memory) MUST_CHECK;
-
-#endif

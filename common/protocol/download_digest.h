@@ -3,9 +3,6 @@
  * digest (block_digest.h) in the same header. It can then verify the download without computing an
  * MD5. The digest belongs to the response's Content-MD5. Any server may leave the header out.
  */
-#ifndef LARDER_COMMON_DOWNLOAD_DIGEST_H
-#define LARDER_COMMON_DOWNLOAD_DIGEST_H
+#pragma once
 
 #define HEADER_DOWNLOAD_DIGEST "Larder-Block-Digest"
-
-#endif

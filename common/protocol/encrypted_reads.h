@@ -1,6 +1,5 @@
 /* These names keep native clients from taking ciphertext for an object; see larder-protocol(7). */
-#ifndef LARDER_COMMON_ENCRYPTED_READS_H
-#define LARDER_COMMON_ENCRYPTED_READS_H
+#pragma once
 
 /* Marks a native response about an object that is encrypted with a client's key. The value is the
  * stored size. The label itself is withheld, because it lets its reader test guesses of the key. */
@@ -13,5 +12,3 @@
 /* A master repeats this parameter of a request in its redirect. It shows the volume server that the
  * request is a client's, although `larder get` sends HEADER_INTERNAL. */
 #define REDIRECT_PARAMETER "redirect"
-
-#endif

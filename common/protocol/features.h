@@ -3,8 +3,7 @@
  * uses a feature only with the volumes that have it, and a WebDAV volume has none.
  * larder-protocol(7), 'Features', describes them.
  */
-#ifndef LARDER_COMMON_FEATURES_H
-#define LARDER_COMMON_FEATURES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -54,5 +53,3 @@ enum { SLOW_SYNC_MS = 2000 }; /* A disk whose syncs take this long is reported a
 void features_describe(struct buf *out, unsigned features);
 /* Returns the features in a health report. Unknown names are ignored. */
 unsigned features_read(const struct json *report) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The messages about groups of users; see larder-api-details(7), 'Groups'. */
-#ifndef LARDER_COMMON_PROTOCOL_GROUPS_H
-#define LARDER_COMMON_PROTOCOL_GROUPS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -58,5 +57,3 @@ void group_change_write(struct buf *out, const struct group_change *change);
 /* Returns NULL, or what is wrong with the body. The caller frees `memory` in both cases. */
 const char *group_change_parse(struct group_change *change, const struct buf *body,
                                struct wire_memory *memory) MUST_CHECK;
-
-#endif

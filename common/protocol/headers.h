@@ -3,8 +3,7 @@
  * larder-shard-protocol(7) specify their values. The headers that are stored with an object are
  * file formats, and are in common/format/objects.
  */
-#ifndef LARDER_COMMON_HEADERS_H
-#define LARDER_COMMON_HEADERS_H
+#pragma once
 
 /* A signature covers every header that begins with this, even one that the receiver does not
  * know. */
@@ -123,5 +122,3 @@
 #define HEADER_CONSOLE  "Larder-Console"  /* The response comes from a console, not a master. */
 #define HEADER_NO_STORE "Larder-No-Store" /* See tools/larder/server/joining/empty_reply.h. */
 #define HEADER_TOKEN    "Larder-Token"    /* The console's upload.js spells this name too. */
-
-#endif

@@ -13,8 +13,7 @@
  * may also send the header in a native PUT, which keeps no stamp. The ETag of a native response is
  * always the MD5, so that response has STORED_MULTIPART (stored_headers.h) if the ETag was kept.
  */
-#ifndef LARDER_COMMON_PROTOCOL_IMPORT_CLAIM_H
-#define LARDER_COMMON_PROTOCOL_IMPORT_CLAIM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -46,5 +45,3 @@ void import_claim_add_parts(struct buf *out, const char *etag, const uint64_t *p
 /* Parses the whole value of IMPORT_HEADER, which may lack a claim. Returns false if the claim is
  * malformed, or if its parts do not make up `size` bytes. */
 bool import_claim_parse(struct import_claim *claim, const char *text, uint64_t size) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The messages about lasting links; see larder-api-details(7), 'Lasting links'. */
-#ifndef LARDER_COMMON_PROTOCOL_LINKS_H
-#define LARDER_COMMON_PROTOCOL_LINKS_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -55,5 +54,3 @@ void link_change_write(struct buf *out, const struct link_change *change);
 /* Returns NULL, or what is wrong with the body. The caller frees `memory` in both cases. */
 const char *link_change_parse(struct link_change *change, const struct buf *body,
                               struct wire_memory *memory) MUST_CHECK;
-
-#endif

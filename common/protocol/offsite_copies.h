@@ -8,8 +8,7 @@
  *   PUT ROUTE_OFFSITE?name=NAME&schedule=WORD&failing     marks it as failing until the next PUT.
  *   PUT ROUTE_OFFSITE?name=NAME&forget                    removes a copy.
  */
-#ifndef LARDER_COMMON_OFFSITE_COPIES_H
-#define LARDER_COMMON_OFFSITE_COPIES_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -62,5 +61,3 @@ void wire_offsite_copies(struct wire *wire, struct offsite_copies *copies);
 void offsite_copies_write(struct offsite_copies *copies, struct buf *out);
 /* Overwrites `copies`. Returns false if `json` is NULL, or if memory runs out. */
 bool offsite_copies_read(struct offsite_copies *copies, const struct json *json) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The problems that /admin/status reports. Each has an effect on clients, and usually advice. */
-#ifndef LARDER_COMMON_PROBLEMS_H
-#define LARDER_COMMON_PROBLEMS_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -84,5 +83,3 @@ bool problems_quote(const struct status_problems *problems, const char *text);
 bool problems_is_repetition(const struct status_problems *problems, size_t i);
 /* Returns true if `sentence` quotes the problem. */
 bool problem_is_quoted_in(const struct status_problem *problem, const char *sentence);
-
-#endif

@@ -8,8 +8,7 @@
  *
  * This module does no I/O.
  */
-#ifndef LARDER_COMMON_PROTOCOL_READ_SLOTS_H
-#define LARDER_COMMON_PROTOCOL_READ_SLOTS_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -63,5 +62,3 @@ size_t read_slots_parse_request(const char *text, uint64_t slots[READ_SLOTS_ASKE
 /* Parses the response to a request for `count` slots. A single number applies to all of them. */
 bool read_slots_parse_response(const char *text, size_t count,
                                uint64_t needed[READ_SLOTS_ASKED]) MUST_CHECK;
-
-#endif

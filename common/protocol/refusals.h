@@ -2,8 +2,7 @@
  * Names the reasons for which a server refuses a request. Several refusals share one HTTP status,
  * so an error response also has a code in HEADER_ERROR. Programs decide by that code.
  */
-#ifndef LARDER_COMMON_REFUSALS_H
-#define LARDER_COMMON_REFUSALS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -30,5 +29,3 @@ const char *refusal_code(enum refusal refusal);
 /* Returns whether an error response is this refusal. `code` is the value of its HEADER_ERROR, or
  * NULL if it has none. */
 bool refusal_matches(enum refusal refusal, const char *code) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The response to GET ROUTE_MACHINES?resolve=NAME, with which a joining machine asks a master where
  * its host name leads.
  */
-#ifndef LARDER_COMMON_RESOLVED_NAME_H
-#define LARDER_COMMON_RESOLVED_NAME_H
+#pragma once
 
 #define RESOLVE_PARAMETER "resolve"
 
@@ -14,5 +13,3 @@ struct json;
 void resolved_name_write(struct buf *out, const char *address);
 /* Returns that address, which belongs to `json`, or NULL if `json` is NULL or another message. */
 const char *resolved_name_read(const struct json *json);
-
-#endif

@@ -11,8 +11,7 @@
  * (arrival.h) brings them. It responds with 204, with 200 if it has every part already, or with 412
  * and the reason for its refusal.
  */
-#ifndef LARDER_COMMON_REVIVAL_H
-#define LARDER_COMMON_REVIVAL_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/meta.h"
@@ -41,5 +40,3 @@ void revival_write(struct buf *out, const struct key *key, const struct revival 
 /* Fills in an empty struct, which must be freed even after a failure. */
 bool revival_read(struct revival *revival, const char *text, size_t len) MUST_CHECK;
 void revival_free(struct revival *revival);
-
-#endif

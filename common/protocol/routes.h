@@ -1,7 +1,6 @@
 /* The paths of the admin routes. larder-protocol(7) and larder-shard-protocol(7) describe them, and
  * master/router.c and volume/requests/routes.c serve them. */
-#ifndef LARDER_COMMON_ROUTES_H
-#define LARDER_COMMON_ROUTES_H
+#pragma once
 
 /* --- Both masters and volume servers have these --- */
 
@@ -64,5 +63,3 @@
 #define ROUTE_QUARANTINE "/admin/quarantine"
 #define ROUTE_ROSTER     "/admin/roster"
 #define ROUTE_TOMBSTONES "/admin/tombstones"
-
-#endif

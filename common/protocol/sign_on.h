@@ -3,8 +3,7 @@
  * Only the master knows the issuer and the client secret. The console reads the issuer's address
  * from ROUTE_OIDC, sends the browser there, and posts the code that comes back to ROUTE_OIDC_CODE.
  */
-#ifndef LARDER_COMMON_SIGN_ON_H
-#define LARDER_COMMON_SIGN_ON_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -44,5 +43,3 @@ struct sign_on_key {
 void wire_sign_on_issuer(struct wire *wire, struct sign_on_issuer *issuer);
 void wire_sign_on_code(struct wire *wire, struct sign_on_code *code);
 void wire_sign_on_key(struct wire *wire, struct sign_on_key *key);
-
-#endif

@@ -5,8 +5,7 @@
  * password. The settings are repeated in the clear, for people who lack that password. Whoever can
  * write to the copy can forge those, so no program may apply them.
  */
-#ifndef LARDER_COMMON_STORE_BACKUP_H
-#define LARDER_COMMON_STORE_BACKUP_H
+#pragma once
 
 #include "common/format/roster.h"
 #include "common/protocol/wire.h"
@@ -62,5 +61,3 @@ bool store_backup_encrypt(const struct backup_content *content, const char *pass
  * must be empty, and then owns the texts of the result. */
 bool store_backup_decrypt(const char *encrypted, const char *password,
                           struct backup_content *content, struct wire_memory *memory) MUST_CHECK;
-
-#endif

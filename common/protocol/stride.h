@@ -4,8 +4,7 @@
  * the response repeats that header, its body has only that stripe and every Nth after it, up to the
  * range's end.
  */
-#ifndef LARDER_COMMON_PROTOCOL_STRIDE_H
-#define LARDER_COMMON_PROTOCOL_STRIDE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -29,5 +28,3 @@ static inline uint64_t stride_offset(uint64_t position, unsigned stride)
 {
     return position + position / STRIPE_BYTES * (stride - 1) * STRIPE_BYTES;
 }
-
-#endif

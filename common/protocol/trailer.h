@@ -2,8 +2,7 @@
  * A trailer follows the object in the body of a PUT from a master to a volume server. It carries
  * the MD5 that the master has computed, so that the volume server need not compute it again.
  */
-#ifndef LARDER_COMMON_TRAILER_H
-#define LARDER_COMMON_TRAILER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ void trailer_format_checksum(const char *value, size_t len, char bytes[TRAILER_C
 /* Sets `value`, which may be "". Returns false if the bytes are not an intact field. */
 bool trailer_parse_checksum(char value[TRAILER_CHECKSUM_TEXT + 1],
                             const char bytes[TRAILER_CHECKSUM_SIZE]) MUST_CHECK;
-
-#endif

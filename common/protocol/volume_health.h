@@ -5,8 +5,7 @@
  * Some members are sent only if the request has `?owners`. An owner is a line in the format of
  * common/format/owner.h. A text that was not sent is read as "".
  */
-#ifndef LARDER_COMMON_VOLUME_HEALTH_H
-#define LARDER_COMMON_VOLUME_HEALTH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -127,5 +126,3 @@ const struct disk_health *volume_health_disk(const struct volume_health *health,
 
 /* A volume server that is about to stop sends this parameter to its masters' ROUTE_HEALTH. */
 #define VOLUME_STOPPING "stopping"
-
-#endif

@@ -1,6 +1,5 @@
 /* The response to GET ROUTE_VOLUME_KEYS, which counts the keys that depend on a volume. */
-#ifndef LARDER_COMMON_VOLUME_KEYS_H
-#define LARDER_COMMON_VOLUME_KEYS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -28,5 +27,3 @@ struct volume_keys {
 void volume_keys_write(struct buf *out, struct volume_keys count);
 /* If `json` is NULL or another message, all members are 0 or false. */
 struct volume_keys volume_keys_read(const struct json *json);
-
-#endif

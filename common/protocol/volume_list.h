@@ -3,8 +3,7 @@
  * volume_list_read(), no text is NULL. A missing member is 0, false or
  * "", unless its comment names a fallback.
  */
-#ifndef LARDER_COMMON_VOLUME_LIST_H
-#define LARDER_COMMON_VOLUME_LIST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -102,5 +101,3 @@ const char *volume_shown_name(const char *name, const char *address);
 /* Returns true if the volume is a larder-volume whose disks the store can read. The server at a
  * foreign volume's address would respond too, but its scrub says nothing about this store. */
 bool volume_can_scrub(const struct listed_volume *volume);
-
-#endif

@@ -1,6 +1,5 @@
 /* The states of a volume and of its disks, and what each state allows. */
-#ifndef LARDER_COMMON_VOLUME_STATE_H
-#define LARDER_COMMON_VOLUME_STATE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -58,5 +57,3 @@ bool volume_pending(enum volume_state state);
 bool volume_staying(enum volume_state state);
 /* Returns true if it is lost or foreign, so that it is not expected to return by itself. */
 bool volume_gone(enum volume_state state);
-
-#endif

@@ -17,8 +17,7 @@
  * know. If a member is missing, as in the message of an older release, or has the wrong type, it is
  * read as 0, false, "" or an empty list.
  */
-#ifndef LARDER_COMMON_WIRE_H
-#define LARDER_COMMON_WIRE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -109,5 +108,3 @@ void wire_close(struct wire *wire);
 void wire_break(struct wire *wire);
 /* Closes whatever was opened last, and ends the line. */
 void wire_end_line(struct wire *wire);
-
-#endif

@@ -2,8 +2,7 @@
  * The access log (larder-access-log(7)). A process has at most one. After
  * access_log_start(), the functions may be called from any thread, and never wait for the disk.
  */
-#ifndef LARDER_MASTER_ACCESS_LOG_H
-#define LARDER_MASTER_ACCESS_LOG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -58,5 +57,3 @@ enum access_log_level access_log_level(void);
 void access_log_add(const struct access_entry *entry);
 /* Returns the number of lines that have been dropped since the process started. */
 uint64_t access_log_dropped(enum access_stream stream);
-
-#endif

@@ -1,6 +1,5 @@
 /* The files of the access log, with their rotation. Only the log's thread may use them. */
-#ifndef LARDER_MASTER_ACCESS_LOG_FILES_H
-#define LARDER_MASTER_ACCESS_LOG_FILES_H
+#pragma once
 
 #include <limits.h>
 #include <stdbool.h>
@@ -27,5 +26,3 @@ bool log_directory_open(struct log_directory *directory);
  * errno gives the reason, and the file still ends with a complete line. */
 size_t log_series_append(struct log_directory *directory, const struct log_series *series,
                          const char *lines, size_t len);
-
-#endif

@@ -1,8 +1,7 @@
 /* Counts this master's requests per access key and per bucket, and keeps its latest refusals. It
  * uses a bounded amount of memory, and works even if the access log is off. Any thread may call
  * these functions. Times are in Unix milliseconds. */
-#ifndef LARDER_MASTER_TRAFFIC_H
-#define LARDER_MASTER_TRAFFIC_H
+#pragma once
 
 #include "common/protocol/reports/traffic_report.h"
 
@@ -30,5 +29,3 @@ void traffic_note_refusal(const struct access_entry *entry, uint64_t now_ms);
 void traffic_read(struct traffic_report *report, unsigned minutes, uint64_t now_ms);
 /* Appends the counters of the buckets. */
 void traffic_metrics(struct buf *out);
-
-#endif

@@ -6,8 +6,7 @@
  * If the stored accounts cannot be read, or the index may be outdated, only those of the file work.
  * A master that has seen stored accounts never becomes open.
  */
-#ifndef LARDER_MASTER_ACCOUNTS_H
-#define LARDER_MASTER_ACCOUNTS_H
+#pragma once
 
 #include "common/access/accounts/account_merge.h"
 #include "common/access/accounts/account_slips.h"
@@ -85,5 +84,3 @@ bool accounts_encrypt(struct buf *out, uint64_t base, const struct buf *text) MU
 /* Applies this master's file, if it has one, to a table. */
 enum status accounts_merge_file(const struct master *master,
                                 struct account_table *table) MUST_CHECK;
-
-#endif

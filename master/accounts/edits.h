@@ -1,6 +1,5 @@
 /* Reads and edits the accounts and policies, for the routes that manage them. */
-#ifndef LARDER_MASTER_ACCOUNTS_EDITS_H
-#define LARDER_MASTER_ACCOUNTS_EDITS_H
+#pragma once
 
 #include "common/access/accounts/account_groups.h"
 #include "common/access/accounts/account_request.h"
@@ -33,5 +32,3 @@ enum status accounts_apply_link(const struct master *master, struct account_tabl
                                 struct link_list *added, struct buf *why) MUST_CHECK;
 /* Calls links_remove_ended() with this master's file and time. */
 void accounts_remove_ended_links(const struct master *master, struct account_table *table);
-
-#endif

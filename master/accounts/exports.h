@@ -1,7 +1,6 @@
 /* Exports and imports the access keys of this master's store
  * (common/access/accounts/account_export.h). */
-#ifndef LARDER_MASTER_ACCOUNTS_EXPORTS_H
-#define LARDER_MASTER_ACCOUNTS_EXPORTS_H
+#pragma once
 
 #include "common/access/accounts/account_export.h"
 
@@ -17,5 +16,3 @@ bool accounts_lack_backup_password(const struct master *master) MUST_CHECK;
  * an earlier attempt. On failure, it appends the reason to `why`. */
 enum status accounts_import(const struct master *master, struct account_table *table,
                             struct account_import *import, struct buf *why) MUST_CHECK;
-
-#endif

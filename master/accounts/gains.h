@@ -1,6 +1,5 @@
 /* Finds what users would gain by an edit of an access key, a group or a policy. */
-#ifndef LARDER_MASTER_ACCOUNTS_GAINS_H
-#define LARDER_MASTER_ACCOUNTS_GAINS_H
+#pragma once
 
 #include "master/accounts/reach.h"
 
@@ -12,5 +11,3 @@ struct account_table;
 enum status gains_find(struct reach reach, struct account_table *table,
                        const struct access_question *question,
                        struct access_report *report) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The rules by which lasting links (common/access/accounts/link_entry.h) are added, listed and
  * removed. These functions do no I/O.
  */
-#ifndef LARDER_MASTER_ACCOUNTS_LINKS_H
-#define LARDER_MASTER_ACCOUNTS_LINKS_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 #include "common/base/status.h"
@@ -31,5 +30,3 @@ enum status links_revoke(struct account_table *table, const struct link_change *
 void links_remove_ended(const struct link_accounts *accounts);
 /* Fills a zeroed list with the table's links. The caller frees its memory. */
 void links_list(const struct account_table *table, struct link_list *list);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * These functions do no I/O, but can take long, so they belong on a thread of the pool.
  */
-#ifndef LARDER_MASTER_ACCOUNTS_REACH_H
-#define LARDER_MASTER_ACCOUNTS_REACH_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/status.h"
@@ -58,5 +57,3 @@ void reach_add_label(struct buf *out, const char *bucket);
 enum status reach_measure(const struct reach *reach, const char *bucket,
                           const struct account *before, const struct account *account,
                           struct reach_result *result) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The master's part of `larder key rotate-all` (common/access/accounts/account_rotation.h). */
-#ifndef LARDER_MASTER_ACCOUNTS_ROTATION_H
-#define LARDER_MASTER_ACCOUNTS_ROTATION_H
+#pragma once
 
 #include "common/access/accounts/account_rotation.h"
 
@@ -12,5 +11,3 @@ enum status accounts_rotate(const struct master *master, struct account_table *t
 /* Adds the members of the response to an open JSON object. */
 void accounts_add_unchanged(const struct master *master, const struct account_table *table,
                             struct buf *out);
-
-#endif

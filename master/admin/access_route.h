@@ -1,6 +1,5 @@
 /* Handles POST ROUTE_ACCOUNTS?access; see common/protocol/reports/access_report.h. */
-#ifndef LARDER_MASTER_ADMIN_ACCESS_ROUTE_H
-#define LARDER_MASTER_ADMIN_ACCESS_ROUTE_H
+#pragma once
 
 struct buf;
 struct http_request;
@@ -12,5 +11,3 @@ typedef void report_sender(struct http_request *req, const struct buf *report);
  * later. */
 void access_route_start(struct worker *worker, struct http_request *req, const struct buf *body,
                         report_sender *send);
-
-#endif

@@ -3,8 +3,7 @@
  * endpoint reports its requests, the janitor reports its work and changes of the volumes' states,
  * and a file watch reports an edit.
  */
-#ifndef LARDER_MASTER_ACTIVITY_H
-#define LARDER_MASTER_ACTIVITY_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -20,5 +19,3 @@ void activity_note_request(const struct http_head *head);
  * the job wakes the probes of etcd's members. It also chooses the sentinel (health_check.c).
  * Returns NULL if out of memory. */
 struct activity *activity_new(struct worker *worker) MUST_CHECK;
-
-#endif

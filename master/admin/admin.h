@@ -2,8 +2,7 @@
  * The handlers of the administrative routes, which router.c calls. A handler takes over the request
  * and responds to it, at once or later. larder-protocol(7) describes the routes.
  */
-#ifndef LARDER_MASTER_ADMIN_H
-#define LARDER_MASTER_ADMIN_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -56,5 +55,3 @@ bool findings_accept_key(struct worker *worker, struct http_request *req, struct
 /* Continues volume_changes_add() after the request's body has been read. `address` must have been
  * normalized by placement_volume_name(), and is copied. */
 void add_volume_start(struct worker *worker, struct http_request *req, const char *address);
-
-#endif

@@ -5,8 +5,7 @@
  * files that count. A corrupt file is also treated as a last replica if the object needs its intact
  * blocks.
  */
-#ifndef LARDER_MASTER_LAST_REPLICAS_H
-#define LARDER_MASTER_LAST_REPLICAS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -35,5 +34,3 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
  * marks a quarantined file as missing, so a missing file is included if its disk has any file in
  * quarantine. */
 uint64_t last_replicas_existing(struct volumes *volumes, const struct record *rec) MUST_CHECK;
-
-#endif

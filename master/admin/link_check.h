@@ -1,6 +1,5 @@
 /* Finds out whether a download through a new lasting link would be allowed. */
-#ifndef LARDER_MASTER_ADMIN_LINK_CHECK_H
-#define LARDER_MASTER_ADMIN_LINK_CHECK_H
+#pragma once
 
 #include "master/http/authorize.h"
 
@@ -11,5 +10,3 @@ struct link;
  * must stay valid until then. The object need not exist. */
 void link_check_eager(struct worker *worker, const struct http_request *req,
                       const struct link *link, authorized *done, void *arg);
-
-#endif

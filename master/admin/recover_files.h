@@ -1,6 +1,5 @@
 /* Prepares a record for files from an old disk; see common/protocol/arrival.h. */
-#ifndef LARDER_MASTER_RECOVER_FILES_H
-#define LARDER_MASTER_RECOVER_FILES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -14,5 +13,3 @@ void recover_files_start(struct worker *worker, struct http_request *req, const 
 /* Returns true if no key is locked for an arrival. Such a lock outlasts its request, and a master
  * that stops must wait for it. */
 bool recover_files_idle(void);
-
-#endif

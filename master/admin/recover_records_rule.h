@@ -2,8 +2,7 @@
  * Decides whether the index may accept a revival (common/protocol/revival.h). A revival only fills
  * gaps: it never changes which version of an existing key is the newest, and replaces no record.
  */
-#ifndef LARDER_MASTER_RECOVER_RECORDS_RULE_H
-#define LARDER_MASTER_RECOVER_RECORDS_RULE_H
+#pragma once
 
 #include "common/format/objects/properties.h"
 #include "common/protocol/revival.h"
@@ -29,5 +28,3 @@ struct recover_records_facts {
 /* Returns the reason for a refusal, or NULL if the parts that the store lacks may be added. */
 const char *recover_records_refusal(const struct revival *revival,
                                     const struct recover_records_facts *facts);
-
-#endif

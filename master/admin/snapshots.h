@@ -5,8 +5,7 @@
  * LevelDB cannot discard data that a snapshot needs, so both the number and the age of snapshots
  * are limited. The functions may be called from any thread unless stated otherwise.
  */
-#ifndef LARDER_MASTER_SNAPSHOTS_H
-#define LARDER_MASTER_SNAPSHOTS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -55,5 +54,3 @@ bool snapshots_expired(const struct snapshot *snapshot);
 /* Ends the caller's use of the snapshot. Set `keep` if the reader was interrupted and may
  * resume. */
 void snapshots_release(struct snapshots *snapshots, struct snapshot *snapshot, bool keep);
-
-#endif

@@ -3,8 +3,7 @@
  * the handlers. A handler takes over the request and responds to it, at once or later. It copies
  * the key if it needs the key later.
  */
-#ifndef LARDER_MASTER_API_H
-#define LARDER_MASTER_API_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -130,5 +129,3 @@ void account_start(struct worker *worker, struct http_request *req);
 
 /* Counts and logs a request whose response is complete, unless it is routine between servers. */
 void api_log_request(const struct master *master, struct http_request *req);
-
-#endif

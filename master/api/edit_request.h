@@ -1,6 +1,5 @@
 /* Code shared by the handlers that turn a native request into an edit (see objects/edit.h). */
-#ifndef LARDER_MASTER_EDIT_REQUEST_H
-#define LARDER_MASTER_EDIT_REQUEST_H
+#pragma once
 
 #include "master/objects/edit.h"
 
@@ -22,5 +21,3 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head) MU
 void edit_request_add_md5(struct http_request *req, const char *md5);
 /* Adds the response headers that describe a version. Adds none for VERSION_NONE. */
 void edit_request_add_version(struct http_request *req, struct version_result version);
-
-#endif

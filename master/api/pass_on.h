@@ -5,8 +5,7 @@
  * A change is forwarded, because a client that follows a redirect may send only what is left of its
  * body, and the next master would store that as the object. A read is redirected.
  */
-#ifndef LARDER_MASTER_PASS_ON_H
-#define LARDER_MASTER_PASS_ON_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -29,5 +28,3 @@ enum passing pass_on_decide(const struct passing_facts *facts);
  * the shard is down, or if `shard` is 0. */
 void pass_on_to_leader(struct worker *worker, struct http_request *req, const char *leader);
 void pass_on_to_shard(struct worker *worker, struct http_request *req, unsigned shard);
-
-#endif

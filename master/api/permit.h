@@ -1,6 +1,5 @@
 /* Authenticates and authorizes requests on the native port if the master has --credentials. */
-#ifndef LARDER_MASTER_API_PERMIT_H
-#define LARDER_MASTER_API_PERMIT_H
+#pragma once
 
 #include "master/api/api.h"
 
@@ -44,5 +43,3 @@ void gate_await_eager(struct worker *worker, struct http_request *req, enum gate
                       void (*done)(void *arg, bool passed), void *arg);
 void gate_resume_eager(struct worker *worker, struct http_request *req, gate_route *serve,
                        const struct route *route);
-
-#endif

@@ -1,7 +1,6 @@
 /* The four settings that control access to a bucket: its policy, its ACL, its ownership controls
  * and its public access block (larder-policies(7)). */
-#ifndef LARDER_MASTER_ACCESS_SETTINGS_H
-#define LARDER_MASTER_ACCESS_SETTINGS_H
+#pragma once
 
 #include "common/format/objects/acl.h"
 #include "master/buckets/settings.h"
@@ -40,5 +39,3 @@ struct acl bucket_acl(const struct bucket_settings *settings);
 /* Returns the document of the ownership controls with this ObjectOwnership, or NULL if that value
  * is not valid. */
 const char *ownership_document(const char *ownership);
-
-#endif

@@ -3,8 +3,7 @@
  * append to an ACL that has been started with acl_begin(). A function that refuses its input fills
  * in `error` and returns false.
  */
-#ifndef LARDER_MASTER_ACL_INPUT_H
-#define LARDER_MASTER_ACL_INPUT_H
+#pragma once
 
 #include "common/format/objects/acl.h"
 #include "master/buckets/settings.h"
@@ -22,5 +21,3 @@ bool acl_add_header(struct buf *out, enum acl_permission permission, const char 
 /* Adds the grants of an <AccessControlPolicy>, which may not name an owner other than `owner`. */
 bool acl_add_document(struct buf *out, const struct xml *root, const char *owner,
                       struct setting_error *error) MUST_CHECK;
-
-#endif

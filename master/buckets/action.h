@@ -1,6 +1,5 @@
 /* The actions that a request may need permission for, under the names that S3's policies use. */
-#ifndef LARDER_MASTER_ACTION_H
-#define LARDER_MASTER_ACTION_H
+#pragma once
 
 #include "common/access/accounts/credentials.h"
 
@@ -100,5 +99,3 @@ enum action action_on_version(enum action action);
 enum action action_on_object(enum action action);
 /* Returns the action that MinIO checks where larder checks `action`. Usually they are the same. */
 enum action action_on_minio(enum action action);
-
-#endif

@@ -1,6 +1,5 @@
 /* Tells whether the store uses versioning, which a WebDAV volume does not support. */
-#ifndef LARDER_MASTER_BUCKETS_ANY_VERSIONED_H
-#define LARDER_MASTER_BUCKETS_ANY_VERSIONED_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -13,5 +12,3 @@ static inline bool any_bucket_is_versioned(const struct master *master)
         settings = bucket_settings_next(master, settings->bucket);
     return settings != NULL;
 }
-
-#endif

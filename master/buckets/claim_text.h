@@ -5,8 +5,7 @@
  *
  * Values are percent-encoded, and never shortened. A '*' stands for values that were left out.
  */
-#ifndef LARDER_MASTER_CLAIM_TEXT_H
-#define LARDER_MASTER_CLAIM_TEXT_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -25,5 +24,3 @@ void claim_text_add(struct buf *text, enum claim claim, const struct buf *values
 const char *claim_text_find(const char *text, enum claim claim);
 /* Reads the value at a position, and advances. An unknown value is "". Returns false at the end. */
 bool claim_text_next(const char **at, char value[CLAIM_VALUE_SIZE]) MUST_CHECK;
-
-#endif

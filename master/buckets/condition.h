@@ -1,6 +1,5 @@
 /* The conditions in a bucket policy's statements (larder-policies(7)). */
-#ifndef LARDER_MASTER_CONDITION_H
-#define LARDER_MASTER_CONDITION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -117,5 +116,3 @@ bool wildcard_matches(const char *pattern, const char *text, size_t len, bool ig
 /* Iterates over a list of strings that are each followed by a NUL. `previous` is NULL for the first
  * one, and the result is NULL after the last. */
 const char *strings_next(const struct buf *list, const char *previous);
-
-#endif

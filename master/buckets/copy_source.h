@@ -1,12 +1,9 @@
 /* Reads the header x-amz-copy-source. Copies and policies both use this module, so that no spelling
  * of a source evades a Deny. */
-#ifndef LARDER_MASTER_BUCKETS_COPY_SOURCE_H
-#define LARDER_MASTER_BUCKETS_COPY_SOURCE_H
+#pragma once
 
 struct buf;
 
 /* Splits "[/]BUCKET/KEY[?versionId=ID]". Appends the percent-encoded path, with its leading slash,
  * to `path`. Returns ID, which points into `source`, or NULL if there is none. */
 const char *copy_source_split(const char *source, struct buf *path);
-
-#endif

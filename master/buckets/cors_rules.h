@@ -1,7 +1,6 @@
 /* The CORS rules of a bucket, whose document is S3's <CORSConfiguration>. Their parsed form is the
  * document's tree (xml.h). */
-#ifndef LARDER_MASTER_BUCKETS_CORS_RULES_H
-#define LARDER_MASTER_BUCKETS_CORS_RULES_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -14,5 +13,3 @@ extern const struct setting_kind cors_rules_kind;
  * origin. */
 const struct xml *cors_rules_match(const struct xml *rules, const char *origin, const char *method,
                                    const char *headers, bool *any_origin);
-
-#endif

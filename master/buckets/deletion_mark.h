@@ -6,8 +6,7 @@
  * it. A change of the mark names the mark that it replaces (objects/settings_change.h), so a wrong
  * clock can make a DeleteBucket fail, but cannot let it remove the settings of a bucket in use.
  */
-#ifndef LARDER_MASTER_BUCKETS_DELETION_MARK_H
-#define LARDER_MASTER_BUCKETS_DELETION_MARK_H
+#pragma once
 
 #include "common/base/text.h"
 #include "master/buckets/settings.h"
@@ -34,5 +33,3 @@ static inline uint64_t deletion_mark_of(const struct bucket_settings *settings)
 /* Returns true if the DeleteBucket that made a mark is presumed to have died. `leading_ms` is the
  * time at which this master became the leader. */
 bool deletion_mark_is_stale(uint64_t mark, uint64_t leading_ms, uint64_t now_ms);
-
-#endif

@@ -5,8 +5,7 @@
  * The document is "BASE ENCRYPTED". ENCRYPTED is the encrypted table, and BASE is the number of the
  * settings that it was made from. A change is refused unless those are still the current ones.
  */
-#ifndef LARDER_MASTER_BUCKETS_ENCRYPTED_ACCOUNTS_H
-#define LARDER_MASTER_BUCKETS_ENCRYPTED_ACCOUNTS_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -14,5 +13,3 @@
 #define ACCOUNTS_CONFLICT "OperationAborted" /* The error code if BASE is outdated. */
 
 extern const struct setting_kind encrypted_accounts_kind;
-
-#endif

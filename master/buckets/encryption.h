@@ -1,7 +1,6 @@
 /* The default encryption of a bucket, whose document is S3's <ServerSideEncryptionConfiguration>.
  * It repeats what the volumes' disks do, and may block uploads with a client's key (SSE-C). */
-#ifndef LARDER_MASTER_BUCKETS_ENCRYPTION_H
-#define LARDER_MASTER_BUCKETS_ENCRYPTION_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -13,5 +12,3 @@ bool encryption_blocks_client_keys(const struct bucket_settings *settings) MUST_
 /* Returns whether a document, which may be NULL, promises encrypted disks. A document that only
  * blocks or allows SSE-C does not. */
 bool encryption_needs_disks(const char *text) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* A bucket's rules for event notifications (larder-notifications(7)). */
-#ifndef LARDER_MASTER_BUCKETS_NOTIFICATION_H
-#define LARDER_MASTER_BUCKETS_NOTIFICATION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -56,5 +55,3 @@ size_t notification_match(const struct notification_rules *rules, enum notificat
 /* Returns true if one of the first `count` rules has this target. */
 bool notification_has_target(const struct notification_rule *list, size_t count,
                              const char *target) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The object lock configuration of a bucket (larder-buckets(7)). */
-#ifndef LARDER_MASTER_BUCKETS_OBJECT_LOCK_H
-#define LARDER_MASTER_BUCKETS_OBJECT_LOCK_H
+#pragma once
 
 #include <stdint.h>
 
@@ -26,5 +25,3 @@ static inline bool object_lock_is_enabled(const struct bucket_settings *settings
  * ST_METADATA_TOO_LARGE if it does not fit, and ST_CLOCK_UNSET if `now_ms` is 0. */
 enum status object_lock_add_default(const struct bucket_settings *settings, struct buf *lines,
                                     uint64_t now_ms) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The quota of a bucket, whose document is <BucketQuota><Bytes>N</Bytes></BucketQuota>. */
-#ifndef LARDER_MASTER_BUCKETS_QUOTA_H
-#define LARDER_MASTER_BUCKETS_QUOTA_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -12,5 +11,3 @@ static inline uint64_t quota_bytes(const struct bucket_settings *settings)
     const uint64_t *bytes = settings->parsed[SETTING_QUOTA];
     return bytes ? *bytes : 0;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides what the access key of a restore may do; see common/access/accounts/restore_key.h. */
-#ifndef LARDER_MASTER_RESTORING_H
-#define LARDER_MASTER_RESTORING_H
+#pragma once
 
 #include "master/buckets/action.h"
 
@@ -20,5 +19,3 @@ struct restoring_request {
 };
 
 enum restoring_right restoring_right(const struct restoring_request *request) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * parsed. A struct bucket_settings never changes; a change replaces it with a new one. To change a
  * setting, see objects/settings_change.h.
  */
-#ifndef LARDER_MASTER_BUCKETS_SETTINGS_H
-#define LARDER_MASTER_BUCKETS_SETTINGS_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -130,5 +129,3 @@ struct setting_kind {
 const char *setting_name(enum setting setting);
 /* Returns the functions of a setting, or NULL if this release does not implement it. */
 const struct setting_kind *setting_kind(enum setting setting);
-
-#endif

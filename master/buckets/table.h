@@ -9,8 +9,7 @@
  *
  * The entry INDEX_BUCKET without a name marks a new shard that has not received all copies yet.
  */
-#ifndef LARDER_MASTER_BUCKETS_TABLE_H
-#define LARDER_MASTER_BUCKETS_TABLE_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -61,5 +60,3 @@ void buckets_change_copy(struct index_change *change, const char *bucket, uint64
                          const char *json);
 /* Adds an operation that sets or removes the mark of a new shard. */
 void buckets_change_incomplete(struct index_change *change, bool incomplete);
-
-#endif

@@ -2,8 +2,7 @@
  * Converts between a bucket's settings and their stored form. That is a JSON object on one line,
  * with the member "number" and one string for each configured setting.
  */
-#ifndef LARDER_MASTER_BUCKETS_VALUE_H
-#define LARDER_MASTER_BUCKETS_VALUE_H
+#pragma once
 
 #include "common/base/status.h"
 #include "master/buckets/settings.h"
@@ -26,5 +25,3 @@ struct bucket_settings *settings_decode(const char *bucket, const char *json, si
 uint64_t settings_number(const char *json, size_t len);
 /* Returns the stored form in a copy (table.h), and sets *generation. */
 const char *settings_in_copy(const char *copy, uint64_t *generation);
-
-#endif

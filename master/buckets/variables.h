@@ -1,7 +1,6 @@
 /* The variables in a policy's resources and condition values, such as ${aws:username} and
  * ${jwt:email}. The parser replaces each with a *mark*, which is a byte that no JSON text has. */
-#ifndef LARDER_MASTER_VARIABLES_H
-#define LARDER_MASTER_VARIABLES_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -19,5 +18,3 @@ enum { EXPANDED_MAX = 4096 };
  * result does not fit, or if a variable has no usable value. `name` and `claims` may be NULL. */
 const char *variables_expand(const char *text, const char *name, const char *claims,
                              enum expansion how, char space[EXPANDED_MAX]);
-
-#endif

@@ -1,6 +1,5 @@
 /* The versioning state of a bucket, whose document is S3's <VersioningConfiguration>. */
-#ifndef LARDER_MASTER_BUCKETS_VERSIONING_H
-#define LARDER_MASTER_BUCKETS_VERSIONING_H
+#pragma once
 
 #include "master/buckets/settings.h"
 
@@ -11,5 +10,3 @@ extern const struct setting_kind versioning_kind;
 
 /* Returns the state that the kind's `parse` has produced. Accepts NULL. */
 enum versioning versioning_of(const void *parsed);
-
-#endif

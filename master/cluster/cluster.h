@@ -7,8 +7,7 @@
  * cluster_free(), cluster_ready(), cluster_fill_status() and cluster_metrics() accept NULL for that
  * case.
  */
-#ifndef LARDER_MASTER_CLUSTER_H
-#define LARDER_MASTER_CLUSTER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -175,5 +174,3 @@ const char *cluster_address(const struct cluster *cluster);
 /* Sets the member `cluster`. Does nothing if `cluster` is NULL. */
 void cluster_fill_status(struct cluster *cluster, struct store_status *status);
 void cluster_metrics(struct cluster *cluster, struct buf *out);
-
-#endif

@@ -3,8 +3,7 @@
  * deadline. If an endpoint does not respond, the client switches to the next one and keeps using
  * it.
  */
-#ifndef LARDER_MASTER_ETCD_H
-#define LARDER_MASTER_ETCD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -150,5 +149,3 @@ struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
 bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned ms);
 /* Makes endpoint `i` the current one. */
 void etcd_select(struct etcd *etcd, size_t i);
-
-#endif

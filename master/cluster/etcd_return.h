@@ -3,8 +3,7 @@
  * client keeps using another member after its own has failed, which costs each commit a round trip
  * between machines. This module does no I/O.
  */
-#ifndef LARDER_MASTER_ETCD_RETURN_H
-#define LARDER_MASTER_ETCD_RETURN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,5 +32,3 @@ struct etcd_return {
  * last test. */
 bool etcd_return_is_due(struct etcd_return *state, enum own_member member,
                         uint64_t now_ms) MUST_CHECK;
-
-#endif

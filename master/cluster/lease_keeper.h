@@ -6,8 +6,7 @@
  * therefore sends further keepalives, and any of them suffices. The lease does not get longer, so a
  * dead leader is replaced just as quickly.
  */
-#ifndef LARDER_MASTER_LEASE_KEEPER_H
-#define LARDER_MASTER_LEASE_KEEPER_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -17,5 +16,3 @@ struct cluster;
 enum status lease_keepers_start(struct cluster *cluster) MUST_CHECK;
 /* Stops and frees the threads, even after a failed start. It is safe to call this twice. */
 void lease_keepers_stop(struct cluster *cluster);
-
-#endif

@@ -7,8 +7,7 @@
  * (cluster.c). The threads block on etcd, so each has its own client. etcd_health.c and
  * lease_keeper.c each run one more thread for each member of etcd.
  */
-#ifndef LARDER_MASTER_MEMBER_H
-#define LARDER_MASTER_MEMBER_H
+#pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -202,5 +201,3 @@ void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes);
 
 /* Returns true if the link to any member of etcd is congested (http_congestion.h). */
 bool cluster_is_congested(const struct cluster *cluster);
-
-#endif

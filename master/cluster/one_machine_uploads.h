@@ -15,8 +15,7 @@
  *
  * A process has one warning, for one machine. All functions may be called from any thread.
  */
-#ifndef LARDER_MASTER_ONE_MACHINE_UPLOADS_H
-#define LARDER_MASTER_ONE_MACHINE_UPLOADS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -65,5 +64,3 @@ bool one_machine_is_warned(void);
 void one_machine_note_probe(bool passes);
 /* Returns for how long this master has been failing the probe without a break. */
 uint64_t one_machine_failing_ms(void);
-
-#endif

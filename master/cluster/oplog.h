@@ -6,8 +6,7 @@
  * Functions that take an etcd client block until it responds or times out. Only one append may be
  * in progress at a time, because two could reach etcd in the wrong order.
  */
-#ifndef LARDER_MASTER_OPLOG_H
-#define LARDER_MASTER_OPLOG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -91,5 +90,3 @@ enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64
  * has been deleted, ST_CONFLICT if no entry starts there, or the errors of oplog_fetch(). */
 enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd, uint64_t first,
                        struct entry *entry) MUST_CHECK;
-
-#endif

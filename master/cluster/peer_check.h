@@ -5,8 +5,7 @@
  *
  * The check is a background job on the first event loop.
  */
-#ifndef LARDER_MASTER_PEER_CHECK_H
-#define LARDER_MASTER_PEER_CHECK_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ void peer_check_free(void *job);
 void peer_check_note(struct cluster *cluster, const char *checker);
 /* Returns true if every other running master has reached this one since it started. */
 bool peer_check_all_arrived(struct cluster *cluster) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Each master has a position key in etcd, which stays while the master is offline. Its value is the
  * sequence number that the master has synced, followed by words that show the master's release.
  */
-#ifndef LARDER_MASTER_POSITIONS_H
-#define LARDER_MASTER_POSITIONS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -16,5 +15,3 @@ struct buf;
 void position_write(struct buf *value, uint64_t synced);
 /* Returns the release of the master that has written this value. */
 enum release position_release(const char *value) MUST_CHECK;
-
-#endif

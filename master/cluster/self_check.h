@@ -3,8 +3,7 @@
  * file on the index disk, passes a message to every event loop, and checks that the index makes
  * progress and that enough volumes respond. A master without a cluster does that too.
  */
-#ifndef LARDER_MASTER_SELF_CHECK_H
-#define LARDER_MASTER_SELF_CHECK_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "master/cluster/sickness.h"
@@ -22,5 +21,3 @@ void self_check_free(struct self_check *check);
 
 /* Returns the most severe sickness. Any thread may call it, and it never waits for the disk. */
 struct sickness self_check_result(struct self_check *check);
-
-#endif

@@ -3,8 +3,7 @@
  * find that out, roll_call.c tells the other masters, and election.c decides whether a sick leader
  * is replaced. This module lists the kinds of sickness.
  */
-#ifndef LARDER_MASTER_SICKNESS_H
-#define LARDER_MASTER_SICKNESS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -50,5 +49,3 @@ const char *sickness_advice(enum sickness_kind kind);
 /* Returns how long a symptom must last before a master counts as sick. That is five seconds, or
  * --session-ttl if the operator has allowed a leader to be unresponsive for longer. */
 unsigned sickness_onset_ms(const struct config *config);
-
-#endif

@@ -5,8 +5,7 @@
  * Error responses, /admin/ready, /admin/status, /admin/metrics and `larder status` all use this
  * summary, so they agree with each other.
  */
-#ifndef LARDER_MASTER_HEALTH_H
-#define LARDER_MASTER_HEALTH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -120,5 +119,3 @@ void health_of_replicas(struct volumes *volumes, const struct census_report *cen
  * holds only some of the keys, so an effect on all keys is reduced to an effect on some. */
 void health_merge_shard(struct health *health, const struct status_problems *problems,
                         unsigned shard, const char *address);
-
-#endif

@@ -1,6 +1,5 @@
 /* Completes an access decision (buckets/access.h), if necessary by looking up the object. */
-#ifndef LARDER_MASTER_AUTHORIZE_H
-#define LARDER_MASTER_AUTHORIZE_H
+#pragma once
 
 #include "common/format/objects/version.h"
 #include "master/buckets/access.h"
@@ -21,5 +20,3 @@ typedef void authorized(void *arg, enum status st, const char *why);
  * version of the object that the request names. */
 void authorize_eager(struct worker *worker, const struct access *access, struct version_id version,
                      authorized *done, void *arg);
-
-#endif

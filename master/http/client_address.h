@@ -1,6 +1,5 @@
 /* Determines the address that a request comes from, for the conditions of bucket policies. */
-#ifndef LARDER_MASTER_CLIENT_ADDRESS_H
-#define LARDER_MASTER_CLIENT_ADDRESS_H
+#pragma once
 
 struct http_request;
 
@@ -8,5 +7,3 @@ struct http_request;
  * of the connection, unless a trusted intermediary has sent the request for someone else. Returns
  * NULL if a trusted proxy has sent a malformed address. */
 const char *client_address(const struct http_request *req);
-
-#endif

@@ -2,8 +2,7 @@
  * Cross-origin resource sharing (CORS) lets web pages from the origins in --cors use the store from
  * a browser. The native API and S3 share this code.
  */
-#ifndef LARDER_MASTER_CORS_H
-#define LARDER_MASTER_CORS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -38,5 +37,3 @@ bool cors_is_foreign_change(const struct http_request *req) MUST_CHECK;
 /* Returns whether the request may result from DNS rebinding (http_rebinding.h), and no option names
  * its host. */
 bool cors_is_unknown_host(const struct config *config, const struct http_request *req) MUST_CHECK;
-
-#endif

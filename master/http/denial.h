@@ -1,6 +1,5 @@
 /* Words the refusal of an access key that lacks a permission, for the native API and for S3. */
-#ifndef LARDER_MASTER_HTTP_DENIAL_H
-#define LARDER_MASTER_HTTP_DENIAL_H
+#pragma once
 
 #include <stddef.h>
 
@@ -10,5 +9,3 @@ struct account;
  * the request needs for `key`, or 0 if any permission in the bucket is enough. Returns NULL if the
  * account is anonymous, or has that permission. */
 const char *denial_text(const struct account *account, unsigned right, const char *key, size_t len);
-
-#endif

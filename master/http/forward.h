@@ -3,8 +3,7 @@
  * request to its leader or to another shard, and collects the response. The body passes through one
  * piece at a time.
  */
-#ifndef LARDER_MASTER_FORWARD_H
-#define LARDER_MASTER_FORWARD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -70,5 +69,3 @@ void forward_give_up(struct forward *forward, const char *what, const char *advi
 void forward_lost(struct forward *forward, const char *what);
 /* Cancels the call, and frees the members. */
 void forward_clear(struct forward *forward);
-
-#endif

@@ -1,7 +1,6 @@
 /* Helpers with which handlers read a request's input: query parameters, the path, and small
  * bodies. */
-#ifndef LARDER_MASTER_INPUT_H
-#define LARDER_MASTER_INPUT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -60,5 +59,3 @@ typedef void input_reader(struct worker *worker, struct http_request *req, enum 
                           const struct buf *text, int context);
 void input_body(struct worker *worker, struct http_request *req, size_t limit, input_reader *read,
                 int context, const char *expected);
-
-#endif

@@ -3,8 +3,7 @@
  * (common/access/accounts/account_rotation.h) in which it was authenticated, and so does its
  * ticket. A thief could otherwise keep a ticket or a watch, or delay a body, and use it afterwards.
  */
-#ifndef LARDER_MASTER_KEY_ERA_H
-#define LARDER_MASTER_KEY_ERA_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -23,5 +22,3 @@ void key_era_note(const struct worker *worker, struct http_request *req);
 uint64_t key_era_of_ticket(const char *query, size_t len);
 /* Returns true if the secret keys have been rotated since the request was authenticated. */
 bool key_era_has_ended(const struct worker *worker, struct http_request *req) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Responds to the readiness probes of both ports; see larder-metrics(7), 'Health probes'. */
-#ifndef LARDER_MASTER_READINESS_H
-#define LARDER_MASTER_READINESS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -13,5 +12,3 @@ void readiness_respond(struct master *master, struct http_request *req);
 
 /* Returns true if this master would accept a PUT, or lacks only the space for one. */
 bool readiness_can_serve(struct master *master);
-
-#endif

@@ -26,8 +26,7 @@
  *
  * This is a background job on the first event loop. A process has only one such job.
  */
-#ifndef LARDER_MASTER_REJOINING_H
-#define LARDER_MASTER_REJOINING_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -46,5 +45,3 @@ void rejoining_free(void *arg);
 
 /* Returns why the machine must fail the probe, or NULL. May be called from any thread. */
 const char *rejoining_obstacle(const struct master *master);
-
-#endif

@@ -3,8 +3,7 @@
  * headers, only a valid version ID and the access key are logged, because they may contain a
  * signature, a ticket or a secret key.
  */
-#ifndef LARDER_MASTER_HTTP_REQUEST_LOG_H
-#define LARDER_MASTER_HTTP_REQUEST_LOG_H
+#pragma once
 
 #include <stdio.h>
 
@@ -95,5 +94,3 @@ const char *request_log_version(const struct http_request *req, const char *head
                                 char text[VERSION_ID_TEXT]);
 /* Returns the S3 name of a DELETE's operation, which depends on whether it names a version. */
 const char *request_log_name_deletion(const struct http_head *head);
-
-#endif

@@ -5,8 +5,7 @@
  * the same origin. A relayed HTML page has that origin, so its scripts could use the password. In a
  * store without access keys, they would not even need one.
  */
-#ifndef LARDER_MASTER_SANDBOX_H
-#define LARDER_MASTER_SANDBOX_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -29,5 +28,3 @@ bool sandbox_has_foreign_password(const struct master *master,
 /* Returns whether a page of another origin, such as a sandboxed one, has made the browser send this
  * request with a remembered password. */
 bool sandbox_is_forged(const struct master *master, const struct http_request *req) MUST_CHECK;
-
-#endif

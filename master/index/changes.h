@@ -7,8 +7,7 @@
  * delete to every PUT. The cost is that a watcher must list the keys again after a restart of the
  * master, unless it had already seen every change.
  */
-#ifndef LARDER_MASTER_CHANGES_H
-#define LARDER_MASTER_CHANGES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -125,5 +124,3 @@ void changes_sizes(struct changes *changes, uint64_t *objects, uint64_t *bytes);
 /* Wakes all waiting watchers, and refuses further waits. */
 void changes_stop(struct changes *changes);
 bool changes_stopped(struct changes *changes);
-
-#endif

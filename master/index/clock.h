@@ -22,8 +22,7 @@
  *
  * clock_start() and clock_tick() run on one thread. The other functions are thread-safe.
  */
-#ifndef LARDER_MASTER_CLOCK_H
-#define LARDER_MASTER_CLOCK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -70,5 +69,3 @@ void clock_set_volumes(struct master *master, uint64_t time_ms);
 
 /* Unlike loop_now_ms(), this keeps counting while the machine is suspended. */
 uint64_t clock_boot_ms(void);
-
-#endif

@@ -7,8 +7,7 @@
  * LevelDB write. In a master cluster, the leader appends the group to a shared log (struct
  * index_log), and every master applies it from there. Each change has a sequence number.
  */
-#ifndef LARDER_MASTER_INDEX_H
-#define LARDER_MASTER_INDEX_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -391,5 +390,3 @@ void index_cache_counters(struct index *index, uint64_t *hits, uint64_t *misses,
 uint64_t index_corrupt_count(struct index *index);
 /* Reports how many changes the committer has handled, and in how many writes. */
 void index_counters(struct index *index, uint64_t *changes, uint64_t *writes);
-
-#endif

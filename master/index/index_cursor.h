@@ -14,8 +14,7 @@
  * LevelDB keeps all the data that a snapshot needs, so holding one for a long time costs disk
  * space.
  */
-#ifndef LARDER_MASTER_INDEX_CURSOR_H
-#define LARDER_MASTER_INDEX_CURSOR_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -83,5 +82,3 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
                                 bool (*fn)(void *arg, const char *key, size_t key_len,
                                            const char *value, size_t value_len),
                                 void *arg) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * cluster an append to the log in etcd. The next group waits for both. Such a commit therefore
  * stays in the queue for a few milliseconds, so that it can join the group of the next change.
  */
-#ifndef LARDER_MASTER_INDEX_LATER_H
-#define LARDER_MASTER_INDEX_LATER_H
+#pragma once
 
 struct index;
 struct index_change;
@@ -17,5 +16,3 @@ void index_hurry(struct index *index);
 /* Calls index_hurry(), and blocks until those changes have ended, but at most for a few seconds.
  * The caller must hold no lock of the index. */
 void index_await_later(struct index *index);
-
-#endif

@@ -6,8 +6,7 @@
  * order of their names. A reader that has reached the end of a queue can therefore continue from
  * there later, for as long as the term lasts and the index is not reopened.
  */
-#ifndef LARDER_MASTER_INDEX_NOTIFICATIONS_H
-#define LARDER_MASTER_INDEX_NOTIFICATIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -49,5 +48,3 @@ uint64_t index_notifications_revision(const struct index *index);
 
 /* Fills in the NUMBERs of a change that is about to be committed. This is for the committer. */
 void index_number_notifications(struct index_change *change, uint64_t sequence);
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads an object's record and metadata together, through the record cache. */
-#ifndef LARDER_MASTER_INDEX_OBJECT_H
-#define LARDER_MASTER_INDEX_OBJECT_H
+#pragma once
 
 #include "master/index/index.h"
 
@@ -9,5 +8,3 @@
  * on a disk read, unless both are cached. */
 enum status index_get_object(struct index *index, const struct key *key, struct record *rec,
                              struct buf *text, struct meta *meta) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * This header defines the index's private state, which only the index_*.c files and their tests may
  * use.
  */
-#ifndef LARDER_MASTER_INDEX_STATE_H
-#define LARDER_MASTER_INDEX_STATE_H
+#pragma once
 
 #include <pthread.h>
 
@@ -211,5 +210,3 @@ enum status index_note_inherited(struct index *index) MUST_CHECK;
 
 struct entry_op;
 bool index_adds_notification(const struct entry_op *op) MUST_CHECK;
-
-#endif

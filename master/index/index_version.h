@@ -1,6 +1,5 @@
 /* Tells a background scan whether the index has changed since the scan began. */
-#ifndef LARDER_MASTER_INDEX_VERSION_H
-#define LARDER_MASTER_INDEX_VERSION_H
+#pragma once
 
 #include <stdint.h>
 
@@ -12,5 +11,3 @@ struct index;
  * either sees a change, or later finds a higher number. Changes to INDEX_OFFSITE do not count,
  * because an idle store gets one every hour, and no scan reads that entry. Thread-safe. */
 uint64_t index_version(const struct index *index) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * reads the record until after its last commit. Locking never blocks: if the key is already locked,
  * the attempt fails and the caller may retry.
  */
-#ifndef LARDER_MASTER_KEYLOCK_H
-#define LARDER_MASTER_KEYLOCK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -51,5 +50,3 @@ void keylock_each(struct keylock *locks, void (*fn)(void *arg, const char *key, 
 
 /* Returns the number of locked keys. */
 size_t keylock_count(struct keylock *locks);
-
-#endif

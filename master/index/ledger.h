@@ -8,8 +8,7 @@
  *
  * All functions are thread-safe.
  */
-#ifndef LARDER_MASTER_LEDGER_H
-#define LARDER_MASTER_LEDGER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -89,5 +88,3 @@ void ledger_note_refusal(struct ledger *ledger, const char *bucket);
 
 /* Makes every bucket USAGE_UNCOUNTED, because a change may have been missed. Accepts NULL. */
 void ledger_forget(struct ledger *ledger);
-
-#endif

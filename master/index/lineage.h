@@ -2,8 +2,7 @@
  * Records where the index's history comes from, so that two histories with the same sequence
  * numbers can be told apart. All functions are thread-safe.
  */
-#ifndef LARDER_MASTER_LINEAGE_H
-#define LARDER_MASTER_LINEAGE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -37,5 +36,3 @@ struct lineage {
 
 /* Reads the current point from disk. */
 enum status lineage_read(struct index *index, struct lineage *lineage) MUST_CHECK;
-
-#endif

@@ -1,10 +1,7 @@
 /* Tells the operator how to replace a corrupt index. */
-#ifndef LARDER_MASTER_REBUILD_ADVICE_H
-#define LARDER_MASTER_REBUILD_ADVICE_H
+#pragma once
 
 struct buf;
 
 /* Appends the steps for the index in the directory `path`, in lower case and without a period. */
 void rebuild_advice_add(struct buf *out, const char *path);
-
-#endif

@@ -10,8 +10,7 @@
  *
  * All functions are thread-safe.
  */
-#ifndef LARDER_MASTER_TRUST_H
-#define LARDER_MASTER_TRUST_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -100,5 +99,3 @@ bool trust_would_be_outdated(const struct master *master) MUST_CHECK;
  * After true, the caller commits the mark, and then calls trust_end_marking(). */
 bool trust_begin_marking(struct master *master) MUST_CHECK;
 void trust_end_marking(struct master *master);
-
-#endif

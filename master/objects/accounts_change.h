@@ -1,6 +1,5 @@
 /* Changes the stored accounts (accounts.h) on all masters and shards. */
-#ifndef LARDER_MASTER_ACCOUNTS_CHANGE_H
-#define LARDER_MASTER_ACCOUNTS_CHANGE_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 #include "common/base/status.h"
@@ -37,5 +36,3 @@ enum status accounts_change(struct accounts_change *change) MUST_CHECK;
 /* A background job that encrypts the accounts with the current secret if they have the previous
  * one. It runs on the first event loop. */
 struct reencryption *reencryption_new(struct worker *worker) MUST_CHECK;
-
-#endif

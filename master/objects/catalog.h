@@ -5,8 +5,7 @@
  * If a delimiter is given, keys that contain it after the prefix are grouped into folders, which S3
  * calls common prefixes.
  */
-#ifndef LARDER_MASTER_CATALOG_H
-#define LARDER_MASTER_CATALOG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -102,5 +101,3 @@ static inline const char *catalog_why(const struct catalog *page)
 {
     return page->why.len ? page->why.data : NULL;
 }
-
-#endif

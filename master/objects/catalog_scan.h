@@ -1,7 +1,6 @@
 /* Reads a page of the catalog from the local index. Only the catalog's own files use this header.
  * The functions run on the thread pool. */
-#ifndef LARDER_MASTER_CATALOG_SCAN_H
-#define LARDER_MASTER_CATALOG_SCAN_H
+#pragma once
 
 #include "master/objects/catalog.h"
 
@@ -41,5 +40,3 @@ void catalog_add_suffix(struct buf *position, const struct catalog_entry *entry)
  * sets the entry's `version`, `generation` and `marker`. */
 struct catalog_entry *catalog_add_version(struct catalog *page, const char *position, size_t len,
                                           bool folder);
-
-#endif

@@ -14,8 +14,7 @@
  * restored index serves it unless a disk that lacks a replica has a tombstone for it or another
  * generation of it, or that disk's list of tombstones cannot be read or exceeds about 1 MiB.
  */
-#ifndef LARDER_MASTER_CONFIRM_H
-#define LARDER_MASTER_CONFIRM_H
+#pragma once
 
 #include <stdint.h>
 
@@ -41,5 +40,3 @@ typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
  */
 enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
                           void *arg) MUST_CHECK;
-
-#endif

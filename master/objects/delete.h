@@ -1,6 +1,5 @@
 /* The steps that delete_flow shares with delete_version_flow. */
-#ifndef LARDER_MASTER_DELETE_H
-#define LARDER_MASTER_DELETE_H
+#pragma once
 
 #include <stddef.h>
 
@@ -15,5 +14,3 @@ struct deletion {
 /* Continues after the commit that recorded the tombstones, whose result is `st`. Removes the files
  * from the volumes, and ends the edit. */
 void delete_recorded(void *deletion, enum status st);
-
-#endif

@@ -3,8 +3,7 @@
  * result. Deletes of noncurrent versions run at the same time, so they share index writes and syncs
  * as deletes of different keys do.
  */
-#ifndef LARDER_MASTER_DELETE_BATCH_H
-#define LARDER_MASTER_DELETE_BATCH_H
+#pragma once
 
 #include "common/base/loop.h"
 #include "master/objects/edit.h"
@@ -40,5 +39,3 @@ struct delete_batch {
 
 /* Starts the deletes, and may call `done` before it returns. */
 void delete_batch_start_eager(struct delete_batch *batch);
-
-#endif

@@ -8,8 +8,7 @@
  * traffic, so the master decodes only if a volume server on its machine would otherwise do that.
  * The number of direct reads is limited too. The caller leaves all other reads to a volume server.
  */
-#ifndef LARDER_MASTER_DIRECT_READ_H
-#define LARDER_MASTER_DIRECT_READ_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ struct direct_read *direct_read_start(struct worker *worker, const struct stored
                                       const struct direct_read_sink *sink, void *arg) MUST_CHECK;
 void direct_read_resume(struct direct_read *read); /* Does nothing unless the read is paused. */
 void direct_read_free(struct direct_read *read);   /* Cancels all requests. Accepts NULL. */
-
-#endif

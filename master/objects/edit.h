@@ -6,8 +6,7 @@
  * The native API and S3 use edit_submit() and edit_submit_eager(). The functions after those are
  * for the flows.
  */
-#ifndef LARDER_MASTER_EDIT_H
-#define LARDER_MASTER_EDIT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -212,5 +211,3 @@ bool edit_may_have_yielded(const struct key *key) MUST_CHECK;
  * client. If `why` is NULL and the store's health explains the error (health.h), the client gets
  * that explanation instead. */
 void edit_end(struct edit *edit, enum status st, const char *why);
-
-#endif

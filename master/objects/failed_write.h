@@ -3,8 +3,7 @@
  * for the key's newest version. A later PUT outranks them with its higher generation. This module
  * is for the edits that store no object: they deal with such files before they are acknowledged.
  */
-#ifndef LARDER_MASTER_FAILED_WRITE_H
-#define LARDER_MASTER_FAILED_WRITE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -35,5 +34,3 @@ bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *
 /* Returns whether the record lists files that a rebuild would prefer to its version, or to its
  * absence. This is for internal keys, which have no other versions. */
 bool failed_write_outranks(const struct record *rec) MUST_CHECK;
-
-#endif

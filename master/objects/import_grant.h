@@ -1,7 +1,6 @@
 /* Decides who may make a claim, and lets a new object keep the time and the multipart ETag that its
  * upload claims (common/protocol/import_claim.h). */
-#ifndef LARDER_MASTER_IMPORT_GRANT_H
-#define LARDER_MASTER_IMPORT_GRANT_H
+#pragma once
 
 #include "common/protocol/import_claim.h"
 
@@ -30,5 +29,3 @@ enum import_right import_decide(const struct importer *importer) MUST_CHECK;
 /* Adds the claimed time and ETag to an object's stored headers. Either is left out if it cannot be
  * kept. The caller has checked that the sender may make the claim. */
 void import_grant(const struct master *master, const struct import_claim *claim, struct buf *lines);
-
-#endif

@@ -2,8 +2,7 @@
  * Runs an operation on each of many objects, with a limited number of operations in progress at
  * a time. The operation is either a lookup (parallel_find()) or one that the caller provides.
  */
-#ifndef LARDER_MASTER_PARALLEL_H
-#define LARDER_MASTER_PARALLEL_H
+#pragma once
 
 #include "common/base/loop.h"
 #include "master/objects/stored.h"
@@ -44,5 +43,3 @@ bool parallel_find(struct parallel *parallel, size_t i, const struct key *key) M
  * VERSION_NONE. */
 bool parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
                            struct version_id version) MUST_CHECK;
-
-#endif

@@ -11,8 +11,7 @@
  *
  * A large read that is not local goes to the replica for whose volume the fewest reads are waiting.
  */
-#ifndef LARDER_MASTER_OBJECTS_READ_LOAD_H
-#define LARDER_MASTER_OBJECTS_READ_LOAD_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -48,5 +47,3 @@ struct object_file read_load_begin_local(struct read_load *read, const struct ma
  * would often put several long downloads on one disk while another disk is idle. */
 struct object_file read_load_begin_idlest(struct read_load *read, struct worker *worker,
                                           const struct stored *object, uint64_t *tried);
-
-#endif

@@ -1,6 +1,5 @@
 /* Changes the settings of a bucket (buckets/settings.h) on all masters and shards. */
-#ifndef LARDER_MASTER_SETTINGS_CHANGE_H
-#define LARDER_MASTER_SETTINGS_CHANGE_H
+#pragma once
 
 #include "common/base/status.h"
 #include "master/buckets/settings.h"
@@ -64,5 +63,3 @@ enum status settings_change(struct worker *worker, const char *request_id, const
 enum status settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
                                   uint64_t from, uint64_t to, settings_changed *done,
                                   void *arg) MUST_CHECK;
-
-#endif

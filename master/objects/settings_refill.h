@@ -3,8 +3,7 @@
  * or outdated (buckets/table.h). That happens after `larder rebuild` and `larder verify --repair`.
  * The job runs on the first event loop.
  */
-#ifndef LARDER_MASTER_SETTINGS_REFILL_H
-#define LARDER_MASTER_SETTINGS_REFILL_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -13,5 +12,3 @@ struct worker;
 /* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct settings_refill *settings_refill_new(struct worker *worker) MUST_CHECK;
 void settings_refill_free(void *job);
-
-#endif

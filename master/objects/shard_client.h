@@ -2,8 +2,7 @@
  * Requests about a key that another shard has, for callers that cannot redirect their client to
  * that shard. api/shard_rpc.c handles these requests on the other side.
  */
-#ifndef LARDER_MASTER_SHARD_CLIENT_H
-#define LARDER_MASTER_SHARD_CLIENT_H
+#pragma once
 
 #include "master/objects/edit.h"
 
@@ -34,5 +33,3 @@ enum status shard_edit_submit(struct worker *worker, const struct key *key,
 
 /* Asks `shard` to check the key's replicas. Failures are ignored. */
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key);
-
-#endif

@@ -1,6 +1,5 @@
 /* Creates and replaces the stored sign-in secret (web_session.h). */
-#ifndef LARDER_MASTER_SIGN_IN_SECRET_H
-#define LARDER_MASTER_SIGN_IN_SECRET_H
+#pragma once
 
 #include "master/objects/accounts_change.h"
 
@@ -11,5 +10,3 @@ struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker) MUST_CH
 /* An `edit` for accounts_change() that ends all sessions. `arg` is that struct accounts_change. */
 enum status sign_in_secret_replace(void *arg, struct account_table *table,
                                    struct buf *why) MUST_CHECK;
-
-#endif

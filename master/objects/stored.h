@@ -3,8 +3,7 @@
  * reads an object itself instead of redirecting the client, for example to relay or copy the
  * object.
  */
-#ifndef LARDER_MASTER_STORED_H
-#define LARDER_MASTER_STORED_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -129,5 +128,3 @@ struct joined_content stored_content_of(const struct http_call *call);
 /* Returns true if another replica can be recognized as having the content of this response. */
 bool stored_identifies_response(const struct stored *object,
                                 const struct http_call *call) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Presents bytes in memory as an http_source, so that a PUT can store them. */
-#ifndef LARDER_MASTER_TEXT_SOURCE_H
-#define LARDER_MASTER_TEXT_SOURCE_H
+#pragma once
 
 #include <stddef.h>
 
@@ -13,5 +12,3 @@ struct loop;
 struct http_source *text_source_new(struct loop *loop, const char *text, size_t len) MUST_CHECK;
 /* Cancels and frees a source. It may be called even from within the sink. `source` may be NULL. */
 void text_source_free(struct http_source *source);
-
-#endif

@@ -1,6 +1,5 @@
 /* Redeems the authorization code of a sign-in to the console (OpenID Connect Core, 3.1.3). */
-#ifndef LARDER_MASTER_CODE_FLOW_H
-#define LARDER_MASTER_CODE_FLOW_H
+#pragma once
 
 #include "master/oidc/exchange.h"
 
@@ -10,5 +9,3 @@
 enum exchange_result code_flow_redeem(struct exchange *exchange) MUST_CHECK;
 /* Uses up `tokens` to read `profile`, which stays NULL if that fails. It blocks too. */
 void code_flow_read_profile(struct exchange *exchange);
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads the issuer's discovery document (OpenID Connect Discovery 1.0). */
-#ifndef LARDER_MASTER_DISCOVERY_H
-#define LARDER_MASTER_DISCOVERY_H
+#pragma once
 
 #include "common/access/oidc_options.h"
 
@@ -24,5 +23,3 @@ bool discovery_read(struct discovery *discovery, const struct json *document,
 /* Appends the authorization endpoint, with the parameters that are equal for every sign-in. */
 void discovery_add_authorization_url(struct buf *url, const struct discovery *discovery,
                                      const struct oidc_options *options);
-
-#endif

@@ -3,8 +3,7 @@
  * check of a sign-in, both for AssumeRoleWithWebIdentity and for the console. Any master can run
  * it, because it stores nothing.
  */
-#ifndef LARDER_MASTER_EXCHANGE_H
-#define LARDER_MASTER_EXCHANGE_H
+#pragma once
 
 #include "common/access/session.h"
 #include "master/oidc/issuer.h"
@@ -62,5 +61,3 @@ struct exchange {
 /* Calls `done` once, possibly before it returns. */
 void exchange_start_eager(struct exchange *exchange);
 void exchange_clear(struct exchange *exchange);
-
-#endif

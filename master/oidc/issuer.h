@@ -3,8 +3,7 @@
  * fetches both regularly, so that a withdrawn key stops working. While the issuer is unavailable,
  * the cached keys are used for a day. The functions may be called from any thread.
  */
-#ifndef LARDER_MASTER_ISSUER_H
-#define LARDER_MASTER_ISSUER_H
+#pragma once
 
 #include "common/base/pool.h"
 #include "master/oidc/discovery.h"
@@ -47,5 +46,3 @@ struct issuer_client *issuer_code_client(struct issuer *issuer);
 /* Replaces the bytes that are not safe in a log or in XML, because a token or an issuer may send
  * any. */
 void issuer_clean_text(struct buf *text);
-
-#endif

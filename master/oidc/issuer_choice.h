@@ -2,8 +2,7 @@
  * Decides which of the store's issuers checks a workload's token. The choice grants nothing,
  * because the token must then pass all checks with that issuer's own keys and options.
  */
-#ifndef LARDER_MASTER_ISSUER_CHOICE_H
-#define LARDER_MASTER_ISSUER_CHOICE_H
+#pragma once
 
 #include "master/oidc/issuer.h"
 #include "master/oidc/token.h"
@@ -18,5 +17,3 @@ const struct oidc_options *issuer_choose(struct issuer *first, const struct oidc
 /* Returns whether a RoleArn, which may be NULL, names the role of this client ID in any region. It
  * writes the expected ARN to `arn`. MinIO derives the same ARN, so its clients need no change. */
 bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_ARN_SIZE]) MUST_CHECK;
-
-#endif

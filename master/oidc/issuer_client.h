@@ -1,6 +1,5 @@
 /* Sends requests to the issuer. They block, so each client has a thread that runs its jobs. */
-#ifndef LARDER_MASTER_ISSUER_CLIENT_H
-#define LARDER_MASTER_ISSUER_CLIENT_H
+#pragma once
 
 #include "common/base/pool.h"
 #include "common/http/http_tls.h"
@@ -32,5 +31,3 @@ struct issuer_request {
  * and the reason to `why`. Call it only from a job of the client's pool. */
 struct json *issuer_client_call(struct issuer_client *client, struct issuer_request *request,
                                 struct buf *why) MUST_CHECK;
-
-#endif

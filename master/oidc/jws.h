@@ -1,6 +1,5 @@
 /* Verifies the signature of a token (RFC 7515) with libjose. Any thread may verify. */
-#ifndef LARDER_MASTER_JWS_H
-#define LARDER_MASTER_JWS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -27,5 +26,3 @@ bool jws_has_usable_key(const struct json *key_set) MUST_CHECK;
 
 enum jws_result { JWS_VALID, JWS_NO_KEY, JWS_INVALID };
 enum jws_result jws_verify(const struct jws *jws, const struct json *key_set) MUST_CHECK;
-
-#endif

@@ -1,8 +1,7 @@
 /* Chooses the claims that a new session carries (claim_text.h). It gets only those that its
  * policies use, because its token is sent with every request, and is readable in every presigned
  * URL. */
-#ifndef LARDER_MASTER_SESSION_CLAIMS_H
-#define LARDER_MASTER_SESSION_CLAIMS_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -20,5 +19,3 @@ bool session_claims_are_missing(const struct account *identity,
  * that the token lacks, if it has the same subject. */
 void session_claims_write(struct buf *text, const struct account *identity,
                           const struct json *token, const struct json *userinfo, size_t max);
-
-#endif

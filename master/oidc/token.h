@@ -2,8 +2,7 @@
  * Parses a token of the issuer (RFC 7519), and checks its claims. The functions that return false
  * append the failed check to `why`. None of them verifies the signature; see issuer_verify().
  */
-#ifndef LARDER_MASTER_TOKEN_H
-#define LARDER_MASTER_TOKEN_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "master/oidc/jws.h"
@@ -38,5 +37,3 @@ bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *
 const struct json *claims_find(const struct json *claims, const char *name);
 /* Appends the names of all claims, and the values of those that decide. */
 void claims_describe(struct buf *out, const struct json *claims, const char *policy_claim);
-
-#endif

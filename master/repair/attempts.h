@@ -14,8 +14,7 @@
  * The table is in memory only, and holds about 1.5 million attempts. Any others never wait. All
  * functions are thread-safe. Times are from loop_now_ms().
  */
-#ifndef LARDER_MASTER_ATTEMPTS_H
-#define LARDER_MASTER_ATTEMPTS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -70,5 +69,3 @@ void attempts_end_round(struct attempts *attempts);
 void attempts_retry(struct attempts *attempts, const struct key *key);
 /* Forgets everything. No attempt may be in progress. */
 void attempts_clear(struct attempts *attempts);
-
-#endif

@@ -1,7 +1,6 @@
 /* The background job that keeps the trusted time (index/clock.h) going, and saves it in the
  * index. */
-#ifndef LARDER_MASTER_CLOCK_JOB_H
-#define LARDER_MASTER_CLOCK_JOB_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ enum status clock_save(struct master *master, bool sync) MUST_CHECK;
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct clock_job *clock_job_new(struct worker *worker) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Records in the index that a key needs repair, so that the janitor will process it. */
-#ifndef LARDER_MASTER_FLAG_H
-#define LARDER_MASTER_FLAG_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -44,5 +43,3 @@ bool flag_file(struct worker *worker, const struct key *key, uint64_t generation
 bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
                        const char *fingerprint, const struct bad_replicas *bad,
                        void (*flagged)(void *arg, enum status st), void *arg);
-
-#endif

@@ -2,8 +2,7 @@
  * Provides a barrier that waits until all changes that the event loops have already decided on are
  * visible in the index.
  */
-#ifndef LARDER_MASTER_FLUSH_LOOPS_H
-#define LARDER_MASTER_FLUSH_LOOPS_H
+#pragma once
 
 #include "common/base/status.h"
 #include "master/context.h"
@@ -31,5 +30,3 @@ void flush_loops_start(struct flush_loops *flush, struct master *master, struct 
                        void (*settled)(void *arg, enum status st), void *arg);
 /* Frees the barrier's memory. Must not be called while a flush is in progress. */
 void flush_loops_free(struct flush_loops *flush);
-
-#endif

@@ -6,8 +6,7 @@
  * The janitor repeatedly scans the keys that have work (the entries under "!w" in the index), and
  * processes several at a time. It runs on one event loop, and spreads the keys over all loops.
  */
-#ifndef LARDER_MASTER_JANITOR_H
-#define LARDER_MASTER_JANITOR_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -58,5 +57,3 @@ void janitor_metrics(struct janitor *janitor, struct buf *out);
 /* Gets the number of keys that still had work after the last round, and the number whose work has
  * been completed since the start. May be called from any thread. */
 void janitor_counters(struct janitor *janitor, uint64_t *waiting, uint64_t *settled);
-
-#endif

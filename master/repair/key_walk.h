@@ -5,8 +5,7 @@
  * Keys are read in pages on the thread pool. The selected keys are then started on one event loop,
  * a limited number at a time. Call all functions on that loop.
  */
-#ifndef LARDER_MASTER_KEY_WALK_H
-#define LARDER_MASTER_KEY_WALK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -82,5 +81,3 @@ void key_walk_advance(void *arg);
 /* Ends the walk early. No more keys are started, and `ended` is called when those in progress have
  * finished. */
 void key_walk_stop(struct key_walk *walk);
-
-#endif

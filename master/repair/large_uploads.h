@@ -2,8 +2,7 @@
  * Tracks whether this master is storing large objects or parts, so that pending MD5s (late_md5.h)
  * can wait for them. All functions are thread-safe.
  */
-#ifndef LARDER_MASTER_LARGE_UPLOADS_H
-#define LARDER_MASTER_LARGE_UPLOADS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ void large_uploads_end(bool was_deposited);
 
 /* Returns true if a large upload is in progress, or has only just ended. */
 bool large_uploads_are_active(void) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * If the MD5 cannot be computed now, for example because the volumes are down or the index cannot
  * be written, requests do not wait. They treat the object like one that was stored without an MD5.
  */
-#ifndef LARDER_MASTER_LATE_MD5_H
-#define LARDER_MASTER_LATE_MD5_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -52,5 +51,3 @@ bool late_md5_demand(struct master *master, const struct key *key);
  * LATE_MD5_WAIT_MS, or with ST_NO_MEMORY. */
 void late_md5_wait_eager(struct worker *worker, const struct key *key,
                          void (*done)(void *arg, enum status st), void *arg);
-
-#endif

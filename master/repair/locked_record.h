@@ -5,8 +5,7 @@
  * The lock is taken with keylock_try_background(), so a client that writes the same key waits for
  * it instead of being refused. Call all of these functions on the event loop of `worker`.
  */
-#ifndef LARDER_MASTER_LOCKED_RECORD_H
-#define LARDER_MASTER_LOCKED_RECORD_H
+#pragma once
 
 #include "master/context.h"
 #include "master/index/index.h"
@@ -50,5 +49,3 @@ void locked_record_commit(struct locked_record *entry, bool lazy,
 /* Unlocks the key if it is locked, and frees the record. The struct can then be used for another
  * key. Must not be called while a commit is in progress. */
 void locked_record_close(struct locked_record *entry);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * The functions are not thread-safe. Times are from loop_now_ms().
  */
-#ifndef LARDER_MASTER_MD5_RETRIES_H
-#define LARDER_MASTER_MD5_RETRIES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -47,5 +46,3 @@ uint64_t md5_retries_failed_ms(const struct md5_retries *retries, const struct k
 /* Returns true if the key has not failed, or if its retry is due. May begin a cycle. */
 bool md5_retries_may_start(struct md5_retries *retries, const struct key *key,
                            uint64_t now) MUST_CHECK;
-
-#endif

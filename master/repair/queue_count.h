@@ -2,8 +2,7 @@
  * Counts the keys that wait for repair. A round of the janitor does that too, but has the number
  * only at its end, which may be days away. Call these functions on the worker's event loop.
  */
-#ifndef LARDER_MASTER_QUEUE_COUNT_H
-#define LARDER_MASTER_QUEUE_COUNT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -27,5 +26,3 @@ struct queue_count {
 bool queue_count_init(struct queue_count *count, struct worker *worker) MUST_CHECK;
 /* Starts a count unless there was a recent one. Counting takes at most a twentieth of the time. */
 void queue_count_tick(struct queue_count *count);
-
-#endif

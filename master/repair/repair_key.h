@@ -2,8 +2,7 @@
  * Does the janitor's work for one key: removes its garbage, finishes its deletion, and creates its
  * missing replicas.
  */
-#ifndef LARDER_MASTER_REPAIR_KEY_H
-#define LARDER_MASTER_REPAIR_KEY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -37,5 +36,3 @@ enum repair_key_result {
 bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
                       const struct key *key, bool fix_replicas,
                       void (*done)(void *arg, enum repair_key_result end), void *arg) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Summarizes what the result of a purge or a repair depends on, as a hash. See attempts.h. */
-#ifndef LARDER_MASTER_RETRY_FINGERPRINT_H
-#define LARDER_MASTER_RETRY_FINGERPRINT_H
+#pragma once
 
 #include <stdint.h>
 
@@ -20,5 +19,3 @@ uint64_t retry_fingerprint_of_repair(const struct locked_record *entry) MUST_CHE
  * changes if a repair has other material to work with, and is never 0. */
 uint32_t retry_fingerprint_of_files(const struct record *rec, uint64_t asked,
                                     const struct fanout_response *response) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Writes the replicas of a sidecar, or of a bucket's settings, again from the index. The index has
  * the complete content of those objects, so they can be repaired even if no replica is intact.
  */
-#ifndef LARDER_MASTER_REWRITE_H
-#define LARDER_MASTER_REWRITE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ struct worker;
  * false, and never calls `done`, if the index lacks the content or nothing can be written now. */
 bool rewrite_start(struct worker *worker, const char *request, const struct key *key,
                    struct record *rec, void (*done)(void *arg, bool stored), void *arg) MUST_CHECK;
-
-#endif

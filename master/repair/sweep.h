@@ -10,8 +10,7 @@
  * A sweep also runs when a zone joins or accepts objects again. Another one runs after the
  * master starts, if the store has several zones and one of them has several volumes.
  */
-#ifndef LARDER_MASTER_SWEEP_H
-#define LARDER_MASTER_SWEEP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -41,5 +40,3 @@ bool sweep_idle(const struct sweep *sweep);
 void sweep_free(struct sweep *sweep);
 /* Reports the progress. May be called from any thread. */
 void sweep_fill_status(struct sweep *sweep, struct status_sweep *status);
-
-#endif

@@ -1,6 +1,5 @@
 /* This module copies an object from a replica location that has it to locations that lack it. */
-#ifndef LARDER_MASTER_COPY_H
-#define LARDER_MASTER_COPY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ struct copy_spec {
 
 /* Starts the copy. If it returns an error, `done` is not called. */
 enum status copy_start(const struct copy_spec *spec) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The timeout for the source of a copy, whether the master reads it or a volume does. */
-#ifndef LARDER_MASTER_COPY_TIMEOUT_H
-#define LARDER_MASTER_COPY_TIMEOUT_H
+#pragma once
 
 #include "common/protocol/features.h"
 #include "master/config.h"
@@ -14,5 +13,3 @@ static inline unsigned copy_timeout_ms(const struct worker *worker)
     return (voltimeout_ms > COPY_TIMEOUT_MIN_MS ? voltimeout_ms : COPY_TIMEOUT_MIN_MS) +
            volumes_spin_up_ms(worker->master->volumes, NULL);
 }
-
-#endif

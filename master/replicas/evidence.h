@@ -2,8 +2,7 @@
  * This module asks the volumes about the files of a record's version, and decides what each
  * response proves about its file. In a set of files, bit N stands for the record's file N.
  */
-#ifndef LARDER_MASTER_EVIDENCE_H
-#define LARDER_MASTER_EVIDENCE_H
+#pragma once
 
 #include "common/format/objects/record.h"
 #include "master/replicas/fanout.h"
@@ -43,5 +42,3 @@ enum evidence evidence_of(const struct record *rec, struct label label,
  * that was reported as corrupt is never confirmed, because a HEAD does not read its data. A
  * fragment is confirmed only if the record has its manifest, because reading it requires that. */
 bool evidence_confirms(const struct record *rec, size_t i, enum evidence found) MUST_CHECK;
-
-#endif

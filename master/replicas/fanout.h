@@ -3,8 +3,7 @@
  * responses. It is used for DELETE, UNLINK and HEAD, for tombstones, and for the PUTs that make a
  * volume fetch a replica from another volume (larder-protocol(7), 'Copies').
  */
-#ifndef LARDER_MASTER_FANOUT_H
-#define LARDER_MASTER_FANOUT_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -60,5 +59,3 @@ typedef void fanout_done(void *arg, const struct fanout_response *responses, siz
 enum status fanout_start(struct worker *worker, const char *request, const char *method,
                          const struct key *key, const struct fanout_item *items, size_t count,
                          unsigned timeout_ms, fanout_done *done, void *arg) MUST_CHECK;
-
-#endif

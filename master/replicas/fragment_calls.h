@@ -6,8 +6,7 @@
  * the file in the record as garbage. After a call has failed or was cancelled, the file may exist,
  * or may still appear later.
  */
-#ifndef LARDER_MASTER_FRAGMENT_CALLS_H
-#define LARDER_MASTER_FRAGMENT_CALLS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -122,5 +121,3 @@ void fragment_call_cancel(struct fragment_call *call);
 
 /* Returns whether the object's headers leave room for a manifest among a file's attributes. */
 bool fragment_headers_fit(const struct meta *meta, struct code code) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * where it is as long as its location is among them. Adding a volume therefore moves at most one
  * fragment per object.
  */
-#ifndef LARDER_MASTER_FRAGMENT_LAYOUT_H
-#define LARDER_MASTER_FRAGMENT_LAYOUT_H
+#pragma once
 
 #include "common/format/objects/record.h"
 #include "master/volumes/forms.h"
@@ -44,5 +43,3 @@ bool fragments_need_repair(struct volumes *volumes, struct file_list files) MUST
  * any order. */
 bool fragments_are_placed(struct volumes *volumes, const struct key *key,
                           const struct record *rec) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  *
  * Positions count from the start of the object. The byte at position P is at P % the ring's size.
  */
-#ifndef LARDER_MASTER_HASHER_H
-#define LARDER_MASTER_HASHER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -37,5 +36,3 @@ uint64_t hasher_position(const struct hasher *hasher);
 /* Returns the result, once hasher_position() has reached the object's length. Call it only once.
  * Returns ST_OK or ST_INTERNAL. */
 enum status hasher_finish(struct hasher *hasher, struct trailer *trailer) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * An earlier object may have had the same file name, so a response counts only if it names the
  * object's upload.
  */
-#ifndef LARDER_MASTER_JOINED_CONTENT_H
-#define LARDER_MASTER_JOINED_CONTENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,5 +38,3 @@ void joined_content_learn(struct joined_content *known, const struct joined_cont
 /* Returns the index's MD5, or else a replica's MD5, or else the block digest, or else "". */
 const char *joined_content_hash(const struct joined_content *known,
                                 const char *recorded_md5) MUST_CHECK;
-
-#endif

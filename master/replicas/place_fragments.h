@@ -2,8 +2,7 @@
  * This module does the work of place_replicas.h for a record that has fragments. It completes the
  * record's best form (forms.h), and never begins a new one.
  */
-#ifndef LARDER_MASTER_PLACE_FRAGMENTS_H
-#define LARDER_MASTER_PLACE_FRAGMENTS_H
+#pragma once
 
 #include "master/replicas/place_replicas.h"
 
@@ -15,5 +14,3 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
 
 bool place_fragments_would_help(struct worker *worker, const struct key *key,
                                 const struct record *rec) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * REBALANCE uses it, and so does the janitor for under-replicated keys. It does the same for
  * fragments. If a record has several forms (forms.h), it completes the best and drops the others.
  */
-#ifndef LARDER_MASTER_PLACE_REPLICAS_H
-#define LARDER_MASTER_PLACE_REPLICAS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -56,5 +55,3 @@ bool place_replicas_would_help(struct worker *worker, const struct key *key,
  * - One replica is corrupt, and the record has no MD5 with which to check the others.
  */
 bool place_replicas_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* These functions enter the result of a repair or a move into the record. */
-#ifndef LARDER_MASTER_PLACE_RESULT_H
-#define LARDER_MASTER_PLACE_RESULT_H
+#pragma once
 
 #include "common/format/objects/record.h"
 
@@ -21,5 +20,3 @@ bool place_result_resolves_doubts(struct volumes *volumes, const struct record *
 
 /* Sets both flags, and the time since which the key has needed repair. */
 void place_result_flags(struct record *rec, bool under_replicated, bool suspect);
-
-#endif

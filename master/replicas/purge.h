@@ -3,8 +3,7 @@
  * tombstone there. The caller holds the key's lock, and commits the changed record afterwards.
  * Before the purge writes a tombstone, it commits the record too.
  */
-#ifndef LARDER_MASTER_PURGE_H
-#define LARDER_MASTER_PURGE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -32,5 +31,3 @@ struct worker;
 enum status purge_start(struct worker *worker, const char *request, const struct key *key,
                         struct record *rec, bool careful, void (*done)(void *arg),
                         void *arg) MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  * that fails, stalls or goes down is dropped. If the start of the object is still in the buffer,
  * the next candidate takes over.
  */
-#ifndef LARDER_MASTER_REPLICATE_H
-#define LARDER_MASTER_REPLICATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -110,5 +109,3 @@ void replicate_explain(const struct replicate *rep, enum status st, struct buf *
 uint64_t replicate_length(const struct replicate *rep);
 /* Returns the object's MD5 in hex, or "" if it is not known. */
 const char *replicate_md5(const struct replicate *rep);
-
-#endif

@@ -4,8 +4,7 @@
  * garbage or an orphan. Nothing may remove a surplus file without this check, because the recorded
  * files may have been lost in the meantime.
  */
-#ifndef LARDER_MASTER_SURPLUS_H
-#define LARDER_MASTER_SURPLUS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -63,5 +62,3 @@ typedef void surplus_done(void *arg, uint64_t removable);
 enum status surplus_check(struct worker *worker, const char *request, const struct key *key,
                           struct record *rec, const struct replica_file *files, size_t count,
                           surplus_done *done, void *arg) MUST_CHECK;
-
-#endif

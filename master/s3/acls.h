@@ -1,6 +1,5 @@
 /* The S3 requests and headers for the ACLs of buckets and objects (larder-policies(7)). */
-#ifndef LARDER_MASTER_S3_ACLS_H
-#define LARDER_MASTER_S3_ACLS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -28,5 +27,3 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines) MUST_CHECK;
  * buffer, which holds the text that `change` then points to. */
 bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change,
                               struct buf *acl) MUST_CHECK;
-
-#endif

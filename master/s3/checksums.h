@@ -2,8 +2,7 @@
  * Reads checksums from S3 requests, adds them to responses, and computes the checksum of a stored
  * object.
  */
-#ifndef LARDER_MASTER_S3_CHECKSUMS_H
-#define LARDER_MASTER_S3_CHECKSUMS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -48,5 +47,3 @@ void s3_xml_checksum_type(struct s3 *s3, const struct checksum_value *value);
 enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
                                 struct checksum_value *result,
                                 void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;
-
-#endif

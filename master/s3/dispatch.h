@@ -2,8 +2,7 @@
  * Chooses the operation for an S3 request. Refuses a request with parameters or headers that the
  * operation would wrongly ignore.
  */
-#ifndef LARDER_MASTER_S3_DISPATCH_H
-#define LARDER_MASTER_S3_DISPATCH_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -43,5 +42,3 @@ struct s3_operation {
 /* Sets s3->operation, and removes from s3->head the headers that are meant for other operations.
  * Returns false if the request was refused. */
 bool s3_dispatch(struct s3 *s3) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads, verifies and parses the XML body of an S3 request. */
-#ifndef LARDER_MASTER_S3_DOCUMENT_H
-#define LARDER_MASTER_S3_DOCUMENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -29,5 +28,3 @@ struct s3_document {
 };
 
 void s3_read_document(struct s3 *s3, const struct s3_document *kind);
-
-#endif

@@ -1,6 +1,5 @@
 /* The HTTP handlers of the S3 endpoint. larder-s3(7) describes its behavior. */
-#ifndef LARDER_MASTER_S3_ENDPOINT_H
-#define LARDER_MASTER_S3_ENDPOINT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -26,5 +25,3 @@ void s3_handle_buckets(struct worker *worker, struct http_request *req);
  * this before such a read looks at other objects. If it returns true, the request will start over
  * once the entire index is up to date, and the caller must abandon it. */
 bool s3_start_over_if_partial(struct s3 *s3) MUST_CHECK;
-
-#endif

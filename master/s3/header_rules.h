@@ -1,6 +1,5 @@
 /* Decides what each header of a request means for its S3 operation. */
-#ifndef LARDER_MASTER_S3_HEADER_RULES_H
-#define LARDER_MASTER_S3_HEADER_RULES_H
+#pragma once
 
 #include "common/format/objects/import_stamp.h"
 #include "master/s3/acls.h"
@@ -36,5 +35,3 @@ enum header_verdict {
 /* `header` is one of the headers of `head`. */
 enum header_verdict s3_judge_header(const struct s3_operation *op, const struct http_head *head,
                                     const struct http_header *header) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Supports virtual-hosted-style requests, which name their bucket in the Host header. In a
  * path-style request, the bucket is the first component of the path.
  */
-#ifndef LARDER_MASTER_S3_HOST_H
-#define LARDER_MASTER_S3_HOST_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -43,5 +42,3 @@ bool s3_is_misaddressed(const struct s3 *s3) MUST_CHECK;
  * object. For example, "PUT /a.txt" to the host "photos.example.com" could be meant for the bucket
  * "photos". If so, sets `bucket` to "/LABEL/", where LABEL is the first label of the host name. */
 bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Decides who may send the requests of `larder import` (common/format/objects/import_stamp.h), and
  * grants their claims (common/protocol/import_claim.h). */
-#ifndef LARDER_MASTER_S3_IMPORTING_H
-#define LARDER_MASTER_S3_IMPORTING_H
+#pragma once
 
 #include "common/format/objects/import_stamp.h"
 #include "master/objects/import_grant.h"
@@ -31,5 +30,3 @@ bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines) MUST
 const char *s3_import_stamp(const struct s3 *s3);
 /* Tells an import the kept time in an object's stored headers, if there is one. */
 void s3_import_time_header(const struct s3 *s3, const char *lines);
-
-#endif

@@ -1,6 +1,5 @@
 /* Describes S3 requests in the access log. */
-#ifndef LARDER_MASTER_S3_LOGGING_H
-#define LARDER_MASTER_S3_LOGGING_H
+#pragma once
 
 #include "common/format/objects/version.h"
 #include "master/s3/errors.h"
@@ -19,5 +18,3 @@ void s3_log_request(const struct s3 *s3);
  * NULL. */
 void s3_log_deletion(const struct s3 *s3, const char *key, struct version_id named,
                      const struct version_result *result, enum s3_error error, const char *why);
-
-#endif

@@ -1,6 +1,5 @@
 /* Recognizes requests for MinIO's own features, so that their refusal can name a replacement. */
-#ifndef LARDER_MASTER_S3_MINIO_H
-#define LARDER_MASTER_S3_MINIO_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -33,5 +32,3 @@ bool s3_minio_purges(const struct s3 *s3) MUST_CHECK;
 #define S3_NO_PURGE                                                                                \
     "Nothing was deleted, because larder does not purge folders or versions. Delete each object "  \
     "or version, as 'mc rm --recursive --versions' does"
-
-#endif

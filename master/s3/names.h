@@ -13,8 +13,7 @@
  * "\1" is the byte 0x01, with no spaces around it. An upload ID has 32 hex digits, of which the
  * first 12 are the time at which the upload began. Its last 8 may bind it to the object's key.
  */
-#ifndef LARDER_MASTER_S3_NAMES_H
-#define LARDER_MASTER_S3_NAMES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -45,5 +44,3 @@ uint64_t names_time(const char *id);
 bool names_upload_of(struct key *to, const char *internal, size_t len) MUST_CHECK;
 /* Returns the part number in a part's internal key. */
 unsigned names_number(const char *part, size_t len);
-
-#endif

@@ -2,8 +2,7 @@
  * Declares the S3 operations and the helpers that they share, grouped by source file. An operation
  * takes over the request, and eventually sends its response.
  */
-#ifndef LARDER_MASTER_S3_OPERATIONS_H
-#define LARDER_MASTER_S3_OPERATIONS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -123,5 +122,3 @@ bool s3_is_wrapped(const struct worker *worker, const struct http_request *req) 
 /* Restores the path and headers that the client sent, in a forwarded request. Returns false if the
  * request was refused. */
 bool s3_unwrap(struct s3 *s3) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Recognizes and responds to health probes on the S3 port. They need no credentials. */
-#ifndef LARDER_MASTER_S3_PROBE_H
-#define LARDER_MASTER_S3_PROBE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ struct s3_probe {
 const struct s3_probe *s3_probe_of(const struct s3 *s3);
 /* Responds to s3->probe, and frees `s3`. */
 void s3_probe_respond(struct s3 *s3);
-
-#endif

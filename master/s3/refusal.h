@@ -1,6 +1,5 @@
 /* Error responses with details that only the operation knows. They work like s3_refuse() (s3.h). */
-#ifndef LARDER_MASTER_S3_REFUSAL_H
-#define LARDER_MASTER_S3_REFUSAL_H
+#pragma once
 
 #include <stdint.h>
 
@@ -23,5 +22,3 @@ void s3_refuse_range(struct s3 *s3, const char *range, uint64_t size, const char
 /* Adds an error's <Message>. For an S3 client, `detail` follows the usual text of a common
  * error. */
 void s3_xml_message(struct s3 *s3, enum s3_error error, const char *detail);
-
-#endif

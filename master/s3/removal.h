@@ -2,8 +2,7 @@
  * Deletes many keys on any shard, a limited number at a time. Add the keys with removal_add(), and
  * then call removal_start().
  */
-#ifndef LARDER_MASTER_S3_REMOVAL_H
-#define LARDER_MASTER_S3_REMOVAL_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "master/objects/edit.h"
@@ -38,5 +37,3 @@ void removal_add_version(struct removal *removal, const char *key, const char *m
 /* Deletes the keys, and calls `done` once. Errors for individual keys go only to `each`. The struct
  * can be reused once `done` is called. */
 void removal_start(struct removal *removal);
-
-#endif

@@ -1,6 +1,5 @@
 /* Support for administrative requests that reach one master but concern all shards. */
-#ifndef LARDER_MASTER_BROADCAST_H
-#define LARDER_MASTER_BROADCAST_H
+#pragma once
 
 #include "master/shards/map/shards.h"
 
@@ -43,5 +42,3 @@ bool shards_should_broadcast(struct worker *worker, const struct http_request *r
 /* Responds with 200 and `text` once all shards that are up have the current volume list, or after a
  * few seconds. The first shard calls this after it has changed the volumes. */
 void shards_reply_when_known(struct worker *worker, struct http_request *req, const char *text);
-
-#endif

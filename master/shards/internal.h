@@ -2,8 +2,7 @@
  * Declarations shared by the files in master/shards. Code outside this directory must not include
  * this header.
  */
-#ifndef LARDER_MASTER_INTERNAL_H
-#define LARDER_MASTER_INTERNAL_H
+#pragma once
 
 #include "master/index/index.h"
 #include "master/shards/map/state.h"
@@ -91,5 +90,3 @@ void key_sender_free(struct key_sender *sender);
 /* Returns the key within the name of an index entry, and changes *len from the name's length to the
  * key's. Returns NULL if the entry is not of a kind that moves with its key. */
 const char *moved_key(const char *entry, size_t *len);
-
-#endif

@@ -18,8 +18,7 @@
  *   is the object's key, the byte 0x01, the inverted generation in hex, and "v", "d", "n" or "0" (a
  *   null version). Its value starts with "+" if the shard has no newer version of the object.
  */
-#ifndef LARDER_MASTER_MERGE_H
-#define LARDER_MASTER_MERGE_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
@@ -62,5 +61,3 @@ static inline void merge_end_rows(struct buf *rows, const struct buf *next)
 {
     entry_add_op(rows, "", buf_text(next), next->len, NULL, 0);
 }
-
-#endif

@@ -16,8 +16,7 @@
  * number. The events after that marker are held back until the events of shard SOURCE up to NUMBER
  * have been delivered. This keeps the events of each key in order.
  */
-#ifndef LARDER_MASTER_MERGED_WATCH_H
-#define LARDER_MASTER_MERGED_WATCH_H
+#pragma once
 
 #include "common/format/watch_id.h"
 
@@ -38,5 +37,3 @@ void merged_watch_start(struct worker *worker, struct http_request *req, const s
 
 /* Serves GET /admin/events?range. */
 void merged_watch_range(struct worker *worker, struct http_request *req);
-
-#endif

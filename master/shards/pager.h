@@ -7,8 +7,7 @@
  * A second shard may join during a local read, and keys may then move away before they are read.
  * In that case the local result is discarded, and the page is merged instead.
  */
-#ifndef LARDER_MASTER_PAGER_H
-#define LARDER_MASTER_PAGER_H
+#pragma once
 
 #include "common/base/pool.h"
 #include "master/shards/merge.h"
@@ -38,5 +37,3 @@ bool pager_merge(struct pager *pager) MUST_CHECK;
 /* Returns the job for a local read. A caller can submit it directly, which skips the checks that
  * shards_submit() makes on the index. */
 struct pool_job *pager_job(struct pager *pager);
-
-#endif

@@ -2,8 +2,7 @@
  * Decides which records a shard with a restored index may accept, and removes the records that
  * belong to other shards.
  */
-#ifndef LARDER_MASTER_RESTORED_H
-#define LARDER_MASTER_RESTORED_H
+#pragma once
 
 #include "master/shards/map/shards.h"
 
@@ -17,5 +16,3 @@ bool shards_is_placed(struct shards *shards, const struct key *key) MUST_CHECK;
  * or ST_SHARD_UNAVAILABLE if the shard has not recovered its positions. If memory runs out, `done`
  * is called at once. */
 void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
-
-#endif

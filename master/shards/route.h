@@ -1,6 +1,5 @@
 /* Redirects clients to the master or shard that can serve their request. */
-#ifndef LARDER_MASTER_ROUTE_H
-#define LARDER_MASTER_ROUTE_H
+#pragma once
 
 #include "master/shards/map/shards.h"
 
@@ -47,5 +46,3 @@ bool route_if_gone(struct worker *worker, struct http_request *req,
 /* Adds the header "Larder-Shard: NAME VERSION" to a response if the store has shards. NAME is this
  * shard's name, and VERSION is the version of its shard list. */
 void route_add_shard_header(struct shards *shards, struct http_request *req);
-
-#endif

@@ -2,8 +2,7 @@
  * Keeps the copies of the bucket settings (buckets/table.h) the same on all shards. Copies travel
  * as lines of the form "BUCKET GENERATION JSON", in which the name is percent-encoded.
  */
-#ifndef LARDER_MASTER_SETTINGS_COPIES_H
-#define LARDER_MASTER_SETTINGS_COPIES_H
+#pragma once
 
 #include "master/buckets/value.h"
 #include "master/shards/map/shards.h"
@@ -31,5 +30,3 @@ void settings_add_line(struct buf *lines, const char *bucket, const char *copy);
  * shard. `lines` is copied. */
 enum status settings_adopt(struct worker *worker, const char *lines, settings_copied *done,
                            void *arg) MUST_CHECK;
-
-#endif

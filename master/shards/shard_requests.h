@@ -2,8 +2,7 @@
  * The request handlers with which shards exchange heartbeats and keys, and with which shards are
  * added and removed.
  */
-#ifndef LARDER_MASTER_SHARD_REQUESTS_H
-#define LARDER_MASTER_SHARD_REQUESTS_H
+#pragma once
 
 #include "master/shards/map/shards.h"
 
@@ -44,5 +43,3 @@ unsigned shards_awaited(struct shards *shards);
  * caller does not need to start that step.
  */
 void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);
-
-#endif

@@ -2,8 +2,7 @@
  * Starts and stops this master's shard. server.c calls these functions in the order in which they
  * are declared.
  */
-#ifndef LARDER_MASTER_START_H
-#define LARDER_MASTER_START_H
+#pragma once
 
 #include "master/shards/map/shards.h"
 
@@ -29,5 +28,3 @@ bool shards_idle(const void *job) MUST_CHECK;
 /* Frees the shard state. Call it after the loops have stopped and the index is closed. Accepts
  * NULL. */
 void shards_free(struct shards *shards);
-
-#endif

@@ -1,7 +1,6 @@
 /* Reads the totals of buckets and their folders (repair/census/folder_totals.h), summed over all
  * shards. */
-#ifndef LARDER_MASTER_SHARDS_TOTALS_H
-#define LARDER_MASTER_SHARDS_TOTALS_H
+#pragma once
 
 #include "master/repair/census/folder_totals.h"
 #include "master/shards/broadcast.h"
@@ -17,5 +16,3 @@ bool totals_page_read(struct master *master, const struct shard_responses *all,
 /* Does the same for pages that have been read already. `parts` has one for each shard. */
 bool totals_page_merge(const struct shard_responses *all, const struct totals_report *parts,
                        struct totals_page *page) MUST_CHECK;
-
-#endif

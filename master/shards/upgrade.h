@@ -2,8 +2,7 @@
  * Finds out whether every server of the store has a release. Check that before you use a new
  * feature that the previous release would silently get wrong.
  */
-#ifndef LARDER_MASTER_UPGRADE_H
-#define LARDER_MASTER_UPGRADE_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -23,5 +22,3 @@ struct roster;
  */
 enum status upgrade_check(struct master *master, const char *needed, const struct roster *roster,
                           struct buf *why) MUST_CHECK;
-
-#endif

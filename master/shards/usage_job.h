@@ -2,8 +2,7 @@
  * A background job that puts the buckets with quotas in the ledger (index/ledger.h), and has each
  * of them counted. In a store with shards, the leader also asks the other shards what they hold.
  */
-#ifndef LARDER_MASTER_USAGE_JOB_H
-#define LARDER_MASTER_USAGE_JOB_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool usage_job_idle(const void *arg);
 
 /* Appends a JSON document with this shard's bytes in each bucket that it has counted. */
 void usage_json(struct ledger *ledger, struct buf *out);
-
-#endif

@@ -2,8 +2,7 @@
  * A snapshot of this shard's state and of its view of the other shards, for health checks, the
  * status page and metrics. Any thread may take one.
  */
-#ifndef LARDER_MASTER_VIEW_H
-#define LARDER_MASTER_VIEW_H
+#pragma once
 
 #include "master/shards/map/shards.h"
 
@@ -29,5 +28,3 @@ struct shard_view {
 
 /* Fills *view. Returns false, with *view zeroed, if the store has never had a second shard. */
 bool shards_view(struct shards *shards, struct shard_view *view);
-
-#endif

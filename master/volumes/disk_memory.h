@@ -5,8 +5,7 @@
  * The entries are not part of the index's log, so saving them does not advance its sequence number.
  * In a cluster, each master saves the results of its own health checks.
  */
-#ifndef LARDER_MASTER_DISK_MEMORY_H
-#define LARDER_MASTER_DISK_MEMORY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -34,5 +33,3 @@ enum status disk_memory_load(struct master *master) MUST_CHECK;
  * this after every health check, always from the same event loop. `changed` is the result of
  * disks_learn(). */
 void disk_memory_save(struct disk_saver *saver, struct master *master, bool changed);
-
-#endif

@@ -25,8 +25,7 @@
  * sv01 and so on) is tracked like a disk. If that directory is replaced, all of the volume's disks
  * count as replaced. The queries for other modules are declared in volumes.h.
  */
-#ifndef LARDER_MASTER_DISKS_H
-#define LARDER_MASTER_DISKS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -96,5 +95,3 @@ void disks_describe_given_up(struct buf *out, const struct volume_facts *facts);
 /* Appends the facts that each index keeps for itself. */
 void disks_describe_local(struct buf *out, const struct volume_facts *facts);
 void disks_read(struct volume_facts *facts, const struct json *json);
-
-#endif

@@ -11,8 +11,7 @@
  * The caller decides which files count: bit N of `usable` stands for file N. `replicas` is the
  * option of that name. The functions allocate nothing, and may be called from any thread.
  */
-#ifndef LARDER_MASTER_FORMS_H
-#define LARDER_MASTER_FORMS_H
+#pragma once
 
 #include "common/format/erasure/fragment.h"
 #include "master/volumes/placement/redundancy.h"
@@ -48,5 +47,3 @@ struct form_state forms_assess(struct volumes *volumes, struct file_list files, 
  * returned. */
 struct form_state forms_best(struct volumes *volumes, struct file_list files, uint64_t usable,
                              unsigned replicas);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * In a set of files, bit N stands for the record's file N.
  */
-#ifndef LARDER_MASTER_GATHERERS_H
-#define LARDER_MASTER_GATHERERS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -37,5 +36,3 @@ uint64_t gatherers_find(struct volumes *volumes, const struct record *rec,
  * crosses the network one time less. */
 size_t gatherers_choose(struct worker *worker, const struct record *rec, uint64_t gatherers,
                         uint64_t offset, uint64_t length);
-
-#endif

@@ -2,8 +2,7 @@
  * These functions compare the disks that a volume reports with those that placement uses
  * (--subvolumes). The caller holds the lock of the volume table.
  */
-#ifndef LARDER_MASTER_LAYOUT_H
-#define LARDER_MASTER_LAYOUT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ bool layout_holds_objects(const struct volume *volume, unsigned subvolumes, cons
 /* Updates the volume's free space and its layout warnings from its last report. Each warning is
  * logged when it is new or its text has changed. */
 void layout_check(struct volume *volume, unsigned subvolumes);
-
-#endif

@@ -3,8 +3,7 @@
  * A backup of the index lacks the volumes that were added later, so `larder verify --repair` and
  * `larder rebuild` find them in this list. The module runs on the event loop of the health checks.
  */
-#ifndef LARDER_MASTER_MEMBER_LIST_H
-#define LARDER_MASTER_MEMBER_LIST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,5 +25,3 @@ void member_list_update(struct member_list *list);
 void member_list_send(struct member_list *list, size_t volume);
 /* Returns true if the volume lacks the current list, unless the last attempt to send it failed. */
 bool member_list_is_pending(const struct member_list *list, size_t volume) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * The queue needs no limit of its own. It holds at most one change per volume from the health
  * checks, and changes requested over HTTP, which the connection limit bounds.
  */
-#ifndef LARDER_MASTER_REGISTRY_H
-#define LARDER_MASTER_REGISTRY_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/loop.h"
@@ -49,5 +48,3 @@ void registry_submit(struct registry *registry, struct registry_change *change);
 /* Frees the memory that the change has allocated. The change must not be in progress, unless all
  * event loops have ended. */
 void registry_change_free(struct registry_change *change);
-
-#endif

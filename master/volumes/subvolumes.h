@@ -1,7 +1,6 @@
 /* This module checks at startup that --subvolumes is the number with which the store was
  * created. */
-#ifndef LARDER_MASTER_SUBVOLUMES_H
-#define LARDER_MASTER_SUBVOLUMES_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -15,5 +14,3 @@ struct volumes;
  * wrong. */
 enum status subvolumes_check(struct index *index, struct volumes *volumes,
                              unsigned subvolumes) MUST_CHECK;
-
-#endif

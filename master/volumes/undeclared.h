@@ -5,8 +5,7 @@
  *
  * These functions must run on an event loop.
  */
-#ifndef LARDER_MASTER_UNDECLARED_H
-#define LARDER_MASTER_UNDECLARED_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -37,5 +36,3 @@ const char *undeclared_hold(const struct master *master, const struct volume_fac
  * --allow-unencrypted turns the check off. */
 enum status undeclared_check_upload(const struct master *master, const struct http_head *head,
                                     const char **why) MUST_CHECK;
-
-#endif

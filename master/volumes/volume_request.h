@@ -2,8 +2,7 @@
  * This module starts requests to volumes. It adds the headers that identify the intended volume and
  * the sending master.
  */
-#ifndef LARDER_MASTER_VOLUME_REQUEST_H
-#define LARDER_MASTER_VOLUME_REQUEST_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/format/objects/stored_headers.h"
@@ -44,5 +43,3 @@ enum request_sender {
 struct http_call *volume_request_at(struct worker *worker, const char *address, const char *path,
                                     enum request_sender sender,
                                     const struct http_call_spec *spec) MUST_CHECK;
-
-#endif

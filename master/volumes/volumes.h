@@ -7,8 +7,7 @@
  * placement use the name. Its "address" is where it can be reached now. A parameter called
  * `location` is a replica location: a volume's name, optionally followed by a disk such as "/sv00".
  */
-#ifndef LARDER_MASTER_VOLUMES_H
-#define LARDER_MASTER_VOLUMES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -454,5 +453,3 @@ void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *che
 /* These append the JSON for GET /admin/volumes and the lines for /admin/metrics. */
 void volumes_json(struct volumes *volumes, bool needs_encryption, struct buf *out);
 void volumes_metrics(struct volumes *volumes, struct buf *out);
-
-#endif

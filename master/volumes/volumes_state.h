@@ -3,8 +3,7 @@
  * on it. Other code uses volumes.h. The caller of every function declared here must hold the
  * table's lock.
  */
-#ifndef LARDER_MASTER_VOLUMES_STATE_H
-#define LARDER_MASTER_VOLUMES_STATE_H
+#pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -183,5 +182,3 @@ void volumes_reopen_zones(struct volumes *volumes);
 /* Returns true if, since the last call, a zone has begun to accept replicas of more keys, or a
  * volume has changed its zone. volumes_spreading() may then have changed for any key. */
 bool volumes_zone_opened(struct volumes *volumes);
-
-#endif

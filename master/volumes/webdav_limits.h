@@ -3,8 +3,7 @@
  * functions keep a store from beginning to use either while it has such a volume. Any thread may
  * call them.
  */
-#ifndef LARDER_MASTER_WEBDAV_LIMITS_H
-#define LARDER_MASTER_WEBDAV_LIMITS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool webdav_allows_client_keys(struct volumes *volumes, char why[VOLUMES_WHY]) M
 
 /* Explains why a WebDAV volume cannot store `what`, such as "object versions", and what to do. */
 void webdav_explain_lack(const char *name, const char *what, char *why, size_t size);
-
-#endif

@@ -1,6 +1,5 @@
 /* Adds the notifications about a change of an object to the commit of that change. */
-#ifndef LARDER_MASTER_WEBHOOKS_ENQUEUE_H
-#define LARDER_MASTER_WEBHOOKS_ENQUEUE_H
+#pragma once
 
 #include "common/base/status.h"
 #include "common/format/objects/version.h"
@@ -21,5 +20,3 @@ struct object_event {
  * are unknown, and the change must then not be committed. Call it on an event loop. */
 enum status webhooks_enqueue(const struct master *master, struct index_change *change,
                              const struct object_event *what) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  *
  * The caller supplies the monotonic time.
  */
-#ifndef LARDER_MASTER_WEBHOOKS_PACE_H
-#define LARDER_MASTER_WEBHOOKS_PACE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -31,5 +30,3 @@ void pace_accepted(struct pace *pace, struct pace_post post, uint64_t now);
 /* Records a failed POST. `is_busy` means that the target has responded that it is overloaded.
  * Returns true if the failure counts as overload, which halves the limit. */
 bool pace_failed(struct pace *pace, struct pace_post post, bool is_busy, uint64_t now);
-
-#endif

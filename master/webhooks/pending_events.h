@@ -6,8 +6,7 @@
  * An event waits for the earlier events of its key, and for no others. The pending set grows beyond
  * PENDING_EVENTS to get past refused events, so those delay the rest only at its largest size.
  */
-#ifndef LARDER_MASTER_WEBHOOKS_PENDING_EVENTS_H
-#define LARDER_MASTER_WEBHOOKS_PENDING_EVENTS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -86,5 +85,3 @@ bool pending_events_failed(struct pending_events *pending, struct pending_event 
                            bool is_busy, uint64_t now) MUST_CHECK;
 /* Makes all failed events due at once, with their pauses and the pace reset. */
 void pending_events_retry_now(struct pending_events *pending);
-
-#endif

@@ -1,6 +1,5 @@
 /* Posts one event to a target. */
-#ifndef LARDER_MASTER_WEBHOOKS_POST_H
-#define LARDER_MASTER_WEBHOOKS_POST_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool post_succeeded(const struct http_call *call, enum status st,
                     char error[POST_ERROR]) MUST_CHECK;
 /* Returns true if the target has responded that it is overloaded. */
 bool post_found_busy(const struct http_call *call) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Delivers the events of one target. All functions run on the sender's event loop. */
-#ifndef LARDER_MASTER_WEBHOOKS_QUEUE_H
-#define LARDER_MASTER_WEBHOOKS_QUEUE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -26,5 +25,3 @@ void queue_stop(struct queue *queue);
 bool queue_idle(const struct queue *queue) MUST_CHECK;
 
 void queue_report(const struct queue *queue, struct webhook_report *report);
-
-#endif

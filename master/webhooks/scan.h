@@ -1,7 +1,6 @@
 /* Reads the notification queues of the index. These functions block, so they run on the thread
  * pool. */
-#ifndef LARDER_MASTER_WEBHOOKS_SCAN_H
-#define LARDER_MASTER_WEBHOOKS_SCAN_H
+#pragma once
 
 #include "common/base/status.h"
 #include "common/format/webhook_targets.h"
@@ -31,5 +30,3 @@ struct scan_head {
 
 /* Appends a struct scan_head for each queue that is not empty. */
 enum status scan_heads(struct index *index, struct buf *heads) MUST_CHECK;
-
-#endif

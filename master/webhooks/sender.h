@@ -1,7 +1,6 @@
 /* The background job that delivers notifications. It runs on every master, but only the leader's
  * sends anything. */
-#ifndef LARDER_MASTER_WEBHOOKS_SENDER_H
-#define LARDER_MASTER_WEBHOOKS_SENDER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -16,5 +15,3 @@ struct sender *webhook_sender_new(struct worker *worker) MUST_CHECK;
 void webhook_sender_stop(void *arg);
 bool webhook_sender_idle(const void *arg) MUST_CHECK;
 void webhook_sender_free(void *arg);
-
-#endif

@@ -13,8 +13,7 @@
  *
  * All functions here are thread-safe.
  */
-#ifndef LARDER_MASTER_WEBHOOKS_H
-#define LARDER_MASTER_WEBHOOKS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -74,5 +73,3 @@ bool webhooks_may_have_events(const struct master *master) MUST_CHECK;
  * a shard that is leaving the store. */
 void webhooks_give_up(struct webhooks *webhooks);
 bool webhooks_has_given_up(struct webhooks *webhooks) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* A clock and a random generator for the programs with which `make bench` measures its
  * baselines. */
-#ifndef LARDER_TESTS_BENCH_BENCH_H
-#define LARDER_TESTS_BENCH_BENCH_H
+#pragma once
 
 #include <stdint.h>
 #include <time.h>
@@ -23,5 +22,3 @@ static inline uint64_t next_random(uint64_t *state)
     *state ^= *state << 17;
     return *state;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Loads credentials from bytes, through a file in memory. */
-#ifndef LARDER_TESTS_FUZZ_CREDENTIALS_FILE_H
-#define LARDER_TESTS_FUZZ_CREDENTIALS_FILE_H
+#pragma once
 
 #include <sys/mman.h>
 #include <unistd.h>
@@ -24,5 +23,3 @@ static inline struct credentials *credentials_of(const void *bytes, size_t len)
     close(fd);
     return c;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* What every fuzz target needs: its entry point, and a check that stops libFuzzer at the current
  * input. */
-#ifndef LARDER_TESTS_FUZZ_FUZZ_H
-#define LARDER_TESTS_FUZZ_FUZZ_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -18,5 +17,3 @@ static inline void check(int holds, const char *what)
     (void)fprintf(stderr, "does not hold: %s\n", what);
     abort();
 }
-
-#endif

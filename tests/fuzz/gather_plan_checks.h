@@ -1,6 +1,5 @@
 /* The properties of a parsed plan, for the fuzzer and the unit test. */
-#ifndef LARDER_TESTS_FUZZ_GATHER_PLAN_CHECKS_H
-#define LARDER_TESTS_FUZZ_GATHER_PLAN_CHECKS_H
+#pragma once
 
 #include <string.h>
 
@@ -34,5 +33,3 @@ static bool check_plan(const char *query, size_t len)
     }
     return true;
 }
-
-#endif

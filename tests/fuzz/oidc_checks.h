@@ -1,7 +1,6 @@
 /* The properties of the parsers for single sign-on that both the fuzzers and the unit test check.
  * Each function returns whether its input was accepted. */
-#ifndef LARDER_TESTS_FUZZ_OIDC_CHECKS_H
-#define LARDER_TESTS_FUZZ_OIDC_CHECKS_H
+#pragma once
 
 #include <string.h>
 #include <strings.h>
@@ -196,5 +195,3 @@ static inline bool check_extra_issuers(const char *text)
     options_list_clear(&options.extra_issuers);
     return ok;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* What must hold for any file of saved bucket settings. The fuzzer and a seeded test share it. */
-#ifndef LARDER_TESTS_FUZZ_SAVED_SETTINGS_CHECKS_H
-#define LARDER_TESTS_FUZZ_SAVED_SETTINGS_CHECKS_H
+#pragma once
 
 #include <string.h>
 
@@ -28,5 +27,3 @@ static inline const char *saved_settings_violation(const char *text, size_t len)
     }
     return NULL;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* The properties of MinIO's exported users that both the fuzzer and the unit test check. */
-#ifndef LARDER_TESTS_FUZZ_USERS_EXPORT_CHECKS_H
-#define LARDER_TESTS_FUZZ_USERS_EXPORT_CHECKS_H
+#pragma once
 
 #include <string.h>
 #include <zip.h>
@@ -63,5 +62,3 @@ static inline bool check_archive(const struct buf *archive, struct buf *content)
     buf_free(&why);
     return ok;
 }
-
-#endif

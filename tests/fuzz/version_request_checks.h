@@ -1,6 +1,5 @@
 /* What must hold for the upload of any line of a list. The fuzzer and a unit test share it. */
-#ifndef LARDER_TESTS_FUZZ_VERSION_REQUEST_CHECKS_H
-#define LARDER_TESTS_FUZZ_VERSION_REQUEST_CHECKS_H
+#pragma once
 
 #include <strings.h>
 
@@ -24,5 +23,3 @@ static inline bool version_request_only_uploads(const struct version_request *re
     }
     return !*at && !strchr(buf_text(&request->headers), '\r');
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* The properties of a web identity's session that both the fuzzer and the unit test check. */
-#ifndef LARDER_TESTS_FUZZ_WEB_SESSION_CHECKS_H
-#define LARDER_TESTS_FUZZ_WEB_SESSION_CHECKS_H
+#pragma once
 
 #include <string.h>
 #include <sys/mman.h>
@@ -105,5 +104,3 @@ static inline void check_description(const char *subject)
           "the identity has only what its subject is given");
     account_release(identity);
 }
-
-#endif

@@ -1,11 +1,8 @@
 /* Lets a test replace a function that the code under test calls in another file. */
-#ifndef LARDER_TESTS_UNIT_FAKE_H
-#define LARDER_TESTS_UNIT_FAKE_H
+#pragma once
 
 /* Begins the definition of a function that the linker puts in the place of `name`. The compiler
  * checks that both have the same type. */
 #define FAKE(type, name, ...)                                                                      \
     __typeof__(name) __wrap_##name;                                                                \
     type __wrap_##name(__VA_ARGS__)
-
-#endif

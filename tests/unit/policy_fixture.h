@@ -1,6 +1,5 @@
 /* A short notation for the policies and requests in tables of tests. JSON has single quotes. */
-#ifndef LARDER_TESTS_UNIT_POLICY_FIXTURE_H
-#define LARDER_TESTS_UNIT_POLICY_FIXTURE_H
+#pragma once
 
 #include <string.h>
 
@@ -60,5 +59,3 @@ static inline void parse_request(struct http_head *head, struct buf *bytes, cons
     buf_adds(bytes, "\r\n");
     ck_assert_msg(!http_head_parse(head, bytes->data, bytes->len), "%s", request);
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Helps a test to go through its table of cases. */
-#ifndef LARDER_TESTS_UNIT_ROWS_H
-#define LARDER_TESTS_UNIT_ROWS_H
+#pragma once
 
 #include "tests/unit/suite.h"
 
@@ -14,5 +13,3 @@
 
 /* Asserts a condition, and reports `row->name` if it is false. */
 #define ck_row(condition) ck_assert_msg(condition, "row '%s' fails: %s", row->name, #condition)
-
-#endif

@@ -5,8 +5,7 @@
  * needs several fixtures, another timeout or an expected signal builds its suite with check's own
  * functions instead.
  */
-#ifndef LARDER_TESTS_UNIT_SUITE_H
-#define LARDER_TESTS_UNIT_SUITE_H
+#pragma once
 
 #include <check.h>
 #include <errno.h>
@@ -87,5 +86,3 @@ static inline int run_tests(void)
 {
     return run_tests_with_fixture(NULL, NULL);
 }
-
-#endif

@@ -7,8 +7,7 @@
  * The pool also caches the buffers of large uploads for reuse. New pages from the kernel must be
  * faulted in and cleared, which would take a sixth of the CPU time of a 1 MiB PUT.
  */
-#ifndef LARDER_VOLUME_BUFFER_POOL_H
-#define LARDER_VOLUME_BUFFER_POOL_H
+#pragma once
 
 #include <stddef.h>
 
@@ -46,5 +45,3 @@ void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size);
 /* Frees the cached buffers that have not been needed since the previous call. Call it
  * periodically. */
 void buffer_pool_shrink(struct buffer_pool *pool);
-
-#endif

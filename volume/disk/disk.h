@@ -6,8 +6,7 @@
  * use it. The volume's small metadata files, such as identities and the scrub's position, use
  * common/base/files/durable.h instead.
  */
-#ifndef LARDER_VOLUME_DISK_H
-#define LARDER_VOLUME_DISK_H
+#pragma once
 
 #include <dirent.h>
 #include <stdbool.h>
@@ -100,5 +99,3 @@ extern const struct disk disk_unsynced;
  * such as O_NOFOLLOW. The caller closes the result with closedir(). Returns NULL and sets errno on
  * failure. */
 DIR *disk_list(int dir, const char *path, int flags) MUST_CHECK;
-
-#endif

@@ -3,13 +3,10 @@
  * *sweep* is enough, because from then on each operation removes the directories that it leaves
  * empty (parents.h). Other disks keep their empty directories, which saves work in PUT and DELETE.
  */
-#ifndef LARDER_VOLUME_EMPTY_DIRECTORIES_H
-#define LARDER_VOLUME_EMPTY_DIRECTORIES_H
+#pragma once
 
 struct subvolumes;
 
 /* Continues the unfinished sweeps for a fraction of a second. Call it after each check of the
  * disks. It blocks, and may be called on any thread. */
 void empty_directories_sweep(struct subvolumes *disks);
-
-#endif

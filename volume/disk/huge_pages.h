@@ -3,8 +3,7 @@
  * accepts only a limited number of memory segments in a request, so contiguous memory is
  * transferred faster and with less CPU time than scattered pages.
  */
-#ifndef LARDER_VOLUME_HUGE_PAGES_H
-#define LARDER_VOLUME_HUGE_PAGES_H
+#pragma once
 
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -22,5 +21,3 @@ static inline MUST_CHECK char *huge_pages_new(size_t size)
         (void)madvise(buffer, size, MADV_HUGEPAGE);
     return buffer;
 }
-
-#endif

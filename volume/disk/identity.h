@@ -3,8 +3,7 @@
  * the volume's directory, DIR. Comparing the two shows whether the right disk is mounted. All
  * functions block.
  */
-#ifndef LARDER_VOLUME_IDENTITY_H
-#define LARDER_VOLUME_IDENTITY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -54,5 +53,3 @@ enum status identity_read(int dir_fd, const char *file, char id[IDENTITY_SIZE + 
  * functions read the marks of the directory `fd`, and add to them durably. */
 unsigned identity_marks(int fd) MUST_CHECK;
 enum status identity_add_marks(int fd, unsigned marks) MUST_CHECK;
-
-#endif

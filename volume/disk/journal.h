@@ -2,8 +2,7 @@
  * Finds out what the journal of a file system guarantees. The functions block, and return false if
  * they cannot tell.
  */
-#ifndef LARDER_VOLUME_JOURNAL_H
-#define LARDER_VOLUME_JOURNAL_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ bool journal_flushes_data(int fd) MUST_CHECK;
 /* The rule for ext4. The arguments are the contents of the files `options` and `fc_info` in
  * /proc/fs/ext4/DEVICE. */
 bool journal_ext4_options_suit(const char *options, const char *fast_commits) MUST_CHECK;
-
-#endif

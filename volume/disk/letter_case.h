@@ -5,8 +5,7 @@
  * system would give both keys the same file. larder refuses it as a new disk. If it already holds
  * objects, its I/O goes through a table of system calls that compares the names exactly.
  */
-#ifndef LARDER_VOLUME_LETTER_CASE_H
-#define LARDER_VOLUME_LETTER_CASE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ bool letter_case_is_ignored(int root) MUST_CHECK;
  * Creating such a name fails: mkdir with ENOTDIR, and the other calls with EEXIST. These calls list
  * every directory of their path, so they are slow. */
 struct disk letter_case_exact_calls(const struct disk *base) MUST_CHECK;
-
-#endif

@@ -12,8 +12,7 @@
  * replace or remove files that were created that way. While the disk is owned, they cannot change a
  * file that an epoch wrote.
  */
-#ifndef LARDER_VOLUME_OWNER_H
-#define LARDER_VOLUME_OWNER_H
+#pragma once
 
 #include <pthread.h>
 #include <stdbool.h>
@@ -154,5 +153,3 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
  * so only every few seconds, and only for an owner that has changed the disk. A sync that hangs
  * counts as a stall of `queue`. */
 void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int root, bool now);
-
-#endif

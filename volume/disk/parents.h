@@ -7,8 +7,7 @@
  * operation that uses such a new directory waits until those syncs are done. The module does not
  * remember which directories exist, so other processes may remove directories at any time.
  */
-#ifndef LARDER_VOLUME_PARENTS_H
-#define LARDER_VOLUME_PARENTS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -72,5 +71,3 @@ bool parents_remove(struct subvolume *sub, int root, const char *path);
 
 /* Returns the last component of a path. */
 const char *parents_name(const char *path);
-
-#endif

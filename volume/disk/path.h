@@ -3,8 +3,7 @@
  * effects, and may be called on any thread. A path that path_parse() accepts stays below the
  * volume's directory, except through symbolic links that an operator has created.
  */
-#ifndef LARDER_VOLUME_PATH_H
-#define LARDER_VOLUME_PATH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -52,5 +51,3 @@ enum status path_key(const struct path *path, struct key *key, size_t *prefix) M
 /* Returns the label with which a file's name or path ends, or REPLICA_LABEL. This is cheap, because
  * it does not check the rest of the name. */
 struct label path_label(const char *file) MUST_CHECK;
-
-#endif

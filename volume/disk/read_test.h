@@ -6,8 +6,7 @@
  * bad sector is no reason to give up a disk. Later tests begin with the file that has worked, since
  * a disk can spend many seconds on each attempt at a bad sector.
  */
-#ifndef LARDER_VOLUME_READ_TEST_H
-#define LARDER_VOLUME_READ_TEST_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -29,5 +28,3 @@ enum read_result read_test_run(int dir_fd, const char *directory,
 
 /* Returns true if the errno is a fault of the disk or the file system, and not of the request. */
 bool is_disk_error(int err) MUST_CHECK;
-
-#endif

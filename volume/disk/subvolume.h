@@ -8,8 +8,7 @@
  * All functions may be called on any thread. An event loop must not call those that access the
  * disk, or subvolume_lock().
  */
-#ifndef LARDER_VOLUME_SUBVOLUME_H
-#define LARDER_VOLUME_SUBVOLUME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -212,5 +211,3 @@ void subvolume_recount_quarantined(struct subvolume *sub, int root);
  * during a sync. */
 void subvolume_lock(struct subvolume *sub);
 void subvolume_unlock(struct subvolume *sub);
-
-#endif

@@ -24,8 +24,7 @@
  *   change only with both `check_lock` and `lock` held, so either lock is enough to read them.
  * - `small_files` is the lock of subvolume_lock(). It is never held together with `check_lock`.
  */
-#ifndef LARDER_VOLUME_SUBVOLUME_STATE_H
-#define LARDER_VOLUME_SUBVOLUME_STATE_H
+#pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -136,5 +135,3 @@ bool subvolume_refuse_if_ignores_case(const struct subvolume *sub, int fd, enum 
  * so that a check which fails to notice it does not end the protection. The caller holds
  * check_lock. */
 void subvolume_note_letter_case(struct subvolume *sub, bool ignores_case, bool new_disk);
-
-#endif

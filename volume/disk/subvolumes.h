@@ -2,8 +2,7 @@
  * Manages the volume's directory, DIR, and the subvolumes in it. DIR itself is subvolume 0. Call
  * subvolumes_open() once at startup. Any thread may then use the struct that it returns.
  */
-#ifndef LARDER_VOLUME_SUBVOLUMES_H
-#define LARDER_VOLUME_SUBVOLUMES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -70,5 +69,3 @@ void subvolumes_each(struct subvolumes *disks, void (*fn)(void *arg, struct subv
                      void *arg);
 /* Returns one more than the highest number of a subvolume. */
 unsigned subvolumes_end(const struct subvolumes *disks);
-
-#endif

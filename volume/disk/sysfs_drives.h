@@ -1,6 +1,5 @@
 /* Finds the drives below a file system. These functions read only sysfs, and so wake no disk. */
-#ifndef LARDER_VOLUME_SYSFS_DRIVES_H
-#define LARDER_VOLUME_SYSFS_DRIVES_H
+#pragma once
 
 #include "common/format/placement/drives.h"
 
@@ -10,5 +9,3 @@ struct drives sysfs_drives_of(int fd);
 
 /* Returns the drives below the block devices whose directories in sysfs match a glob pattern. */
 struct drives sysfs_drives_below(const char *pattern);
-
-#endif

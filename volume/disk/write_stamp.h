@@ -11,8 +11,7 @@
  * a master remembers such a stamp, it saw that stamp on a newer copy, so the disk has been rolled
  * back.
  */
-#ifndef LARDER_VOLUME_WRITE_STAMP_H
-#define LARDER_VOLUME_WRITE_STAMP_H
+#pragma once
 
 #include <stdint.h>
 
@@ -38,5 +37,3 @@ struct write_stamp {
  * at a time. Blocks. Returns the cause if the stamp could not be read or written. */
 enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *queue, int root,
                                uint64_t writes) MUST_CHECK;
-
-#endif

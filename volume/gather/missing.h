@@ -7,8 +7,7 @@
  * another is in progress or has just been sent, and never retries, because a later read or the
  * audit finds the same loss.
  */
-#ifndef LARDER_VOLUME_MISSING_H
-#define LARDER_VOLUME_MISSING_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -22,5 +21,3 @@ void missing_free(struct missing *missing); /* Must precede http_client_free(). 
 
 /* Reports the object whose replicas would have the path "aa/bb/NAME". */
 void missing_report(struct missing *missing, const char *path);
-
-#endif

@@ -3,8 +3,7 @@
  * there is no cluster secret, a gatherer connects only to peers, because any client could then
  * write a plan with any address. The functions may be called on any thread.
  */
-#ifndef LARDER_VOLUME_PEERS_H
-#define LARDER_VOLUME_PEERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ enum status peers_set(struct peers *peers, const struct buf *list) MUST_CHECK;
 
 /* Returns true if `location` is the address of a peer, optionally followed by a disk. */
 bool peers_include(struct peers *peers, const char *location) MUST_CHECK;
-
-#endif

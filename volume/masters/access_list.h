@@ -13,8 +13,7 @@
  * All functions may be called on any thread. Those that block say so. A `peer` argument is the
  * source of a request, as "address:port".
  */
-#ifndef LARDER_VOLUME_ACCESS_LIST_H
-#define LARDER_VOLUME_ACCESS_LIST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -73,5 +72,3 @@ bool access_list_live_master(struct access_list *masters,
  * logged, once per address and for a limited number of addresses. */
 void access_list_refuse(struct access_list *masters, const char *peer,
                         char advice[ACCESS_LIST_ADVICE]);
-
-#endif

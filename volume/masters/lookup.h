@@ -2,8 +2,7 @@
  * Asks a master what an object file without an MD5 attribute should contain (larder-design(7),
  * 'Missing attributes'). All functions may be called on any thread.
  */
-#ifndef LARDER_VOLUME_LOOKUP_H
-#define LARDER_VOLUME_LOOKUP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -49,5 +48,3 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup);
 /* Calls lookup_run() on a thread of the lookups' own pool, and then calls `done` on `loop`. */
 void lookup_start(struct lookups *lookups, struct lookup *lookup, struct loop *loop,
                   void (*done)(void *arg), void *arg);
-
-#endif

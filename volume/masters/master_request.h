@@ -2,8 +2,7 @@
  * What the volume's requests to its masters have in common. Any master may redirect a request to
  * the responsible shard or to its leader.
  */
-#ifndef LARDER_VOLUME_MASTER_REQUEST_H
-#define LARDER_VOLUME_MASTER_REQUEST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,5 +41,3 @@ bool master_request_hung(const struct master_request *request, uint64_t began_ms
 
 /* Adds the members "place" and "path", which identify a replica, to an open JSON object. */
 void master_request_add_replica(struct buf *body, unsigned subvolume, const char *path);
-
-#endif

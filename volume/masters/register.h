@@ -1,6 +1,5 @@
 /* Registers this volume with the masters in --master, and renews the registrations periodically. */
-#ifndef LARDER_VOLUME_REGISTER_H
-#define LARDER_VOLUME_REGISTER_H
+#pragma once
 
 #include <stdint.h>
 
@@ -26,5 +25,3 @@ struct registrar *registrar_new(struct loop *loop, const struct config *config,
 /* Stops registering. Call it on the event loop's thread, or after that thread has ended. NULL is
  * allowed. */
 void registrar_free(struct registrar *registrar);
-
-#endif

@@ -3,8 +3,7 @@
  * shards'). A master that owns the volume sends the list. A shard that has left according to the
  * list loses its ownership of the disks. All functions may be called on any thread.
  */
-#ifndef LARDER_VOLUME_SHARD_LIST_H
-#define LARDER_VOLUME_SHARD_LIST_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -41,5 +40,3 @@ void shard_list_follow_owner(struct shard_list *shards);
 /* Takes the disks away from shards that have left. Call it every second, because disks can be
  * mounted at any time. Blocks. */
 void shard_list_enforce(struct shard_list *shards);
-
-#endif

@@ -3,8 +3,7 @@
  * DIR/.larder/name. A master assigns the name, and it stays the same if the volume's address
  * changes. `larder rebuild` uses it when it creates a new index from the volumes.
  */
-#ifndef LARDER_VOLUME_STORE_NAME_H
-#define LARDER_VOLUME_STORE_NAME_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -23,5 +22,3 @@ void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1]);
 /* Stores `name`, which must be normalized, durably. After a failure, the old name remains in use.
  * Blocks. If several threads call it at once, the last one wins. */
 enum status store_name_set(struct store_name *stored, const char *name) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Parses an object's MD5, size and creation time, from the compact attribute or separate ones. */
-#ifndef LARDER_VOLUME_ATTRIBUTE_FIELDS_H
-#define LARDER_VOLUME_ATTRIBUTE_FIELDS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -11,5 +10,3 @@
  * attribute may be absent, but the compact one is malformed unless it has the MD5 and the size. */
 void attribute_fields_parse(struct compact_fields fields, bool compact,
                             struct store_attributes *attributes);
-
-#endif

@@ -11,8 +11,7 @@
  *
  * These functions may be called on any thread. Only backfill_step() blocks.
  */
-#ifndef LARDER_VOLUME_BACKFILL_H
-#define LARDER_VOLUME_BACKFILL_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "volume/objects/check.h"
@@ -40,5 +39,3 @@ const struct buf *backfill_checksums(const struct backfill *backfill);
 /* Returns the MD5 of the verified object. Call this only after
  * backfill_step() has returned CHECK_GOOD. */
 const char *backfill_md5(const struct backfill *backfill);
-
-#endif

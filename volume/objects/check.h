@@ -1,6 +1,5 @@
 /* These functions read an open object for a client and compare it with its MD5. They may block. */
-#ifndef LARDER_VOLUME_CHECK_H
-#define LARDER_VOLUME_CHECK_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -42,5 +41,3 @@ enum status check_status(enum check_result result) MUST_CHECK;
 
 /* Logs why the bytes at `offset` are not sent. The message is `error` followed by `detail`. */
 void check_log(const struct store_op *op, uint64_t offset, const char *error, const char *detail);
-
-#endif

@@ -10,8 +10,7 @@
  * can pause in the middle of one. This module keeps no descriptor open between calls, so that the
  * disk can be unmounted during the pause.
  */
-#ifndef LARDER_VOLUME_CHECKSUM_FILE_H
-#define LARDER_VOLUME_CHECKSUM_FILE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -74,5 +73,3 @@ void checksum_file_move(const struct store_op *op, int root, const char *path);
  * `proceed` regularly, and stops if it returns false. */
 void checksum_files_remove_older(const struct store_op *op, uint64_t before_ms,
                                  bool (*proceed)(void *arg), void *arg);
-
-#endif

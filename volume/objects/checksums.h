@@ -20,8 +20,7 @@
  * known, a second trailer with the MD5 replaces that line. Such a file is synced before the join is
  * acknowledged.
  */
-#ifndef LARDER_VOLUME_CHECKSUMS_H
-#define LARDER_VOLUME_CHECKSUMS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -82,5 +81,3 @@ bool checksums_block_matches(const char page[CHECKSUM_PAGE], uint64_t block, con
 /* Computes the name of the checksum file for the object at `path`, which is relative to the disk's
  * root. */
 void checksums_name(const char *path, char name[CHECKSUM_NAME]);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * All functions are thread-safe. Only deposits_add() and deposits_free() block.
  */
-#ifndef LARDER_VOLUME_DEPOSITS_H
-#define LARDER_VOLUME_DEPOSITS_H
+#pragma once
 
 #include "common/protocol/trailer.h"
 #include "volume/objects/writing.h"
@@ -48,5 +47,3 @@ void deposits_discard(struct deposits *deposits, const char *id, unsigned subvol
 void deposits_expire(struct deposits *deposits, uint64_t now_ms);
 
 struct deposit_counts deposits_count(struct deposits *deposits);
-
-#endif

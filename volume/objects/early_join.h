@@ -10,8 +10,7 @@
  * All functions are thread-safe. Only early_joins_take(), early_joins_wait() and early_joins_free()
  * block.
  */
-#ifndef LARDER_VOLUME_EARLY_JOIN_H
-#define LARDER_VOLUME_EARLY_JOIN_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -56,5 +55,3 @@ void early_joins_note_delete(struct early_joins *joins, const struct path *path)
 struct writing *early_joins_take(struct early_joins *joins, const struct store_op *op,
                                  const struct early_part *parts, size_t count,
                                  size_t *held) MUST_CHECK;
-
-#endif

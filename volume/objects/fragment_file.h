@@ -11,8 +11,7 @@
  *
  * All functions but fragment_file_matches() block.
  */
-#ifndef LARDER_VOLUME_FRAGMENT_FILE_H
-#define LARDER_VOLUME_FRAGMENT_FILE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ enum status fragment_file_seal(const struct store_op *op, const char *manifest) 
 /* Must succeed before a fragment is written to the disk `sub`. Returns ST_NOT_IMPLEMENTED if the
  * disk has no extended attributes, because the fragment could never be sealed. */
 enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *op) MUST_CHECK;
-
-#endif

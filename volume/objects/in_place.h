@@ -16,8 +16,7 @@
  *
  * The functions block, and are thread-safe. `root` is the open root directory of the disk.
  */
-#ifndef LARDER_VOLUME_IN_PLACE_H
-#define LARDER_VOLUME_IN_PLACE_H
+#pragma once
 
 #include "common/format/objects/part_stub.h"
 #include "volume/objects/store.h"
@@ -76,5 +75,3 @@ int in_place_take(const struct disk *disk, int root, int lock, size_t count,
 void in_place_release(const struct store_op *op, int root);
 /* Frees the places of stubs that are gone, for example after a crash, unless `is_quarantined`. */
 void in_place_sweep(const struct store_op *op, bool (*is_quarantined)(const struct store_op *op));
-
-#endif

@@ -6,8 +6,7 @@
  * a part is missing, ST_DIGEST if a part has another MD5 or is corrupt, and ST_BAD_REQUEST if the
  * list is malformed.
  */
-#ifndef LARDER_VOLUME_JOIN_H
-#define LARDER_VOLUME_JOIN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -60,5 +59,3 @@ enum status join_take_placed(struct join *join, struct writing *writing) MUST_CH
 
 /* Appends the parts to the new object, except for those that were adopted. */
 enum status join_parts(struct join *join) MUST_CHECK;
-
-#endif

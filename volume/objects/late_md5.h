@@ -3,8 +3,7 @@
  * digest in the file's attributes takes its place: the block checksums name the digest, and if they
  * are lost, they are recomputed and compared with it. The functions here block.
  */
-#ifndef LARDER_VOLUME_LATE_MD5_H
-#define LARDER_VOLUME_LATE_MD5_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "volume/objects/store.h"
@@ -23,5 +22,3 @@ enum status late_md5_store(const struct store_op *op, const char *digest,
 /* Keeps an object verifiable if its file has lost all attributes while the MD5 was pending. If
  * `object` has neither an MD5 nor a digest, it gets the digest that its block checksums name. */
 void late_md5_recover_digest(const struct store_op *op, struct store_object *object);
-
-#endif

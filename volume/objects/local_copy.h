@@ -10,8 +10,7 @@
  *
  * The functions block.
  */
-#ifndef LARDER_VOLUME_LOCAL_COPY_H
-#define LARDER_VOLUME_LOCAL_COPY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -53,5 +52,3 @@ void local_copy_close(const struct store_op *op, const struct store_object *sour
 enum status local_copy_append(const struct local_copy *copy, const struct store_op *op,
                               const struct store_object *source, uint64_t offset,
                               uint64_t length) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * The budget only counts bytes, and callers allocate the memory themselves. It may be used on any
  * thread.
  */
-#ifndef LARDER_VOLUME_MEMORY_BUDGET_H
-#define LARDER_VOLUME_MEMORY_BUDGET_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -30,5 +29,3 @@ bool memory_budget_is_plentiful(const struct memory_budget *budget) MUST_CHECK;
 bool memory_budget_is_nearly_unused(const struct memory_budget *budget) MUST_CHECK;
 /* Releases bytes that memory_budget_take() reserved. */
 void memory_budget_release(struct memory_budget *budget, size_t bytes);
-
-#endif

@@ -11,8 +11,7 @@
  * Both functions block. They return ST_NOT_FOUND if there is no such object. See
  * store_begin_change() for further errors.
  */
-#ifndef LARDER_VOLUME_SET_ASIDE_H
-#define LARDER_VOLUME_SET_ASIDE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -26,5 +25,3 @@ enum status set_aside_file(const struct store_op *op, uint64_t number) MUST_CHEC
 
 /* Durably removes the mark that an UNLINK has given to the operation's file. */
 enum status set_aside_unlink(const struct store_op *op) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * Any function that does disk I/O may block, so it must run on a thread pool. The exception is
  * store_open_cached(), which is meant for event loops.
  */
-#ifndef LARDER_VOLUME_STORE_H
-#define LARDER_VOLUME_STORE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -221,5 +220,3 @@ enum status store_unlink(const struct store_op *op) MUST_CHECK;
 
 /* Gives a mark to the volume, and also to the disk, which may be moved to another volume. */
 enum status store_mark_volume(const struct store_op *op, enum format_mark mark) MUST_CHECK;
-
-#endif

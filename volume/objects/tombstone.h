@@ -3,8 +3,7 @@
  * prevents an old replica that turns up later from bringing the key back. All functions block and
  * must run on a thread pool.
  */
-#ifndef LARDER_VOLUME_TOMBSTONE_H
-#define LARDER_VOLUME_TOMBSTONE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,5 +38,3 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out,
                                 bool *more) MUST_CHECK;
 /* Accepts NULL. */
 void tombstone_walk_free(struct tombstone_walk *walk);
-
-#endif

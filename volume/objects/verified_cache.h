@@ -15,8 +15,7 @@
  * object within 4 ms of its PUT, the file can look unchanged, and reads do not verify it for a
  * minute.
  */
-#ifndef LARDER_VOLUME_VERIFIED_CACHE_H
-#define LARDER_VOLUME_VERIFIED_CACHE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,5 +51,3 @@ void verified_cache_describe(struct verified_cache *cache, const struct verified
 /* Removes the file's entry. Call this when the file's data has left the page cache, because the
  * data will then be read from the disk again and must be verified again. */
 void verified_cache_remove(struct verified_cache *cache, const struct verified_file *file);
-
-#endif

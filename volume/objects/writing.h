@@ -6,8 +6,7 @@
  * The file's data always becomes durable before its final name does. O_TMPFILE with linkat() is not
  * used, because it is slower than a named temporary file and cannot replace an existing file.
  */
-#ifndef LARDER_VOLUME_WRITING_H
-#define LARDER_VOLUME_WRITING_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -132,5 +131,3 @@ void writing_finish_many(struct writing_item *list, unsigned count);
 
 /* Removes the temporary file and frees `writing`. Accepts NULL. */
 void writing_abort(struct writing *writing);
-
-#endif

@@ -6,8 +6,7 @@
  * has the same header with the hold's number. A GET of the same path with `?release=NUMBER` lets
  * the response continue, and gets 204.
  */
-#ifndef LARDER_VOLUME_HOLD_H
-#define LARDER_VOLUME_HOLD_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -29,5 +28,3 @@ bool hold_begin(struct service *service, struct http_request *req,
 
 /* Handles a GET with `?release`. Takes ownership of `req` and `path`. */
 void release_start(struct service *service, struct http_request *req, struct path *path);
-
-#endif

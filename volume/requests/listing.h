@@ -2,8 +2,7 @@
  * This module lists a directory in the format of nginx's `autoindex_format json`, in pieces of
  * bounded size. All functions block and must run on a thread pool.
  */
-#ifndef LARDER_VOLUME_LISTING_H
-#define LARDER_VOLUME_LISTING_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -47,5 +46,3 @@ void listing_describe(struct store_object *object, struct buf *out);
 
 /* Accepts NULL. */
 void listing_free(struct listing *listing);
-
-#endif

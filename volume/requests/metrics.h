@@ -2,8 +2,7 @@
  * This header declares the hook through which the HTTP server records request latencies for
  * /admin/metrics.
  */
-#ifndef LARDER_VOLUME_METRICS_H
-#define LARDER_VOLUME_METRICS_H
+#pragma once
 
 struct http_latency;
 struct http_request;
@@ -13,5 +12,3 @@ struct service;
  * of the request's event loop. */
 void metrics_record_response(const struct service *service, struct http_latency *latency,
                              const struct http_request *req);
-
-#endif

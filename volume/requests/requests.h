@@ -2,8 +2,7 @@
  * This header is the interface between server.c and the request handlers. It declares the entry
  * point for requests, and the resources that the handlers share.
  */
-#ifndef LARDER_VOLUME_REQUESTS_H
-#define LARDER_VOLUME_REQUESTS_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "volume/disk/disk_queue.h"
@@ -30,5 +29,3 @@ struct pulls *pulls_new(void) MUST_CHECK;
 void pulls_stop(struct pulls *pulls);
 /* Cancels the pulls in progress, waits for them, and frees everything. Accepts NULL. */
 void pulls_free(struct pulls *pulls);
-
-#endif

@@ -2,8 +2,7 @@
  * These functions prepare the response to a GET or HEAD of an object, and redirect the client if
  * this replica cannot be served.
  */
-#ifndef LARDER_VOLUME_RESPONSE_H
-#define LARDER_VOLUME_RESPONSE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -57,5 +56,3 @@ bool redirect_for_new_ticket(const struct service *service, struct http_request 
 
 /* Returns false if another server has asked, which may read ciphertext. */
 bool response_is_for_client(const struct http_request *req);
-
-#endif

@@ -10,8 +10,7 @@
  * file that has lost its attributes but not its block checksums gets its attributes back only here,
  * because reads verify it with those checksums and never compute its MD5.
  */
-#ifndef LARDER_VOLUME_EXAMINE_H
-#define LARDER_VOLUME_EXAMINE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -59,5 +58,3 @@ struct examine {
 /* Examines the object and fills in the results. Returns EXAMINE_CORRUPT only if two passes fail. If
  * only the first pass fails, that is logged as a warning. */
 enum examine_result examine_object(struct examine *examine) MUST_CHECK;
-
-#endif

@@ -32,8 +32,7 @@
  *
  * All functions block.
  */
-#ifndef LARDER_VOLUME_QUARANTINE_H
-#define LARDER_VOLUME_QUARANTINE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -103,5 +102,3 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,
                                  bool *more) MUST_CHECK;
 /* Accepts NULL. */
 void quarantine_walk_free(struct quarantine_walk *walk);
-
-#endif

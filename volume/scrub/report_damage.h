@@ -1,6 +1,5 @@
 /* Reports a corrupt replica to a master with POST /admin/damaged, so that the master repairs it. */
-#ifndef LARDER_VOLUME_REPORT_DAMAGE_H
-#define LARDER_VOLUME_REPORT_DAMAGE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -34,5 +33,3 @@ struct report_damage {
 /* Returns true if a master has accepted or permanently rejected the report, so that it need not be
  * sent again. Blocks for up to a few seconds per master. */
 bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path) MUST_CHECK;
-
-#endif

@@ -19,8 +19,7 @@
  *
  * Except for scrub_stop(), these functions do not wait for a disk and may be called on any thread.
  */
-#ifndef LARDER_VOLUME_SCRUB_H
-#define LARDER_VOLUME_SCRUB_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -74,5 +73,3 @@ void scrub_force(struct scrub *scrub, uint64_t rate);
 void scrub_report(struct scrub *scrub, struct scrub_report *report);
 /* Returns the number of corrupt replicas found since startup, by rounds or among the suspects. */
 uint64_t scrub_corrupt_total(struct scrub *scrub);
-
-#endif

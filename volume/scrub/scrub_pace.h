@@ -1,6 +1,5 @@
 /* These functions compute how fast the scrub reads a disk. They do no I/O and never sleep. */
-#ifndef LARDER_VOLUME_SCRUB_PACE_H
-#define LARDER_VOLUME_SCRUB_PACE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -37,5 +36,3 @@ struct scrub_pace {
  * up to one second. */
 uint64_t scrub_pace_spend(struct scrub_pace *pace, uint64_t now_us, uint64_t cost,
                           uint64_t rate) MUST_CHECK;
-
-#endif

@@ -14,8 +14,7 @@
  * --scrub-days 0 disables only the periodic rounds. A forced round still runs, and resumes after a
  * restart.
  */
-#ifndef LARDER_VOLUME_SCRUB_POSITION_H
-#define LARDER_VOLUME_SCRUB_POSITION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -53,5 +52,3 @@ enum status scrub_position_load(struct scrub_position *position,
 /* Saves the position, which blocks. A failure is not returned, because it only causes some files to
  * be read again after a restart. Only one thread at a time may save a disk's position. */
 void scrub_position_save(const struct scrub_position *position, const struct store_op *op);
-
-#endif

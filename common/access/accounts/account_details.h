@@ -23,8 +23,7 @@
  * looks like a policy that denies everything. A member looks like a service account whose parent
  * cannot exist, and no request to those releases can change a parent.
  */
-#ifndef LARDER_COMMON_ACCOUNT_DETAILS_H
-#define LARDER_COMMON_ACCOUNT_DETAILS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -131,5 +130,3 @@ extern const struct builtin_policy {
 } builtin_policies[];
 const char *builtin_policy(const char *name); /* Returns the document, or NULL. */
 bool policy_entry_has_builtin_name(const char *entry_name) MUST_CHECK;
-
-#endif

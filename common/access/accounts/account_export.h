@@ -5,8 +5,7 @@
  * bucket settings that restrict access keys. An import only adds entries, and only those that mean
  * the same as in the exported store.
  */
-#ifndef LARDER_COMMON_ACCOUNT_EXPORT_H
-#define LARDER_COMMON_ACCOUNT_EXPORT_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 #include "common/base/status.h"
@@ -52,5 +51,3 @@ enum status account_import(struct account_import *import, struct account_table *
                            struct buf *why) MUST_CHECK;
 /* Frees and zeroes the results. */
 void account_import_clear(struct account_import *import);
-
-#endif

@@ -4,8 +4,7 @@
  * A group's line has its status and policies, and each member's line names its groups. A membership
  * therefore ends with its user, and a member notices if its group's line has been lost.
  */
-#ifndef LARDER_COMMON_ACCOUNT_GROUPS_H
-#define LARDER_COMMON_ACCOUNT_GROUPS_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 #include "common/base/status.h"
@@ -23,5 +22,3 @@ bool account_groups_list(const struct account_table *table, struct group_list *l
  * failure, it appends the reason to `why`, and the table must not be stored. */
 enum status account_groups_apply(const struct group_change *change, struct account_table *table,
                                  const struct account_table *others, struct buf *why) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Keeps valid the references from stored accounts to their policies, groups and parents. */
-#ifndef LARDER_COMMON_ACCOUNT_LINKS_H
-#define LARDER_COMMON_ACCOUNT_LINKS_H
+#pragma once
 
 #include "common/access/accounts/account_text.h"
 
@@ -17,5 +16,3 @@ void account_links_list(const struct account_table *table, struct account_table 
 /* Removes the service accounts of `parent`. If `parent` is NULL, removes every service account
  * whose parent is marked as removed in the table. */
 void account_links_remove_children(struct account_table *table, const char *parent);
-
-#endif

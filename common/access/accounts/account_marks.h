@@ -4,8 +4,7 @@
  * Marks look like comments and prefixes, so that earlier releases can read them. If one differs in
  * case, spacing or '+', the line stays valid, but loses the restrictions that the mark stood for.
  */
-#ifndef LARDER_COMMON_ACCOUNT_MARKS_H
-#define LARDER_COMMON_ACCOUNT_MARKS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -29,5 +28,3 @@ bool account_marks_mistyped_in_comment(const char *comment) MUST_CHECK;
  * ordinary comment, so it is a reason to keep a secret key revoked, but never to remove or omit an
  * access key. */
 bool account_marks_resemble_root(const char *text) MUST_CHECK;
-
-#endif

@@ -14,8 +14,7 @@
  * table may have missed the end of its sessions too. The same holds for lasting links
  * (link_entry.h).
  */
-#ifndef LARDER_COMMON_ACCOUNT_MERGE_H
-#define LARDER_COMMON_ACCOUNT_MERGE_H
+#pragma once
 
 #include "common/access/accounts/account_details.h"
 #include "common/access/accounts/account_table.h"
@@ -42,5 +41,3 @@ enum account_source {
  * is invalid, it appends the reason to `why`, and the table must not be used any more. */
 enum status account_merge(struct account_table *table, const struct buf *content,
                           enum account_source source, struct buf *why) MUST_CHECK;
-
-#endif

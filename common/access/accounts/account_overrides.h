@@ -4,8 +4,7 @@
  * use. The lines of groups and members therefore name their overrides in DETAIL_OVERRIDES. If one
  * is gone, it counts as a missing policy, and the built-in policy does not take its place.
  */
-#ifndef LARDER_COMMON_ACCOUNT_OVERRIDES_H
-#define LARDER_COMMON_ACCOUNT_OVERRIDES_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 
@@ -29,5 +28,3 @@ bool account_overrides_check(const struct account_table *table, const char *name
 uint64_t account_overrides_digest(const char *line);
 /* Returns whether the lines are equal, except that `given` may lack DETAIL_OVERRIDES. */
 bool account_overrides_match(const char *stored, const char *given) MUST_CHECK;
-
-#endif

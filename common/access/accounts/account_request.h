@@ -1,7 +1,6 @@
 /* A request to add, change or remove one stored account or policy: the JSON body of a POST to
  * ROUTE_ACCOUNTS (larder-api(7), 'Access keys'). */
-#ifndef LARDER_COMMON_ACCOUNT_REQUEST_H
-#define LARDER_COMMON_ACCOUNT_REQUEST_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 #include "common/access/accounts/account_text.h"
@@ -37,5 +36,3 @@ enum status account_request_apply(const struct account_request *request,
  * or group. */
 bool account_links_check(const struct account_request *request, const struct account_table *table,
                          const struct account_table *others, struct buf *why) MUST_CHECK;
-
-#endif

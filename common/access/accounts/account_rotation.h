@@ -3,8 +3,7 @@
  * so that it can save them first. It names the revision that it has listed, so a rotation applies
  * at most once, and a delayed request cannot undo a later one.
  */
-#ifndef LARDER_COMMON_ACCOUNT_ROTATION_H
-#define LARDER_COMMON_ACCOUNT_ROTATION_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 #include "common/base/status.h"
@@ -42,5 +41,3 @@ bool account_rotation_is_due(const struct account_table *table) MUST_CHECK;
  * the last rotation or before it. */
 bool account_rotation_may_have_leaked(const struct account_table *table,
                                       const char *line) MUST_CHECK;
-
-#endif

@@ -8,8 +8,7 @@
  *
  * A misleading line that is already in force stays so, because an upgrade must lock nobody out.
  */
-#ifndef LARDER_COMMON_ACCOUNT_SLIPS_H
-#define LARDER_COMMON_ACCOUNT_SLIPS_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 
@@ -38,5 +37,3 @@ bool account_slips_check_edit(const struct buf *before, const struct buf *after,
 /* Returns a warning if the line, which may be NULL, limits the root access key. Otherwise returns
  * NULL. */
 const char *account_slips_root_warning(const char *line);
-
-#endif

@@ -1,6 +1,5 @@
 /* Measures the table of accounts (account_table.h), and keeps expired ones from filling it. */
-#ifndef LARDER_COMMON_ACCOUNT_SPACE_H
-#define LARDER_COMMON_ACCOUNT_SPACE_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 
@@ -22,5 +21,3 @@ size_t account_space_demand(const struct account_table *table);
  * that have changed since the last commit. It appends each removed name and a space to `names`. */
 void account_space_reclaim(struct account_table *table, size_t limit, uint64_t now_ms,
                            struct buf *names);
-
-#endif

@@ -4,8 +4,7 @@
  * Every change raises the table's revision, and each name remembers the revision at which it last
  * changed, even after its removal. The table also remembers when it revoked a secret key.
  */
-#ifndef LARDER_COMMON_ACCOUNT_TABLE_H
-#define LARDER_COMMON_ACCOUNT_TABLE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -90,5 +89,3 @@ uint64_t account_table_revoked_at(const struct account_table *table, const char 
 /* Appends the accounts as the lines of a credentials file. With `confirmed`, it leaves out those
  * whose secret key the merged file does not have. */
 void account_table_add_lines(const struct account_table *table, bool confirmed, struct buf *out);
-
-#endif

@@ -1,6 +1,5 @@
 /* The parts of an account's line (credentials.h), and their forms as a line and as JSON. */
-#ifndef LARDER_COMMON_ACCOUNT_TEXT_H
-#define LARDER_COMMON_ACCOUNT_TEXT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -75,5 +74,3 @@ const char *account_text_check_secret(const char *secret) MUST_CHECK;
 #define SECRET_KEY_RULE                                                                            \
     "must have 1 to 256 bytes, without line breaks or tabs, and without spaces or quotes around "  \
     "it"
-
-#endif

@@ -13,8 +13,7 @@
  *
  * The functions may be called from any thread.
  */
-#ifndef LARDER_COMMON_CREDENTIALS_H
-#define LARDER_COMMON_CREDENTIALS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -213,5 +212,3 @@ bool account_may_see(const struct account *a, const char *prefix, size_t len) MU
 /* Works like account_may_see(), but the permission to download is not enough. It decides whether a
  * list of buckets shows a name. */
 bool account_may_discover(const struct account *a, const char *prefix, size_t len) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * new line gets the file's line ending. UTF-16 becomes UTF-8, and a byte order mark is dropped.
  * These functions do no I/O.
  */
-#ifndef LARDER_COMMON_CREDENTIALS_EDIT_H
-#define LARDER_COMMON_CREDENTIALS_EDIT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned 
 void credentials_add_permissions(struct buf *out, unsigned permissions);
 /* Appends each of the account's prefixes in percent-encoded form, with a space before it. */
 void credentials_add_prefixes(struct buf *out, const struct account *account);
-
-#endif

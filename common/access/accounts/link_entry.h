@@ -11,8 +11,7 @@
  *    one, so none can bring a revoked link back, and the table need not remember removed links.
  * 3. They have their own limits, and do not count against the table's.
  */
-#ifndef LARDER_COMMON_LINK_ENTRY_H
-#define LARDER_COMMON_LINK_ENTRY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -36,5 +35,3 @@ bool link_spelling_decode(char *text) MUST_CHECK;
 void link_secret_add(struct buf *out, const char *creator_secret);
 /* Returns whether link_secret_add() has made `secret` from this secret key of the creator. */
 bool link_secret_matches(const char *secret, const char *creator_secret) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Recognizes the access key of `larder offsite token`. In addition to its permissions, that access
  * key may read the buckets' policies, and may list, report and forget offsite copies.
  */
-#ifndef LARDER_COMMON_OFFSITE_KEY_H
-#define LARDER_COMMON_OFFSITE_KEY_H
+#pragma once
 
 #include "common/access/accounts/credentials.h"
 
@@ -15,5 +14,3 @@
 
 /* Sessions and service accounts do not inherit the mark from their parent. */
 bool account_is_offsite_key(const struct account *account) MUST_CHECK;
-
-#endif

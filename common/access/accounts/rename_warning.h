@@ -1,6 +1,5 @@
 /* The warning for whoever stores a policy that trusts a name from single sign-on. */
-#ifndef LARDER_COMMON_RENAME_WARNING_H
-#define LARDER_COMMON_RENAME_WARNING_H
+#pragma once
 
 #include <string.h>
 
@@ -13,5 +12,3 @@ static inline const char *rename_warning(const char *document)
            "another person's access under this policy. Turn that off at the issuer, or use "
            "jwt:sub.";
 }
-
-#endif

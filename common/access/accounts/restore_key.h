@@ -6,8 +6,7 @@
  * add delete markers, and claim a time for a key that has an object. See
  * master/buckets/restoring.h and master/objects/import_grant.h.
  */
-#ifndef LARDER_COMMON_RESTORE_KEY_H
-#define LARDER_COMMON_RESTORE_KEY_H
+#pragma once
 
 #include "common/access/accounts/offsite_key.h"
 
@@ -30,5 +29,3 @@ bool restore_policy_closes(const char *policy) MUST_CHECK;
 /* Returns whether a restore can create the bucket. A native PUT does so even if S3 would refuse the
  * name. */
 bool restore_is_bucket_name(const char *name) MUST_CHECK;
-
-#endif

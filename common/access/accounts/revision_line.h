@@ -6,8 +6,7 @@
  * Earlier releases write no digests, and ignore them. The line has no letters after its first word,
  * so that a command such as `sed /NAME/d` does not delete it.
  */
-#ifndef LARDER_COMMON_REVISION_LINE_H
-#define LARDER_COMMON_REVISION_LINE_H
+#pragma once
 
 #include "common/access/accounts/account_table.h"
 
@@ -29,5 +28,3 @@ bool revision_line_has(const struct revision_line *revision_line, const char *li
                        enum account_part part) MUST_CHECK;
 /* Appends the revision line of a mirror that has the accounts of `table`. */
 void revision_line_add(struct buf *out, uint64_t revision, const struct account_table *table);
-
-#endif

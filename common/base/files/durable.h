@@ -6,8 +6,7 @@
  * loop. They return the statuses of status_of_errno() and log nothing, because only the caller can
  * say what the file is for. They sync regardless of --sync, since these files are few and small.
  */
-#ifndef LARDER_COMMON_DURABLE_H
-#define LARDER_COMMON_DURABLE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -81,5 +80,3 @@ enum status swap_sync_parent(const char *path) MUST_CHECK;
  * function does not sync.
  */
 bool swap_exchange(const char *dir, const char *path, const char *old) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * These functions explain to an operator why a file or a directory cannot be used, and what to do
  * about it. They block, so they are meant for the startup of a server and for the CLI.
  */
-#ifndef LARDER_COMMON_FILE_ADVICE_H
-#define LARDER_COMMON_FILE_ADVICE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -26,5 +25,3 @@ const char *file_advice_secret_name(const char *path);
  * itself. */
 bool file_advice_directory(const char *dir, const char *subdir, enum status st, struct buf *cause,
                            struct buf *remedy) MUST_CHECK;
-
-#endif

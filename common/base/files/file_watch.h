@@ -6,8 +6,7 @@
  * works on any file system. It notices edits in place, renames, swapped links, and changes of owner
  * or mode. The functions block, and only one thread may use a watch.
  */
-#ifndef LARDER_COMMON_FILE_WATCH_H
-#define LARDER_COMMON_FILE_WATCH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,5 +51,3 @@ bool file_watch_is_due(struct file_watch *watch) MUST_CHECK;
  * writing, this function logs that, appends it to `failures`, and returns false. */
 bool file_watch_may_reload(const char *const paths[FILE_WATCH_FILES],
                            struct buf *failures) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * file system. Otherwise, only writes that happen on this machine after file_writers_track() are
  * noticed. The functions block, and may be called from any thread.
  */
-#ifndef LARDER_COMMON_FILE_WRITERS_H
-#define LARDER_COMMON_FILE_WRITERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -30,5 +29,3 @@ enum { EDITED_FILE_MAX = 16 * 1024 * 1024 };
 /* Works like durable_read() with a limit of EDITED_FILE_MAX, and sets *is_finished to false if the
  * file was being written. */
 enum status file_writers_read(const char *path, struct buf *out, bool *is_finished) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Keeps a server's data out of the temporary directories that systemd gives a service. */
-#ifndef LARDER_COMMON_SERVICE_TMP_H
-#define LARDER_COMMON_SERVICE_TMP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -11,5 +10,3 @@
 bool service_tmp_contains(const char *path) MUST_CHECK;
 /* Prints an error and returns false if a server would have to create its directory there. */
 bool service_tmp_check(const char *program, const char *dir) MUST_CHECK;
-
-#endif

@@ -3,11 +3,8 @@
  * expand it either, because a service and its administrator read the same file with different
  * homes.
  */
-#ifndef LARDER_COMMON_UNEXPANDED_H
-#define LARDER_COMMON_UNEXPANDED_H
+#pragma once
 
 /* Returns NULL if the path is usable, and otherwise a phrase that follows the quoted path. A
  * directory that really has such a name stays usable, because earlier releases have created it. */
 const char *unexpanded_check(const char *path);
-
-#endif

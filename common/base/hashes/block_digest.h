@@ -5,8 +5,7 @@
  *
  * The digest detects accidental corruption. It offers no protection against deliberate changes.
  */
-#ifndef LARDER_COMMON_BLOCK_DIGEST_H
-#define LARDER_COMMON_BLOCK_DIGEST_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -45,5 +44,3 @@ void block_digest_finish(struct block_digest *digest, char hex[BLOCK_DIGEST_HEX 
  * checksum. */
 void block_digest_hash64(const void *data, size_t len, uint64_t seed, char sum[BLOCK_DIGEST_SUM]);
 void block_digest_hash128(const void *data, size_t len, char hex[BLOCK_DIGEST_HEX + 1]);
-
-#endif

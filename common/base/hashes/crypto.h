@@ -3,8 +3,7 @@
  * from any thread. They return false or NULL if OpenSSL fails, which normally means that it is out
  * of memory.
  */
-#ifndef LARDER_COMMON_CRYPTO_H
-#define LARDER_COMMON_CRYPTO_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -36,5 +35,3 @@ bool crypto_equal(const void *a, const void *b, size_t len) MUST_CHECK;
 void crypto_hex(const unsigned char digest[SHA256_SIZE], char hex[SHA256_HEX + 1]);
 /* Parses a digest. Returns false unless the text consists of exactly 64 hex digits. */
 bool crypto_unhex(const char *text, unsigned char digest[SHA256_SIZE]) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * If OpenSSL fails, these functions log the reason and return an error. The caller must then not
  * use the digest.
  */
-#ifndef LARDER_COMMON_MD5_H
-#define LARDER_COMMON_MD5_H
+#pragma once
 
 #include <stddef.h>
 
@@ -40,5 +39,3 @@ void md5_hex(const unsigned char digest[MD5_SIZE], char hex[MD5_HEX + 1]);
 /* Converts a digest from a client, either 32 hex digits in any case or base64 (RFC 1864), to
  * lower-case hex. Returns 0, or -1 if the text has neither form. */
 int md5_parse(const char *text, char hex[MD5_HEX + 1]) MUST_CHECK;
-
-#endif

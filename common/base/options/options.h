@@ -14,8 +14,7 @@
  *
  * The parser keeps global state, so use it only at startup, before other threads exist.
  */
-#ifndef LARDER_COMMON_OPTIONS_H
-#define LARDER_COMMON_OPTIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -125,5 +124,3 @@ const char *options_redact(const char *text);
 
 /* Frees the values of all text and list options. It is safe to call this twice. */
 void options_free(const struct option_program *program);
-
-#endif

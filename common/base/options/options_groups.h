@@ -1,6 +1,5 @@
 /* Sorts the options of a long --help under headings. options_help.c implements this. */
-#ifndef LARDER_COMMON_OPTIONS_GROUPS_H
-#define LARDER_COMMON_OPTIONS_GROUPS_H
+#pragma once
 
 struct option_group {
     const char *heading;
@@ -13,5 +12,3 @@ struct option_group {
  * "Options", and the list ends with a zeroed entry. An option appears only in the first group that
  * names it, or otherwise under "Other options". */
 void options_set_groups(const struct option_group *groups);
-
-#endif

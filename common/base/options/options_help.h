@@ -1,6 +1,5 @@
 /* Prints a program's --help. Only options.c uses this header. */
-#ifndef LARDER_COMMON_OPTIONS_HELP_H
-#define LARDER_COMMON_OPTIONS_HELP_H
+#pragma once
 
 #include <stddef.h>
 
@@ -10,5 +9,3 @@ enum { OPTIONS_MAX = 128 }; /* The limit on the options of one program. */
 
 /* Prints the help with the program's first `count` options. The others are only for files. */
 void options_help_print(const struct option_program *program, size_t count);
-
-#endif

@@ -1,6 +1,5 @@
 /* Tells a program where each of its options was set. options.c implements these functions. */
-#ifndef LARDER_COMMON_OPTIONS_TRACE_H
-#define LARDER_COMMON_OPTIONS_TRACE_H
+#pragma once
 
 #include "common/base/options/options.h"
 
@@ -21,5 +20,3 @@ enum options_result options_trace_parse(const struct option_program *program, in
 /* Works like options_config_subset(), but neither checks the values nor sets the targets. */
 bool options_trace_subset(const struct option_program *program, const char *text, size_t len,
                           const char *origin, const struct option_trace *trace) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* This module reads the value of --erasure as a person types it. */
-#ifndef LARDER_COMMON_CODE_OPTION_H
-#define LARDER_COMMON_CODE_OPTION_H
+#pragma once
 
 #include "common/format/erasure/fragment.h"
 
@@ -10,5 +9,3 @@
 /* Parses "K+M", or "off" as NO_CODE. Letter case, and spaces around the parts, do not matter.
  * Returns NULL on success. Otherwise returns the cause, and leaves `code` unchanged. */
 const char *code_option_parse(const char *text, struct code *code) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* A set of erasure codes, which has one bit for each pair of K and M. */
-#ifndef LARDER_COMMON_CODE_SET_H
-#define LARDER_COMMON_CODE_SET_H
+#pragma once
 
 #include "common/format/erasure/fragment.h"
 
@@ -14,5 +13,3 @@ static inline code_set code_set_of(struct code code)
 
 /* Removes a code from *set and returns it in *code. Returns false if the set is empty. */
 bool code_set_take(code_set *set, struct code *code) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * `labels` has the labels of the `count` files in a record or a view. A set of files is a bit mask,
  * in which bit N stands for labels[N].
  */
-#ifndef LARDER_COMMON_FORM_H
-#define LARDER_COMMON_FORM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -48,5 +47,3 @@ static inline bool form_has_fragments(const struct label *labels, size_t count)
             return true;
     return false;
 }
-
-#endif

@@ -5,8 +5,7 @@
  * are enough to reconstruct the object. A *label* says which fragment a file is, or that it is a
  * replica. A *manifest* has the MD5s of an object and of its fragments in one code.
  */
-#ifndef LARDER_COMMON_FRAGMENT_H
-#define LARDER_COMMON_FRAGMENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -91,5 +90,3 @@ struct manifest {
 bool manifest_parse(const char *text, size_t len, struct manifest *manifest) MUST_CHECK;
 void manifest_encode(struct buf *out, const struct manifest *manifest);
 bool manifest_equal(const struct manifest *a, const struct manifest *b) MUST_CHECK;
-
-#endif

@@ -26,8 +26,7 @@
  * With too few usable sources, the status is 503, and the body says what is wrong with each. A
  * client that asked for the object is redirected to a master instead, as for a missing replica.
  */
-#ifndef LARDER_COMMON_GATHER_PLAN_H
-#define LARDER_COMMON_GATHER_PLAN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -90,5 +89,3 @@ bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan) 
 
 /* Copies the MD5 from the body of a proof. Returns false if the body has none. */
 bool gather_proof_parse(const char *body, size_t len, char md5[MD5_HEX + 1]) MUST_CHECK;
-
-#endif

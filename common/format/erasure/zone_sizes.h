@@ -2,8 +2,7 @@
  * This module works out which erasure codes a set of volumes can hold. That depends only on how
  * many of the volumes each zone has.
  */
-#ifndef LARDER_COMMON_ZONE_SIZES_H
-#define LARDER_COMMON_ZONE_SIZES_H
+#pragma once
 
 #include "common/format/erasure/fragment.h"
 
@@ -36,5 +35,3 @@ void zone_sizes_advise(const struct zone_sizes *usable, const struct zone_sizes 
  * loss of a zone, although it would on `all`. */
 bool zone_sizes_lack(const struct zone_sizes *left, const struct zone_sizes *all, struct code code,
                      struct buf *why) MUST_CHECK;
-
-#endif

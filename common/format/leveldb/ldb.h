@@ -6,8 +6,7 @@
  * thread at a time. If LevelDB itself runs out of memory, the process aborts, because C cannot
  * catch its exception.
  */
-#ifndef LARDER_COMMON_LDB_H
-#define LARDER_COMMON_LDB_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -142,5 +141,3 @@ enum status ldb_iter_status(const struct ldb_iter *iter) MUST_CHECK;
 /* Deletes a database that is not open, and succeeds if there is none. Files that do not belong to
  * LevelDB are kept. */
 enum status ldb_destroy(const char *path) MUST_CHECK;
-
-#endif

@@ -9,8 +9,7 @@
  * A range includes its `from`, but not its `to`. Only ldb.c uses these functions, and all of them
  * are thread-safe.
  */
-#ifndef LARDER_COMMON_LDB_GAPS_H
-#define LARDER_COMMON_LDB_GAPS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -46,5 +45,3 @@ void ldb_gaps_end_write(struct ldb_gaps *gaps);
 void ldb_gaps_put(struct ldb_gaps *gaps, const char *key, size_t len);
 /* Joins the gaps on both sides of a key. This may be called after the key has been deleted. */
 void ldb_gaps_deleted(struct ldb_gaps *gaps, const char *key, size_t len);
-
-#endif

@@ -2,8 +2,7 @@
  * A bucket's lifecycle rules, whose document is S3's <LifecycleConfiguration>
  * (larder-s3(7), 'Lifecycle rules'). rules.c parses them, and match.c applies them.
  */
-#ifndef LARDER_COMMON_LIFECYCLE_RULES_H
-#define LARDER_COMMON_LIFECYCLE_RULES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -79,5 +78,3 @@ uint64_t lifecycle_due(const struct lifecycle *lifecycle, const struct lifecycle
  * common. It has `*len` bytes. Returns NULL if there are no such rules. */
 const char *lifecycle_common_prefix(const struct lifecycle *lifecycle, bool uploads,
                                     size_t *len) MUST_CHECK;
-
-#endif

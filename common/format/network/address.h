@@ -9,8 +9,7 @@
  * the cause, such as "the port is missing". That string never quotes the input, which may contain a
  * password.
  */
-#ifndef LARDER_COMMON_ADDRESS_H
-#define LARDER_COMMON_ADDRESS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -90,5 +89,3 @@ bool address_hosts_equal(const char *a, const char *b) MUST_CHECK;
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);
-
-#endif

@@ -1,6 +1,5 @@
 /* A network is a range of IP addresses in CIDR notation. A single address is a network too. */
-#ifndef LARDER_COMMON_NETWORK_H
-#define LARDER_COMMON_NETWORK_H
+#pragma once
 
 #include <netinet/in.h>
 #include <stdbool.h>
@@ -17,5 +16,3 @@ struct network {
 bool network_parse(const char *text, struct network *network) MUST_CHECK;
 /* No IPv6 network, not even ::/0, contains an IPv4 address. */
 bool network_contains(const struct network *network, const struct in6_addr *address) MUST_CHECK;
-
-#endif

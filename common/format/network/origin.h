@@ -3,8 +3,7 @@
  * equal. They return NULL on success, and otherwise a constant string that gives the cause. The
  * normalized form is never longer than the input.
  */
-#ifndef LARDER_COMMON_ORIGIN_H
-#define LARDER_COMMON_ORIGIN_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -30,5 +29,3 @@ bool origin_may_be_rebound(const char *origin, const char *host) MUST_CHECK;
 /* Returns whether the Host header names the host in `url`, or one of its subdomains. `url` needs no
  * scheme, and may be NULL. */
 bool origin_is_within(const char *host, const char *url) MUST_CHECK;
-
-#endif

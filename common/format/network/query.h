@@ -2,8 +2,7 @@
  * This module iterates over the parameters of a query string. To look up a single parameter, use
  * key_query().
  */
-#ifndef LARDER_COMMON_QUERY_H
-#define LARDER_COMMON_QUERY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -19,5 +18,3 @@ struct parameter {
 /* Reads the parameter at offset `*at`, which starts at 0, and advances the offset. Empty parameters
  * ("a&&b") are skipped. Returns false at the end of the query. */
 bool query_next(const char *query, size_t len, size_t *at, struct parameter *parameter) MUST_CHECK;
-
-#endif

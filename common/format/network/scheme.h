@@ -3,8 +3,7 @@
  * to the whole process. The names of volumes and masters have no scheme, so every URL that is built
  * from such a name starts with url_scheme().
  */
-#ifndef LARDER_COMMON_SCHEME_H
-#define LARDER_COMMON_SCHEME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -16,5 +15,3 @@ bool url_scheme_is_tls(void);
 const char *url_scheme(void);
 /* Returns the length of url_scheme() if `url` starts with it, and otherwise 0. */
 size_t url_scheme_length(const char *url);
-
-#endif

@@ -7,8 +7,7 @@
  * The url_put_*() functions add a query parameter. They choose between '?' and '&', and
  * percent-encode the value. The caller checks buf_ok() at the end.
  */
-#ifndef LARDER_COMMON_URL_H
-#define LARDER_COMMON_URL_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -24,5 +23,3 @@ void url_put_bytes(struct buf *url, const char *name, const void *bytes, size_t 
 void url_put_uint(struct buf *url, const char *name, uint64_t number);
 /* Adds a parameter that has no value, or a part of a query that is encoded already. */
 void url_put_flag(struct buf *url, const char *name);
-
-#endif

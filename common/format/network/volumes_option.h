@@ -1,11 +1,8 @@
 /* Lets the command lines of the master and of `larder rebuild` separate volumes with spaces. */
-#ifndef LARDER_COMMON_VOLUMES_OPTION_H
-#define LARDER_COMMON_VOLUMES_OPTION_H
+#pragma once
 
 #include "common/base/attr.h"
 
 /* Returns a copy of the arguments in which "-v URL URL" has become "-v URL -v URL", or NULL if
  * memory runs out. Updates `argc`. The caller frees the array, but not its strings. */
 char **volumes_option_repeat(int *argc, char **argv) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * The owner is an account's name, and a grantee is an account's name, ACL_EVERYONE or
  * ACL_AUTHENTICATED. Names are percent-encoded, so they cannot be mistaken for these two groups.
  */
-#ifndef LARDER_COMMON_ACL_H
-#define LARDER_COMMON_ACL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -69,5 +68,3 @@ unsigned acl_granted(struct acl acl, const char *account, bool groups);
 bool acl_is_public(struct acl acl);
 /* Returns whether the ACL grants nothing to anyone but its owner. */
 bool acl_is_private(struct acl acl);
-
-#endif

@@ -23,8 +23,7 @@
  * Earlier releases read the value as a string, so they take the packed form for a missing attribute
  * and ask a master for the MD5. With any other first byte, they would quarantine the file.
  */
-#ifndef LARDER_COMMON_COMPACT_ATTRIBUTE_H
-#define LARDER_COMMON_COMPACT_ATTRIBUTE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -69,5 +68,3 @@ void compact_attribute_decode(struct compact_content *content, const char *value
 /* Splits the text form in place, without validating the fields. A missing field is "". Any text
  * after the third field is ignored. */
 struct compact_fields compact_attribute_split(char *text);
-
-#endif

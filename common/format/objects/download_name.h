@@ -2,8 +2,7 @@
  * Names a download. A browser takes a file's name from the last URL of a redirect, which is the
  * path of a replica (name.h). A volume server therefore sends the name in Content-Disposition.
  */
-#ifndef LARDER_COMMON_DOWNLOAD_NAME_H
-#define LARDER_COMMON_DOWNLOAD_NAME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -23,5 +22,3 @@ enum {
  * if the path does not encode a key, or if the key ends in '/'. */
 bool download_name_header(char value[DOWNLOAD_NAME_HEADER], const char *path,
                           size_t len) MUST_CHECK;
-
-#endif

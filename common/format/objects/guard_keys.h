@@ -2,8 +2,7 @@
  * Recognizes the internal objects that guard other objects: sidecars (version.h), and the settings
  * of buckets. If one of them is lost, it must not simply count as absent.
  */
-#ifndef LARDER_COMMON_FORMAT_GUARD_KEYS_H
-#define LARDER_COMMON_FORMAT_GUARD_KEYS_H
+#pragma once
 
 #include <stdbool.h>
 #include <string.h>
@@ -30,5 +29,3 @@ static inline bool key_is_client_object(const struct key *key)
     (void)version_key_split(key->bytes, key->len, &parts);
     return parts.id.kind != VERSION_SIDECAR && !key_is_internal(parts.key, parts.len);
 }
-
-#endif

@@ -12,8 +12,7 @@
  * request's IMPORT_HEADER has the new stamp, followed by import_stamp_condition() as 16 hexadecimal
  * digits.
  */
-#ifndef LARDER_COMMON_IMPORT_STAMP_H
-#define LARDER_COMMON_IMPORT_STAMP_H
+#pragma once
 
 #include <string.h>
 
@@ -44,5 +43,3 @@ static inline void import_stamp_disown(char to[IMPORT_STAMP_LENGTH], const char 
     memset(to, '-', IMPORT_STAMP_LENGTH);
     memcpy(to, stamp, IMPORT_STAMP_LENGTH / 2);
 }
-
-#endif

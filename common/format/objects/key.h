@@ -6,8 +6,7 @@
  * never normalized, so "//", "." and ".." have no special meaning. All functions here are
  * thread-safe.
  */
-#ifndef LARDER_COMMON_KEY_H
-#define LARDER_COMMON_KEY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -84,5 +83,3 @@ bool key_decode_in_place(char *text) MUST_CHECK;
 long key_query(const char *query, size_t len, const char *name, char *to, size_t max) MUST_CHECK;
 /* Returns whether the query has the parameter, even if its value is missing or malformed. */
 bool key_query_has(const char *query, size_t len, const char *name) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * The guess can be wrong, because a plain object may be another store's ciphertext. It therefore
  * never counts as corruption, and a replica with its original attributes overrules it.
  */
-#ifndef LARDER_COMMON_LOST_LABEL_H
-#define LARDER_COMMON_LOST_LABEL_H
+#pragma once
 
 #include <string.h>
 
@@ -26,5 +25,3 @@ static inline bool lost_label_is_in(const char *lines)
     const char *label = stored_headers_find(lines, STORED_ENCRYPTED, &len);
     return label && len == strlen(LOST_LABEL) && !memcmp(label, LOST_LABEL, len);
 }
-
-#endif

@@ -8,8 +8,7 @@
  * describes. In the functions below, `generation` and `md5` come from the record, and `md5` is ""
  * if it is unknown.
  */
-#ifndef LARDER_COMMON_META_H
-#define LARDER_COMMON_META_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,5 +42,3 @@ bool meta_decode(struct meta *meta, const char *text, uint64_t generation,
 int64_t meta_size(const char *text, size_t len) MUST_CHECK;
 /* Writes the object's ETag, including the quotes. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG]);
-
-#endif

@@ -10,8 +10,7 @@
  *
  * The module does no I/O.
  */
-#ifndef LARDER_COMMON_META_VOTE_H
-#define LARDER_COMMON_META_VOTE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -56,5 +55,3 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
 enum status meta_add_hold(struct meta *meta, struct buf *text) MUST_CHECK;
 /* Sets the tags to TAGS_LOST in the same way. */
 enum status meta_mark_tags_lost(struct meta *meta, struct buf *text) MUST_CHECK;
-
-#endif

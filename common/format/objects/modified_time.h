@@ -6,8 +6,7 @@
  * Clients see the kept time instead, and lifecycle rules count the object's age from it. It is a
  * stored header, so repairs and rebuilds preserve it, and an internal one, so copies drop it.
  */
-#ifndef LARDER_COMMON_MODIFIED_TIME_H
-#define LARDER_COMMON_MODIFIED_TIME_H
+#pragma once
 
 #include <stdint.h>
 #include <time.h>
@@ -43,5 +42,3 @@ static inline time_t meta_last_modified(const struct meta *meta)
 {
     return (time_t)(meta_client_time_ms(meta) / 1000);
 }
-
-#endif

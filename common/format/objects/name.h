@@ -22,8 +22,7 @@
  * derive the name from the object's key. A sidecar is named after its own key. So is the tombstone
  * of a version, which is requested with NAMING_LARDER and must not touch the null version's file.
  */
-#ifndef LARDER_COMMON_NAME_H
-#define LARDER_COMMON_NAME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -91,5 +90,3 @@ bool name_is_same_in_both(const struct key *key);
  */
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
                        enum naming *naming, struct label *label) MUST_CHECK;
-
-#endif

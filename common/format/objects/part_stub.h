@@ -4,8 +4,7 @@
  * place'. volume/objects/in_place.h writes them. A part's *place* is its range in the shared file.
  * A *place link* is a file in the upload's directory that says which stub has that place.
  */
-#ifndef LARDER_COMMON_PART_STUB_H
-#define LARDER_COMMON_PART_STUB_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -63,5 +62,3 @@ int part_stub_follow(int root, const char *path, int fd, uint64_t size, int *sha
 enum part_use { PART_READING, PART_WRITING };
 bool part_announce_use(int shared, unsigned number, enum part_use use);
 bool part_is_in_use(int shared, unsigned number, enum part_use use) MUST_CHECK;
-
-#endif

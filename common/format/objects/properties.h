@@ -4,8 +4,7 @@
  * (master/objects/versions/sidecar.h) overrides all of them at once. See larder-files(5),
  * 'Properties'.
  */
-#ifndef LARDER_COMMON_PROPERTIES_H
-#define LARDER_COMMON_PROPERTIES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -55,5 +54,3 @@ bool retention_may_change(const struct retention *old, const struct retention *n
 bool object_lock_read(struct object_lock *lock, const char *lines) MUST_CHECK;
 /* Returns why the lock forbids deleting its version at `now_ms`, or NULL if it does not. */
 const char *object_lock_refusal(const struct object_lock *lock, uint64_t now_ms, bool bypass);
-
-#endif

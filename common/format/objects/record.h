@@ -20,8 +20,7 @@
  *
  * struct record combines both entries and owns its strings. It is not thread-safe.
  */
-#ifndef LARDER_COMMON_RECORD_H
-#define LARDER_COMMON_RECORD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -345,5 +344,3 @@ static inline bool record_has_file(const struct record *rec, struct object_file 
 
 /* Returns the state's name as it appears in JSON, such as "pending" (larder-protocol(7)). */
 const char *key_state_text(enum key_state state);
-
-#endif

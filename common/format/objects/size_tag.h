@@ -6,8 +6,7 @@
  * delete the object whatever its size. With a size tag, such a shard finds that the ETag does not
  * match, and refuses the edit.
  */
-#ifndef LARDER_COMMON_SIZE_TAG_H
-#define LARDER_COMMON_SIZE_TAG_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/meta.h"
@@ -18,5 +17,3 @@ bool size_tag_add(struct buf *match, uint64_t size) MUST_CHECK;
 /* Returns false unless `match` is a size tag. Otherwise sets `size`, and writes the remaining
  * condition to `rest`: a quoted tag or "*". `match` may be NULL. */
 bool size_tag_split(const char *match, uint64_t *size, char rest[META_ETAG]) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * A tag set is stored as text of the form "KEY=VALUE&KEY=VALUE", sorted by key. Keys and values are
  * percent-encoded by key_encode(), so two tags are equal exactly if their texts are.
  */
-#ifndef LARDER_COMMON_TAGS_H
-#define LARDER_COMMON_TAGS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -39,5 +38,3 @@ bool tags_next(const char *tags, size_t len, size_t *at, struct tag *tag) MUST_C
 /* These two examine the tags among an object's stored headers. */
 size_t tags_count(const char *lines) MUST_CHECK;
 bool tags_have(const char *lines, const char *key, const char *value) MUST_CHECK;
-
-#endif

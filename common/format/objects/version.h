@@ -15,8 +15,7 @@
  *
  * KEY may itself contain \x01, so history keys are split by length. All functions are thread-safe.
  */
-#ifndef LARDER_COMMON_FORMAT_VERSION_H
-#define LARDER_COMMON_FORMAT_VERSION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -81,5 +80,3 @@ bool version_key_split(const char *bytes, size_t len, struct version_parts *part
 /* Copies the object's key out of a history key, or copies any other key unchanged. `to` may be
  * `key`. Returns the ID in the key. */
 struct version_id version_key_object(struct key *to, const struct key *key);
-
-#endif

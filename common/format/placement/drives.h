@@ -2,8 +2,7 @@
  * A "drive" is a whole block device, such as /dev/sda. A file system on a partition is on one
  * drive, and one on LVM or RAID may be on several.
  */
-#ifndef LARDER_COMMON_DRIVES_H
-#define LARDER_COMMON_DRIVES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -40,5 +39,3 @@ static inline bool drives_overlap(const struct drives *a, const struct drives *b
             return true;
     return false;
 }
-
-#endif

@@ -2,8 +2,7 @@
  * Gives the volumes that have no zone the host in their address as a "default zone", so that a
  * machine with several volume servers does not get all replicas of an object.
  */
-#ifndef LARDER_COMMON_HOST_ZONES_H
-#define LARDER_COMMON_HOST_ZONES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -32,5 +31,3 @@ enum host_zones {
 /* Sets `effective` for all volumes of a store. It equals `given`, unless the result is
  * HOST_ZONES_IN_USE. `code` is the store's erasure code, or NO_CODE. */
 enum host_zones host_zones_assign(struct zoned_volume *list, size_t count, struct code code);
-
-#endif

@@ -4,8 +4,7 @@
  * store the N replicas, exactly as in minikeyvalue. larder-design(7), 'Placement', describes the
  * general case.
  */
-#ifndef LARDER_COMMON_PLACEMENT_H
-#define LARDER_COMMON_PLACEMENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -85,5 +84,3 @@ bool placement_matches(const struct placement_best *best, size_t i, unsigned sub
 /* Works like address_volume_name(), but returns a status: ST_OK, ST_BAD_REQUEST or ST_NO_MEMORY. */
 enum status placement_volume_name(const char *text, size_t len,
                                   char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
-
-#endif

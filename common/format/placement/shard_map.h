@@ -14,8 +14,7 @@
  *
  * These functions do no I/O and may be called from any thread.
  */
-#ifndef LARDER_COMMON_SHARD_MAP_H
-#define LARDER_COMMON_SHARD_MAP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -233,5 +232,3 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
  */
 unsigned shard_map_recover_positions(struct shard_map *map,
                                      const struct peer_status *news) MUST_CHECK;
-
-#endif

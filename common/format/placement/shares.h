@@ -17,8 +17,7 @@
  *   It joins a new zone                                 1.05 on average, and up to 1.3
  *   It joins one of several zones                       1.12 on average, and up to 1.6
  */
-#ifndef LARDER_COMMON_SHARES_H
-#define LARDER_COMMON_SHARES_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -49,5 +48,3 @@ struct share {
  * result does not depend on the order of the list or on the machine. Weights that need no
  * correction are returned unchanged, which includes equal weights in one zone or without zones. */
 void shares_compute(struct share *list, size_t count, size_t replicas);
-
-#endif

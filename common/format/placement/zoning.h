@@ -2,8 +2,7 @@
  * A volume's "zoning" is its zone and its weight; see larder-disks(7), 'Zones and weights'. This
  * module parses both as people write them, and converts them to and from JSON.
  */
-#ifndef LARDER_COMMON_ZONING_H
-#define LARDER_COMMON_ZONING_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -45,5 +44,3 @@ bool zoning_equal(const struct zoning *a, const struct zoning *b) MUST_CHECK;
  * is set. zoning_read() reads them from an object, and zeroes those that are missing or invalid. */
 void zoning_describe(struct buf *out, const struct zoning *zoning);
 void zoning_read(struct zoning *zoning, const struct json *object);
-
-#endif

@@ -9,8 +9,7 @@
  *
  * Everything runs on the thread of the client's event loop, so nothing is locked.
  */
-#ifndef LARDER_COMMON_HTTP_CALL_H
-#define LARDER_COMMON_HTTP_CALL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -96,5 +95,3 @@ void http_transfer_resume(struct http_transfer *transfer);
 bool http_transfer_has_reached_server(const struct http_transfer *transfer) MUST_CHECK;
 /* Aborts the transfer and detaches it from its call. */
 void http_transfer_cancel(struct http_transfer *transfer);
-
-#endif

@@ -3,8 +3,7 @@
  * loop; http_fetch.h is its blocking form. It uses HTTP/1.1 with persistent connections, and TLS
  * (http_tls.h) for https:// URLs. It sends no Expect header and does not follow redirects.
  */
-#ifndef LARDER_COMMON_HTTP_CLIENT_H
-#define LARDER_COMMON_HTTP_CLIENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -198,5 +197,3 @@ void http_call_take_response(struct http_call *call, struct http_response *respo
 const char *http_call_why(const struct http_call *call);
 /* Returns the cause of ST_UNAVAILABLE. */
 enum http_fault http_call_fault(const struct http_call *call);
-
-#endif

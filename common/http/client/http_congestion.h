@@ -14,8 +14,7 @@
  * packet that is lost twice takes longer than the grace period. The total extension is at most
  * HTTP_CONGESTION_MAX_MS.
  */
-#ifndef LARDER_COMMON_HTTP_CONGESTION_H
-#define LARDER_COMMON_HTTP_CONGESTION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -38,5 +37,3 @@ bool http_congestion_awaits_ack(int fd);
 /* Samples the call's connection, and returns whether its host is congested. This is for callers
  * that have timeouts of their own. */
 bool http_call_check_congestion(struct http_call *call);
-
-#endif

@@ -3,8 +3,7 @@
  * on a private event loop. It belongs to one thread, makes one call at a time, and keeps its
  * connections open between calls.
  */
-#ifndef LARDER_COMMON_HTTP_FETCH_H
-#define LARDER_COMMON_HTTP_FETCH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -53,5 +52,3 @@ void http_fetch_each_header(const struct http_fetcher *fetcher,
 /* Returns the NUL-terminated body, which belongs to the fetcher. If the call had a `write`
  * function, only the first 4 KiB of an error response are stored, and other bodies are empty. */
 const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len);
-
-#endif

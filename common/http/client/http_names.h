@@ -5,8 +5,7 @@
  * get the cached state immediately, and poll until the lookup has finished. A result is cached
  * however late it arrives, even if no caller is waiting for it any more.
  */
-#ifndef LARDER_COMMON_HTTP_NAMES_H
-#define LARDER_COMMON_HTTP_NAMES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -35,5 +34,3 @@ void http_names_prefer(const char *host, const char *address);
 /* Returns whether a lookup is in progress. A child that is forked now would inherit the lookup
  * without its thread, and could never resolve that name. */
 bool http_names_are_resolving(void);
-
-#endif

@@ -2,8 +2,7 @@
  * The status, headers and body of a response that the HTTP client has received. libcurl and batches
  * both deliver the headers line by line, and this module stores them for lookup.
  */
-#ifndef LARDER_COMMON_HTTP_RESPONSE_H
-#define LARDER_COMMON_HTTP_RESPONSE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -33,5 +32,3 @@ void http_response_each_header(const struct http_response *response,
 
 /* Frees the buffers and leaves an empty response. */
 void http_response_free(struct http_response *response);
-
-#endif

@@ -2,8 +2,7 @@
  * Signs the requests that this process sends to the servers of its store. Each kind of signature is
  * added by a signer, which the program registers at startup.
  */
-#ifndef LARDER_COMMON_HTTP_SIGNING_H
-#define LARDER_COMMON_HTTP_SIGNING_H
+#pragma once
 
 struct buf;
 struct http_head;
@@ -37,5 +36,3 @@ void http_signing_add(struct http_signer *signer);
 struct http_signing_override http_signing_override(http_thread_signer *sign, void *arg);
 /* Adds the headers of all signers to a complete request head. Check buf_ok() afterwards. */
 void http_signing_apply(struct buf *head);
-
-#endif

@@ -5,8 +5,7 @@
  * The watch of a released socket stays in place until it fires, so that reusing a connection costs
  * no epoll_ctl() call.
  */
-#ifndef LARDER_COMMON_HTTP_SOCKETS_H
-#define LARDER_COMMON_HTTP_SOCKETS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -52,5 +51,3 @@ bool http_sockets_is_stale(struct http_sockets *sockets, int local_port) MUST_CH
 
 /* Frees the table, after libcurl has closed its sockets. */
 void http_sockets_free(struct http_sockets *sockets);
-
-#endif

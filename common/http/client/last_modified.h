@@ -1,6 +1,5 @@
 /* Reads an object's time from a volume's response. */
-#ifndef LARDER_COMMON_LAST_MODIFIED_H
-#define LARDER_COMMON_LAST_MODIFIED_H
+#pragma once
 
 #include <stdint.h>
 #include <time.h>
@@ -15,5 +14,3 @@ static inline uint64_t last_modified_ms(const struct http_call *call)
     time_t when = 0;
     return text && date_parse(text, &when) && when > 0 ? (uint64_t)when * 1000 : 0;
 }
-
-#endif

@@ -10,8 +10,7 @@
  *   name=value   the name with this value only, in any letter case
  *   name?        a flag without a value, or with "true", "yes", "y", "on" or "1"
  */
-#ifndef LARDER_COMMON_ALLOW_LIST_H
-#define LARDER_COMMON_ALLOW_LIST_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -51,5 +50,3 @@ const char *allow_find_ambiguous(const struct http_head *head) MUST_CHECK;
 
 /* Returns whether a name starts with "x-amz-", in any letter case. */
 bool allow_is_amz(const char *name, size_t len) MUST_CHECK;
-
-#endif

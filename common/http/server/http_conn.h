@@ -15,8 +15,7 @@
  * callback is re-entered for the same connection, and a connection is never freed while one of its
  * callbacks runs.
  */
-#ifndef LARDER_COMMON_HTTP_CONN_H
-#define LARDER_COMMON_HTTP_CONN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -229,5 +228,3 @@ bool http_output_empty(const struct http_output *out);
 bool http_output_flush(struct http_conn *conn);
 /* Discards the unsent output. */
 void http_output_drop(struct http_output *out);
-
-#endif

@@ -3,8 +3,7 @@
  * one histogram for each kind of request. Each server has its own set. Only the server's event loop
  * writes to it, but any thread may read it.
  */
-#ifndef LARDER_COMMON_HTTP_LATENCY_H
-#define LARDER_COMMON_HTTP_LATENCY_H
+#pragma once
 
 #include <stdalign.h>
 #include <stdatomic.h>
@@ -52,5 +51,3 @@ void http_latency_add(struct http_latency *sum, const struct http_latency *laten
  * `labels` must be followed by a comma. */
 void http_latency_metrics(const struct http_latency *latency, const char *name, const char *labels,
                           struct buf *out);
-
-#endif

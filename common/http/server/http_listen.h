@@ -2,8 +2,7 @@
  * Opens listening TCP sockets. Several sockets may listen on the same address and port
  * (SO_REUSEPORT), and the kernel then distributes the connections among them.
  */
-#ifndef LARDER_COMMON_HTTP_LISTEN_H
-#define LARDER_COMMON_HTTP_LISTEN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,5 +21,3 @@ int http_listen(const char *address, uint16_t port, bool exclusive, uint16_t *bo
 
 /* Returns advice for the operator, given the errno of a failed attempt to listen. */
 const char *http_listen_advice(int err);
-
-#endif

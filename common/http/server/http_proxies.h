@@ -5,8 +5,7 @@
  * from the right, and the client is the first address that is not a trusted proxy. The client may
  * have invented everything to the left of that.
  */
-#ifndef LARDER_COMMON_HTTP_PROXIES_H
-#define LARDER_COMMON_HTTP_PROXIES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -34,5 +33,3 @@ bool http_request_has_private_client(const struct http_request *req) MUST_CHECK;
 
 /* Returns true if the client's address is unknown, so that http_request_peer() is the proxy's. */
 bool http_request_hides_client(const struct http_request *req) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * server's address, after which a browser lets the site's pages read and change everything there.
  * Only the Host header tells such a page from one of the operator's.
  */
-#ifndef LARDER_COMMON_HTTP_REBINDING_H
-#define LARDER_COMMON_HTTP_REBINDING_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -13,5 +12,3 @@ struct http_request;
 /* Returns the Host header if the request may come from such a page, and otherwise NULL. The caller
  * then refuses the request, unless its options name that host. */
 const char *http_rebinding_suspect(const struct http_request *req) MUST_CHECK;
-
-#endif

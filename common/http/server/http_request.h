@@ -9,8 +9,7 @@
  *
  * All of these functions must be called on the thread of the request's event loop.
  */
-#ifndef LARDER_COMMON_HTTP_REQUEST_H
-#define LARDER_COMMON_HTTP_REQUEST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -178,5 +177,3 @@ size_t http_reply_piece_now(struct http_request *req, const void *data, size_t l
 /* Ends a streamed response. If `complete` is false, the connection is reset so that the client
  * notices the failure. */
 void http_reply_end(struct http_request *req, bool complete);
-
-#endif

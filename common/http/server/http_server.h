@@ -10,8 +10,7 @@
  * and write only after another epoll_wait(). That makes seven system calls per response instead of
  * three.
  */
-#ifndef LARDER_COMMON_HTTP_SERVER_H
-#define LARDER_COMMON_HTTP_SERVER_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -91,5 +90,3 @@ bool http_server_idle(const struct http_server *server);
 /* Closes all connections and frees the server. Requests that were still in progress must not be
  * used afterwards. `server` may be NULL. */
 void http_server_free(struct http_server *server);
-
-#endif

@@ -1,6 +1,5 @@
 /* Sends responses that were built as text in memory, such as pages, JSON and metrics. */
-#ifndef LARDER_COMMON_HTTP_TEXT_H
-#define LARDER_COMMON_HTTP_TEXT_H
+#pragma once
 
 struct buf;
 struct http_request;
@@ -13,5 +12,3 @@ struct http_request;
  * afterwards. */
 void http_text_reply(struct http_request *req, int status, const char *type,
                      const struct buf *text);
-
-#endif

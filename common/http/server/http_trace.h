@@ -1,6 +1,5 @@
 /* What the server and a handler record about a request, for the server's `on_end` callback. */
-#ifndef LARDER_COMMON_HTTP_TRACE_H
-#define LARDER_COMMON_HTTP_TRACE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -45,5 +44,3 @@ const char *http_request_neighbor(const struct http_request *req);
 /* Returns the value of a header that the handler has added under exactly this name, or NULL. The
  * value is not NUL-terminated. */
 const char *http_reply_find_header(const struct http_request *req, const char *name, size_t *len);
-
-#endif

@@ -4,8 +4,7 @@
  * not apply to the data in flight, which a distant client needs. A lower limit wakes the server
  * more often, and leaves it less time to refill the socket.
  */
-#ifndef LARDER_COMMON_HTTP_UNSENT_H
-#define LARDER_COMMON_HTTP_UNSENT_H
+#pragma once
 
 struct http_request;
 
@@ -14,5 +13,3 @@ enum { HTTP_UNSENT_DEFAULT = 128 * 1024 };
 
 /* Changes the limit for this response and all later ones on its connection. */
 void http_limit_unsent(struct http_request *req, int bytes);
-
-#endif

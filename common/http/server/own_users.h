@@ -5,8 +5,7 @@
  * The kernel tells who owns the other end of a TCP connection within this network namespace
  * (sock_diag(7)). Any other client, including one on another machine, is a *stranger*.
  */
-#ifndef LARDER_COMMON_OWN_USERS_H
-#define LARDER_COMMON_OWN_USERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -40,5 +39,3 @@ bool own_users_is_stranger(int socket) MUST_CHECK;
 
 /* Returns what that function has said when the request's connection was accepted. */
 bool http_request_is_from_stranger(const struct http_request *req) MUST_CHECK;
-
-#endif

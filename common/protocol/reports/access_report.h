@@ -1,6 +1,5 @@
 /* The messages that ask a master what an access key can do, or what an edit would let users do. */
-#ifndef LARDER_COMMON_PROTOCOL_ACCESS_REPORT_H
-#define LARDER_COMMON_PROTOCOL_ACCESS_REPORT_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -94,5 +93,3 @@ void wire_access_question(struct wire *wire, struct access_question *question);
 void wire_access_report(struct wire *wire, struct access_report *report);
 /* Orders gains by their users and extents, regardless of their buckets. */
 int bucket_uses_compare(const struct bucket_uses *a, const struct bucket_uses *b);
-
-#endif

@@ -1,6 +1,5 @@
 /* The response to GET ROUTE_ACCOUNT, which describes the account that has signed the request. */
-#ifndef LARDER_COMMON_ACCOUNT_REPORT_H
-#define LARDER_COMMON_ACCOUNT_REPORT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -39,5 +38,3 @@ void account_report_write(struct buf *out, struct account_report *report);
 /* Reads `json`, which may be NULL, and must outlive the report. Missing texts are "". Returns false
  * if memory runs out. In any case, the caller frees `report->memory` with wire_memory_free(). */
 bool account_report_read(struct account_report *report, const struct json *json) MUST_CHECK;
-
-#endif

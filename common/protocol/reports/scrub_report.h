@@ -3,8 +3,7 @@
  * ROUTE_SCRUB, and a part of the health report (volume_health.h). One pass over a disk is called a
  * round.
  */
-#ifndef LARDER_COMMON_SCRUB_REPORT_H
-#define LARDER_COMMON_SCRUB_REPORT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,5 +32,3 @@ void wire_scrub_report(struct wire *wire, struct scrub_report *report);
 
 void scrub_report_write(struct buf *out, struct scrub_report report);
 struct scrub_report scrub_report_read(const struct json *json);
-
-#endif

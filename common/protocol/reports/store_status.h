@@ -9,8 +9,7 @@
  * `finished` are the lowest values of any shard. The other members, such as `ready` and `restored`,
  * describe the master that responded. With ?own, all members do.
  */
-#ifndef LARDER_COMMON_STORE_STATUS_H
-#define LARDER_COMMON_STORE_STATUS_H
+#pragma once
 
 #include "common/format/erasure/code_set.h"
 #include "common/protocol/offsite_copies.h"
@@ -330,5 +329,3 @@ code_set status_code_set(const struct status_texts *codes);
 
 /* Appends a copy of `text`. The list is copied too, so this is meant for short lists. */
 void status_texts_add(struct status_texts *texts, struct wire_memory *memory, const char *text);
-
-#endif

@@ -1,7 +1,6 @@
 /* A page with the totals of a prefix and of the folders directly in it. It is the response to GET
  * /admin/totals and GET /PREFIX?list&totals, and the member "buckets" of /admin/status. */
-#ifndef LARDER_COMMON_TOTALS_REPORT_H
-#define LARDER_COMMON_TOTALS_REPORT_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -45,5 +44,3 @@ struct totals_report {
 
 /* Writes or reads the members of the open object. */
 void wire_totals_report(struct wire *wire, struct totals_report *report);
-
-#endif

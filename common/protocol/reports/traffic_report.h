@@ -1,7 +1,6 @@
 /* The response to GET /admin/traffic: who has used the store, and who was refused. No text contains
  * a control character, and the names of buckets and objects are percent-encoded. */
-#ifndef LARDER_COMMON_TRAFFIC_REPORT_H
-#define LARDER_COMMON_TRAFFIC_REPORT_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -94,5 +93,3 @@ static inline void traffic_figures_add(uint64_t *restrict sum, const uint64_t *r
     for (size_t i = 0; i < TRAFFIC_FIGURES; i++)
         sum[i] += figures[i];
 }
-
-#endif

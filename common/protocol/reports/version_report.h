@@ -5,8 +5,7 @@
  * Keys come in order, and each key's newest version comes first. A page may end among a key's
  * versions, and may be short or empty although it is not the last.
  */
-#ifndef LARDER_COMMON_VERSION_REPORT_H
-#define LARDER_COMMON_VERSION_REPORT_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -64,5 +63,3 @@ bool version_entry_is_valid(const struct version_entry *entry, struct key *key) 
 /* Appends the entry's decoded headers. Returns false if they are not complete lines, or if memory
  * runs out. */
 bool version_entry_headers(const struct version_entry *entry, struct buf *lines) MUST_CHECK;
-
-#endif

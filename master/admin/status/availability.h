@@ -5,8 +5,7 @@
  *
  * availability.c collects the facts, and availability_report.c puts them into words.
  */
-#ifndef LARDER_MASTER_AVAILABILITY_H
-#define LARDER_MASTER_AVAILABILITY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -72,5 +71,3 @@ void availability_free(struct availability *availability);
 
 /* Sets the member `availability`, if there is something to report. It points into the roster. */
 void availability_fill_status(const struct availability *availability, struct store_status *status);
-
-#endif

@@ -1,6 +1,5 @@
 /* The metrics that describe single buckets. */
-#ifndef LARDER_MASTER_BUCKET_METRICS_H
-#define LARDER_MASTER_BUCKET_METRICS_H
+#pragma once
 
 struct buf;
 struct master;
@@ -8,5 +7,3 @@ struct master;
 /* Appends this shard's figures for a bounded number of buckets: first those with quotas, and then
  * the largest. It must run on an event loop. */
 void bucket_metrics(struct master *master, struct buf *out);
-
-#endif

@@ -1,6 +1,5 @@
 /* Reports on erasure coding in /admin/status. */
-#ifndef LARDER_MASTER_ERASURE_STATUS_H
-#define LARDER_MASTER_ERASURE_STATUS_H
+#pragma once
 
 struct census_report;
 struct master;
@@ -11,5 +10,3 @@ struct store_status;
  * keys. */
 void erasure_status_fill(const struct master *master, const struct shard_statuses *shards,
                          const struct census_report *census, struct store_status *status);
-
-#endif

@@ -2,8 +2,7 @@
  * These functions build /admin/status for a store with shards. The master that receives the request
  * sends STATUS_PART to every shard and combines the responses.
  */
-#ifndef LARDER_MASTER_STATUS_SHARDS_H
-#define LARDER_MASTER_STATUS_SHARDS_H
+#pragma once
 
 #include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
@@ -46,5 +45,3 @@ void status_fill_shards(const struct shard_statuses *shards, struct store_status
 /* Sets `part`. */
 void status_fill_part(struct master *master, const struct census_report *census,
                       struct store_status *status);
-
-#endif

@@ -3,8 +3,7 @@
  * machine". The statement holds for the weakest key, judged by the replicas that are available now,
  * and for any object that is stored or converted next.
  */
-#ifndef LARDER_MASTER_SURVIVAL_H
-#define LARDER_MASTER_SURVIVAL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -41,5 +40,3 @@ void survival_set_unknown(struct survival *survival, const char *why);
 /* Sets `survives`. `census` must cover the same keys. */
 void survival_fill_status(const struct survival *survival, const struct census_report *census,
                           const struct config *config, struct store_status *status);
-
-#endif

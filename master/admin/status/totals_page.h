@@ -1,6 +1,5 @@
 /* Reports the totals of buckets and their folders (folder_totals.h), summed over all shards. */
-#ifndef LARDER_MASTER_TOTALS_PAGE_H
-#define LARDER_MASTER_TOTALS_PAGE_H
+#pragma once
 
 struct http_request;
 struct master;
@@ -16,5 +15,3 @@ void totals_page_list(struct worker *worker, struct http_request *req);
 /* Sets `buckets`. `shards` is NULL to describe only this master. */
 void totals_page_fill_status(struct master *master, const struct shard_statuses *shards,
                              struct store_status *status);
-
-#endif

@@ -1,6 +1,5 @@
 /* GET /admin/traffic, which adds up the traffic of all masters (traffic_report.h). */
-#ifndef LARDER_MASTER_TRAFFIC_PAGE_H
-#define LARDER_MASTER_TRAFFIC_PAGE_H
+#pragma once
 
 struct http_request;
 struct roster;
@@ -11,5 +10,3 @@ void status_page_traffic(struct worker *worker, struct http_request *req);
 /* `roster` may be NULL, and is not used after the call. */
 void traffic_page_start(struct worker *worker, struct http_request *req,
                         const struct roster *roster);
-
-#endif

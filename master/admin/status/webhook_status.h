@@ -1,6 +1,5 @@
 /* Describes the webhook targets in /admin/status and /admin/metrics. */
-#ifndef LARDER_MASTER_WEBHOOK_STATUS_H
-#define LARDER_MASTER_WEBHOOK_STATUS_H
+#pragma once
 
 struct buf;
 struct health;
@@ -14,5 +13,3 @@ void webhook_status_fill(struct master *master, const struct shard_statuses *sha
 /* Adds a finding if the shards have different targets. */
 void webhook_status_compare(const struct shard_statuses *shards, struct health *health);
 void webhook_status_metrics(struct master *master, struct buf *out);
-
-#endif

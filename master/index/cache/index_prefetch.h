@@ -9,8 +9,7 @@
  * A prefetch returns no data and reports no errors. The request still does its own reads
  * afterwards, so a change to the key in the meantime cannot make its result outdated.
  */
-#ifndef LARDER_MASTER_INDEX_PREFETCH_H
-#define LARDER_MASTER_INDEX_PREFETCH_H
+#pragma once
 
 #include "master/index/index.h"
 
@@ -35,5 +34,3 @@ bool index_should_prefetch(struct index *index, const struct index_lookup *looku
  * waiting. */
 bool index_prefetch(struct index *index, const struct index_lookup *lookup, struct loop *loop,
                     void (*done)(void *arg), void *arg) MUST_CHECK;
-
-#endif

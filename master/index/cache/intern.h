@@ -3,8 +3,7 @@
  * record cache uses it for replica locations, of which a store has one per disk. Strings are never
  * removed, so pointers to them stay valid without a lock.
  */
-#ifndef LARDER_MASTER_INTERN_H
-#define LARDER_MASTER_INTERN_H
+#pragma once
 
 #include <stdint.h>
 
@@ -26,5 +25,3 @@ uint16_t intern_number(struct intern *intern, const char *text) MUST_CHECK;
 /* Returns the string for a number from intern_number(). To use a number in another thread, hand it
  * over under a lock. The string lives as long as the table. */
 const char *intern_text(const struct intern *intern, uint16_t number) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * (index_warm.c). It is disabled permanently if the database is replaced, or if it is too full to
  * be useful. All functions are thread-safe, except for those that create and free it.
  */
-#ifndef LARDER_MASTER_KEY_FILTER_H
-#define LARDER_MASTER_KEY_FILTER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -39,5 +38,3 @@ bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size
  * `key`. */
 bool key_filter_lacks_history(const struct key_filter *key_filter,
                               const struct key *key) MUST_CHECK;
-
-#endif

@@ -14,8 +14,7 @@
  * During the change, all readers therefore use the index. Each reader carries a ticket that records
  * when its read began. If that was before step 3, the cache refuses to store what it read.
  */
-#ifndef LARDER_MASTER_RECORD_CACHE_H
-#define LARDER_MASTER_RECORD_CACHE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -85,5 +84,3 @@ void record_cache_clear(struct record_cache *record_cache);
 /* Reports the numbers of hits, misses and cached keys. Thread-safe. */
 void record_cache_counters(struct record_cache *record_cache, uint64_t *hits, uint64_t *misses,
                            uint64_t *keys);
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides whether the object or part that an edit stores fits into its bucket's quota. */
-#ifndef LARDER_MASTER_PUT_QUOTA_H
-#define LARDER_MASTER_PUT_QUOTA_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -37,5 +36,3 @@ bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why) MUS
  * reserves nothing, and works on a follower too. */
 bool quota_has_space(const struct master *master, const struct bucket_settings *settings,
                      uint64_t size) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* The state of a PUT, and the functions that its steps share. It is private to the put*.c files in
  * this directory, of which put.c gives an overview. */
-#ifndef LARDER_MASTER_PUT_STATE_H
-#define LARDER_MASTER_PUT_STATE_H
+#pragma once
 
 #include "master/cluster/one_machine_uploads.h"
 #include "master/objects/edit.h"
@@ -144,5 +143,3 @@ void put_purge_abandoned(struct put *put);
 enum status put_update_record(struct put *put) MUST_CHECK;
 void put_replicated(void *arg, enum status st);
 void put_succeeded(struct put *put);
-
-#endif

@@ -3,8 +3,7 @@
  * do not pass through the master (larder-protocol(7), 'Copies'). It chooses the replica that each
  * candidate reads, and sends the requests on behalf of replicas/replicate.h.
  */
-#ifndef LARDER_MASTER_VOLUME_COPY_H
-#define LARDER_MASTER_VOLUME_COPY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,5 +42,3 @@ struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate, i
 bool volume_copy_abandoned(const struct volume_copy *copy) MUST_CHECK;
 /* Returns true if a request was sent to the candidate, which may therefore have a file. */
 bool volume_copy_asked(const struct volume_copy *copy, size_t candidate) MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  * disappears meanwhile. If it shares the lock, other noncurrent versions may disappear, but never
  * the newest. history_change.h moves and removes versions.
  */
-#ifndef LARDER_MASTER_HISTORY_H
-#define LARDER_MASTER_HISTORY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -56,5 +55,3 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
  * generation is far ahead of the clock.
  */
 bool history_could_repeat(uint64_t generation, uint64_t now_ms) MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  * together with edit->rec, so a version moves atomically. The locks are released when the edit
  * ends.
  */
-#ifndef LARDER_MASTER_HISTORY_CHANGE_H
-#define LARDER_MASTER_HISTORY_CHANGE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -50,5 +49,3 @@ struct edit_version *history_record(const struct edit *edit, size_t i);
 void history_add_changes(const struct edit *edit, struct index_change *change);
 /* Unlocks and forgets the history keys. The edit must have some. */
 void history_release(struct edit *edit);
-
-#endif

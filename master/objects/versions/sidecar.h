@@ -15,8 +15,7 @@
  * ACL, and its legal hold reads as SIDECAR_LOST, which makes the lock unreadable. That lasts until
  * its hold or its retention is set again. Its tags are TAGS_LOST until they are set or deleted.
  */
-#ifndef LARDER_MASTER_SIDECAR_H
-#define LARDER_MASTER_SIDECAR_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -70,5 +69,3 @@ void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tag
  * read. `why` is a static message or NULL. */
 void sidecar_check_lock_eager(struct edit *edit,
                               void (*done)(void *edit, enum status st, const char *why));
-
-#endif

@@ -10,8 +10,7 @@
  *
  * Call these functions on the worker's event loop unless stated otherwise.
  */
-#ifndef LARDER_MASTER_AUDIT_H
-#define LARDER_MASTER_AUDIT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -43,5 +42,3 @@ void audit_free(struct audit *audit);
 void audit_fill_status(struct audit *audit, struct status_audit *status);
 /* Appends the audit's metrics. May be called from any thread. */
 void audit_metrics(struct audit *audit, struct buf *out);
-
-#endif

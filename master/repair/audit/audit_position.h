@@ -6,8 +6,7 @@
  * out. The value is empty between passes. Otherwise it is "1", the members of struct
  * audit_position up to `skipped` in decimal, and the percent-encoded key, separated by spaces.
  */
-#ifndef LARDER_MASTER_AUDIT_POSITION_H
-#define LARDER_MASTER_AUDIT_POSITION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -36,5 +35,3 @@ void audit_position_load(struct audit_position *position, struct index *index);
 /* Saves the position, which blocks. */
 enum status audit_position_save(const struct audit_position *position,
                                 struct index *index) MUST_CHECK;
-
-#endif

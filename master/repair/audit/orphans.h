@@ -15,8 +15,7 @@
  * The scan has ORPHANS_SLICES slices. Slice 0 consists of the directory 00/ of every disk, slice 1
  * of 01/, and so on. One number is therefore enough to resume it.
  */
-#ifndef LARDER_MASTER_ORPHANS_H
-#define LARDER_MASTER_ORPHANS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -68,5 +67,3 @@ void orphans_allow(struct orphans *orphans, uint64_t listings);
 struct orphans_progress orphans_progress(const struct orphans *orphans) MUST_CHECK;
 /* Ends the scan early. `ended` is called as soon as no request is in progress. */
 void orphans_stop(struct orphans *orphans);
-
-#endif

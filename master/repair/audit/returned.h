@@ -13,8 +13,7 @@
  * Meanwhile, the list of members tells a rebuild not to trust the volume (member_list.h). The job
  * runs on the leader, checks one volume at a time, and starts that volume over after any failure.
  */
-#ifndef LARDER_MASTER_RETURNED_H
-#define LARDER_MASTER_RETURNED_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -25,5 +24,3 @@ struct worker;
 struct returned *returned_new(struct worker *worker) MUST_CHECK;
 void returned_stop(void *arg);
 void returned_free(void *arg);
-
-#endif

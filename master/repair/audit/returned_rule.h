@@ -1,7 +1,6 @@
 /* Decides what the index says about a file or a tombstone on a volume that has returned after a
  * takeover (returned.h). These functions do no I/O. */
-#ifndef LARDER_MASTER_RETURNED_RULE_H
-#define LARDER_MASTER_RETURNED_RULE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -31,5 +30,3 @@ enum returned_verdict returned_judge_file(const struct record *rec,
 /* Returns true if the record knows of a tombstone at this location, which the janitor will then
  * remove. */
 bool returned_knows_tombstone(const struct record *rec, const char *location) MUST_CHECK;
-
-#endif

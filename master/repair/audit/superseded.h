@@ -14,8 +14,7 @@
  * A file that a recovery has deliberately kept does not meet these conditions until a client
  * overwrites the key.
  */
-#ifndef LARDER_MASTER_SUPERSEDED_H
-#define LARDER_MASTER_SUPERSEDED_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
  * version is readable. */
 bool superseded_confirms_current(const struct record *rec, uint64_t asked,
                                  const struct fanout_response *response) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * whose record does not list it. The removal rule (replicas/surplus.h) decides whether the file is
  * removed, kept or taken back.
  */
-#ifndef LARDER_MASTER_UNLISTED_H
-#define LARDER_MASTER_UNLISTED_H
+#pragma once
 
 #include "master/repair/locked_record.h"
 #include "master/replicas/surplus.h"
@@ -38,5 +37,3 @@ enum unlisted_case {
 };
 
 enum unlisted_case unlisted_start(struct unlisted *job) MUST_CHECK;
-
-#endif

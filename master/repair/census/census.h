@@ -3,8 +3,7 @@
  * also adds up each bucket. It counts repeatedly in the background, so that a caller can get the
  * latest result without waiting. Once it has a result, it uses only a small share of one core.
  */
-#ifndef LARDER_MASTER_CENSUS_H
-#define LARDER_MASTER_CENSUS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -113,5 +112,3 @@ uint64_t census_index_version(struct index *index) MUST_CHECK;
 /* Sets `census`. */
 void census_fill_status(const struct census_report *report, unsigned wanted,
                         struct store_status *status);
-
-#endif

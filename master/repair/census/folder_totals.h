@@ -8,8 +8,7 @@
  *
  * The functions do no locking. Several threads may read a finished table.
  */
-#ifndef LARDER_MASTER_FOLDER_TOTALS_H
-#define LARDER_MASTER_FOLDER_TOTALS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -64,5 +63,3 @@ void folder_totals_add(struct folder_totals *totals, const char *key, size_t len
 /* Prepares the table for reading. No key may be added afterwards. */
 void folder_totals_finish(struct folder_totals *totals);
 void folder_totals_read(const struct folder_totals *totals, struct totals_page *page);
-
-#endif

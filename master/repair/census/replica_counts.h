@@ -2,8 +2,7 @@
  * Counts the replicas of one key. The store's statistics (census.h) and the key listings both use
  * this, so that their numbers agree.
  */
-#ifndef LARDER_MASTER_REPLICA_COUNTS_H
-#define LARDER_MASTER_REPLICA_COUNTS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -46,5 +45,3 @@ struct object_count {
 /* `work` is as for count_replicas(), and `wanted` is --replicas. */
 struct object_count count_object(struct volumes *volumes, struct file_list files,
                                  const struct record *work, unsigned wanted);
-
-#endif

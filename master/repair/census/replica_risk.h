@@ -22,8 +22,7 @@
  * If the machines have too few volumes for the code, one of them has more than M fragments of each
  * object. All other machines report that, until a volume is added or the code is changed.
  */
-#ifndef LARDER_MASTER_REPLICA_RISK_H
-#define LARDER_MASTER_REPLICA_RISK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -73,5 +72,3 @@ bool risk_search_init(struct risk_search *search, struct worker *worker) MUST_CH
 /* Starts a search if one is due, or ends one that need not continue. Call it regularly.
  * `own_address` names this machine, and must outlive the search. */
 void risk_search_tick(struct risk_search *search, const char *own_address, enum risk_scope scope);
-
-#endif

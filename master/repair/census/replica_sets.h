@@ -15,8 +15,7 @@
  *
  * The functions may take seconds, so call them on the thread pool, from one thread at a time.
  */
-#ifndef LARDER_MASTER_REPLICA_SETS_H
-#define LARDER_MASTER_REPLICA_SETS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -50,5 +49,3 @@ void replica_sets_add(struct replica_sets *sets, const struct record_view *view,
  * case the keys must be counted again with a new table. */
 bool replica_sets_update(struct replica_sets *sets,
                          struct census_count counts[KEY_KINDS]) MUST_CHECK;
-
-#endif

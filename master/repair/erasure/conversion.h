@@ -6,8 +6,7 @@
  *
  * These functions are thread-safe.
  */
-#ifndef LARDER_MASTER_CONVERSION_H
-#define LARDER_MASTER_CONVERSION_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -81,5 +80,3 @@ void conversion_clear_failure(struct conversion *conversion);
 /* Makes all conversions end with CONVERSION_YIELDED from now on. Call it when the master stops. */
 void conversion_stop(struct conversion *conversion);
 bool conversion_is_stopped(const struct conversion *conversion) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* The background job that converts objects on the leader (conversion.h). It is a timed job
  * (timed_job.h), and must run on the janitor's event loop. */
-#ifndef LARDER_MASTER_CONVERSION_JOB_H
-#define LARDER_MASTER_CONVERSION_JOB_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -13,5 +12,3 @@ struct conversion_job *conversion_job_new(struct worker *worker) MUST_CHECK;
 /* Stops the job, and also ends the conversions that REBALANCE has started. */
 void conversion_job_stop(void *arg);
 void conversion_job_free(void *arg);
-
-#endif

@@ -3,8 +3,7 @@
  * than the one that it has. The answer does not depend on the volumes' state. These functions are
  * thread-safe.
  */
-#ifndef LARDER_MASTER_CONVERSION_NEED_H
-#define LARDER_MASTER_CONVERSION_NEED_H
+#pragma once
 
 #include "common/format/objects/record.h"
 
@@ -23,5 +22,3 @@ bool conversion_wants_record(const struct config *config, const struct key *key,
  * this returns true, so that the conversion reports the error. */
 bool conversion_wants(const struct master *master, const struct key *key,
                       const struct record *rec) MUST_CHECK;
-
-#endif

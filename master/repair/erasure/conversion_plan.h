@@ -1,7 +1,6 @@
 /* Plans the conversion of an object: its next form, the locations of the new files, and the
  * existing files to create them from. This module sends no requests. */
-#ifndef LARDER_MASTER_CONVERSION_PLAN_H
-#define LARDER_MASTER_CONVERSION_PLAN_H
+#pragma once
 
 #include "common/format/objects/record.h"
 #include "master/repair/erasure/conversion.h"
@@ -35,5 +34,3 @@ static inline struct object_file conversion_plan_file(const struct conversion_pl
     return (struct object_file){plan->locations[i].location,
                                 {plan->code, (uint8_t)(plan->code.data ? i + 1 : 0)}};
 }
-
-#endif

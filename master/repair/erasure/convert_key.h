@@ -1,6 +1,5 @@
 /* Gives one object the form that --erasure asks for (conversion.h). */
-#ifndef LARDER_MASTER_CONVERT_KEY_H
-#define LARDER_MASTER_CONVERT_KEY_H
+#pragma once
 
 #include "master/repair/erasure/conversion.h"
 
@@ -18,5 +17,3 @@ typedef void convert_key_done(void *arg, const struct conversion_result *result)
  */
 bool convert_key_start(struct worker *worker, const char *request, const struct key *key,
                        convert_key_done *done, void *arg) MUST_CHECK;
-
-#endif

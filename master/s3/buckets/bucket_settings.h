@@ -1,6 +1,5 @@
 /* Reads, changes and deletes the settings of the request's bucket (buckets/settings.h). */
-#ifndef LARDER_MASTER_S3_BUCKET_SETTINGS_H
-#define LARDER_MASTER_S3_BUCKET_SETTINGS_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "master/objects/settings_change.h"
@@ -54,5 +53,3 @@ bool s3_settings_keep_bucket(const struct s3 *s3);
 bool s3_check_policy(struct s3 *s3, const char *text) MUST_CHECK;
 /* Refuses the request with the error that a kind of setting has reported. */
 void s3_refuse_setting(struct s3 *s3, const struct setting_error *error);
-
-#endif

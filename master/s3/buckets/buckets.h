@@ -1,6 +1,5 @@
 /* The parts of buckets.c that the other files in this folder use. */
-#ifndef LARDER_MASTER_S3_BUCKETS_H
-#define LARDER_MASTER_S3_BUCKETS_H
+#pragma once
 
 #include "master/objects/edit.h"
 
@@ -14,5 +13,3 @@ bool s3_is_valid_bucket_name(const struct s3 *s3);
 void s3_bucket_name(const struct s3 *s3, char name[KEY_BUCKET_MAX + 1]);
 /* Searches for any object, version or delete marker in the request's bucket. */
 void s3_search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum status st));
-
-#endif

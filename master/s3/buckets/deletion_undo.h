@@ -2,8 +2,7 @@
  * A background job that undoes each DeleteBucket that has failed or died after it stored its mark
  * (buckets/deletion_mark.h). The job runs on the leader of the shard that stores the settings.
  */
-#ifndef LARDER_MASTER_S3_DELETION_UNDO_H
-#define LARDER_MASTER_S3_DELETION_UNDO_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -11,5 +10,3 @@ struct worker;
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
 struct deletion_undo *deletion_undo_new(struct worker *worker) MUST_CHECK;
-
-#endif

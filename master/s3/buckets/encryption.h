@@ -1,7 +1,6 @@
 /* larder has no encryption key of its own. It reports AES256 to S3 clients only while every volume
  * declares that its disks are encrypted (--encrypted-disks). */
-#ifndef LARDER_MASTER_S3_ENCRYPTION_H
-#define LARDER_MASTER_S3_ENCRYPTION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ void s3_put_encryption(struct s3 *s3);
 /* Refuses the request and returns false if a new policy, which may be NULL, has a condition on
  * encryption that the disks do not provide. Policies that are already in force are not checked. */
 bool s3_check_policy_encryption(struct s3 *s3, const struct policy *policy) MUST_CHECK;
-
-#endif

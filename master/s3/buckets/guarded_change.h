@@ -13,8 +13,7 @@
  * after that request has ended. Step 4 covers a DeleteBucket that did not advance the number,
  * because the store was full.
  */
-#ifndef LARDER_MASTER_S3_GUARDED_CHANGE_H
-#define LARDER_MASTER_S3_GUARDED_CHANGE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -33,5 +32,3 @@ void s3_change_guarded(struct s3 *s3, const struct settings_change *change,
  * state. */
 void s3_confirm_settings(struct s3 *s3, const struct settings_change *initial,
                          void (*then)(struct s3 *s3));
-
-#endif

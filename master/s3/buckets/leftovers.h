@@ -12,8 +12,7 @@
  * lock, tags and ownership controls are exceptions, because CreateBucket stores them before the
  * marker. They do not keep a bucket visible, and only DeleteBucket removes them.
  */
-#ifndef LARDER_MASTER_S3_LEFTOVERS_H
-#define LARDER_MASTER_S3_LEFTOVERS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -42,5 +41,3 @@ struct leftovers {
 void s3_remove_leftovers(struct s3 *s3, leftovers_done *done);
 /* The last step of DeleteBucket. It replaces the request's state. */
 void s3_end_without_leftovers(struct s3 *s3, leftovers_done *done);
-
-#endif

@@ -1,6 +1,5 @@
 /* Finds the buckets that a request's account may see. ListBuckets itself is in operations.h. */
-#ifndef LARDER_MASTER_S3_LIST_BUCKETS_H
-#define LARDER_MASTER_S3_LIST_BUCKETS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,5 +24,3 @@ typedef void s3_buckets_found(struct s3 *s3, const struct listed_bucket *buckets
  * `found`. This uses s3_state(). */
 void s3_find_buckets_eager(struct s3 *s3, const char *prefix, const char *after, uint64_t max,
                            s3_buckets_found *found);
-
-#endif

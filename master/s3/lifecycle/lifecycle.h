@@ -1,6 +1,5 @@
 /* The S3 request that sets lifecycle rules, and the headers that report their effect. */
-#ifndef LARDER_MASTER_S3_LIFECYCLE_H
-#define LARDER_MASTER_S3_LIFECYCLE_H
+#pragma once
 
 struct key;
 struct s3;
@@ -23,5 +22,3 @@ void s3_new_expiration_header(const struct s3 *s3);
 /* Adds x-amz-abort-date and x-amz-abort-rule-id, if a rule will abort the upload with this upload
  * marker. If --abandon-after ends the upload sooner, the date is that of the option. */
 void s3_abort_headers(const struct s3 *s3, const struct key *upload);
-
-#endif

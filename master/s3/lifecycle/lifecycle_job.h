@@ -1,6 +1,5 @@
 /* The background job that carries out the buckets' lifecycle rules (larder-buckets(7)). */
-#ifndef LARDER_MASTER_S3_LIFECYCLE_JOB_H
-#define LARDER_MASTER_S3_LIFECYCLE_JOB_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -12,5 +11,3 @@ struct lifecycle_job *lifecycle_job_new(struct worker *worker) MUST_CHECK;
 /* These take the place of their counterparts in timed_job.h. */
 void lifecycle_job_stop(void *arg);
 void lifecycle_job_free(void *arg);
-
-#endif

@@ -1,6 +1,5 @@
 /* Lists one page of a bucket's versions or uploads, and removes those that have expired. */
-#ifndef LARDER_MASTER_S3_LIFECYCLE_PAGE_H
-#define LARDER_MASTER_S3_LIFECYCLE_PAGE_H
+#pragma once
 
 #include "master/buckets/lifecycle.h"
 #include "master/objects/catalog.h"
@@ -48,5 +47,3 @@ const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page) 
 /* Processes the page, and calls `done` once. `catalog.next` is then empty if the listing has ended
  * or has failed. */
 void lifecycle_page_start(struct lifecycle_page *page);
-
-#endif

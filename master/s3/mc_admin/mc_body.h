@@ -1,6 +1,5 @@
 /* Parses the JSON bodies of MinIO's admin API. */
-#ifndef LARDER_MASTER_S3_MC_BODY_H
-#define LARDER_MASTER_S3_MC_BODY_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -42,5 +41,3 @@ void mc_body_free(struct mc_body *body);
  * otherwise NULL. */
 const char *mc_status(const char *word);
 #define MC_BAD_STATUS "The status must be 'enabled' or 'disabled'"
-
-#endif

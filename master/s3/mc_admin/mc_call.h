@@ -1,7 +1,6 @@
 /* Declares the state of one admin request (mc_commands.h), and the functions that translate MinIO's
  * commands into larder's accounts and settings. */
-#ifndef LARDER_MASTER_S3_MC_CALL_H
-#define LARDER_MASTER_S3_MC_CALL_H
+#pragma once
 
 #include "common/access/accounts/account_request.h"
 #include "common/protocol/groups.h"
@@ -115,5 +114,3 @@ mc_translation mc_show_server;
 
 /* mc_set_quota() leaves the setting's document in `out`. */
 mc_translation mc_set_quota, mc_show_quota;
-
-#endif

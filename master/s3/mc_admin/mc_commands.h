@@ -4,8 +4,7 @@
  * any other operation. Errors are sent as S3's XML with MinIO's error codes, because mc accepts XML
  * as well as JSON.
  */
-#ifndef LARDER_MASTER_S3_MC_COMMANDS_H
-#define LARDER_MASTER_S3_MC_COMMANDS_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "master/s3/dispatch.h"
@@ -18,5 +17,3 @@ bool mc_is_command(const struct http_head *head) MUST_CHECK;
 /* Sets the operation and the target of a request for which s3_is_minio_admin() holds. Returns false
  * if the request was refused. */
 bool mc_dispatch(struct s3 *s3) MUST_CHECK;
-
-#endif

@@ -1,11 +1,8 @@
 /* Describes the permissions of an access key as a policy, for clients that know only policies. */
-#ifndef LARDER_MASTER_S3_MC_PERMISSIONS_H
-#define LARDER_MASTER_S3_MC_PERMISSIONS_H
+#pragma once
 
 struct buf;
 
 /* Adds statements to an open JSON array. `permissions` has bits of enum right, and `prefixes` has
  * the form of that member of struct account_text. */
 void permissions_add_statements(struct buf *out, unsigned permissions, const char *prefixes);
-
-#endif

@@ -2,8 +2,7 @@
  * A background job that deletes the parts of completed and aborted multipart uploads. It also
  * deletes uploads that have been open for longer than --abandon-after.
  */
-#ifndef LARDER_MASTER_S3_EXPIRY_H
-#define LARDER_MASTER_S3_EXPIRY_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -18,5 +17,3 @@ struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
  * be called from any thread. */
 void expiry_upload_ended(struct expiry *expiry, const struct key *upload);
 void expiry_free(void *job);
-
-#endif

@@ -10,8 +10,7 @@
  * the parts were pieces of ciphertext, as in a restore. An encrypted object without runs is
  * therefore divided evenly, which is harmless because its parts have no checksums.
  */
-#ifndef LARDER_MASTER_S3_PART_SIZES_H
-#define LARDER_MASTER_S3_PART_SIZES_H
+#pragma once
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -37,5 +36,3 @@ struct part_cursor part_cursor_begin(const struct meta *meta);
 /* Advances the cursor to the given part. Returns false if there is no such part, or if the sizes
  * were not stored. */
 bool part_cursor_seek(struct part_cursor *parts, uint64_t number) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * permission. A label for another name is ordinary metadata to access keys without the permission,
  * because the store may hold another store's off-site copy.
  */
-#ifndef LARDER_MASTER_S3_CIPHERTEXT_H
-#define LARDER_MASTER_S3_CIPHERTEXT_H
+#pragma once
 
 #include "common/encryption/cipher_label.h"
 #include "common/http/http_source.h"
@@ -56,5 +55,3 @@ struct label_check {
 struct http_source *label_check_begin(struct label_check *check, struct http_source *body,
                                       const char *lines);
 void label_check_clear(struct label_check *check);
-
-#endif

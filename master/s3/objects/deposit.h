@@ -7,8 +7,7 @@
  * If the leader might refuse the upload, the follower forwards the body instead. The client then
  * gets the refusal before it has sent the body, and the leader alone decides.
  */
-#ifndef LARDER_MASTER_S3_DEPOSIT_H
-#define LARDER_MASTER_S3_DEPOSIT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -34,5 +33,3 @@ void deposit_add_receipt(struct deposit *deposit, struct buf *out);
 void deposit_note_response(struct deposit *deposit, int http, const char *text);
 /* Frees the deposit, and discards the files that the leader has not adopted. Accepts NULL. */
 void deposit_free(struct deposit *deposit);
-
-#endif

@@ -1,7 +1,6 @@
 /* The part of an upload or a copy that concerns the client's key. Without a key, it changes
  * nothing. */
-#ifndef LARDER_MASTER_S3_ENCRYPTING_H
-#define LARDER_MASTER_S3_ENCRYPTING_H
+#pragma once
 
 #include "common/access/checksum.h"
 #include "common/encryption/cipher_label.h"
@@ -34,5 +33,3 @@ struct checksum_value encrypting_hide_checksum(const struct encrypting *encrypti
                                                const struct s3 *s3, struct checksum_value value);
 /* Returns the checksum of a stored part, or none if it is masked and the request lacks the key. */
 struct checksum_value s3_part_checksum(const struct s3 *s3, const struct meta *part);
-
-#endif

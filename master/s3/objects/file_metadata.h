@@ -2,8 +2,7 @@
  * Protects the user metadata that rclone would turn into a file's attributes, such as s3fs's "uid"
  * and "mode". In a request with HEADER_FILE_OWNER, such names travel with the prefix "larder-".
  */
-#ifndef LARDER_MASTER_S3_FILE_METADATA_H
-#define LARDER_MASTER_S3_FILE_METADATA_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -18,5 +17,3 @@ const char *file_metadata_sent_name(const struct http_head *head, const char *na
  * only describes the file in the copy. */
 const char *file_metadata_stored_name(const struct http_head *head, const char *name,
                                       struct buf *scratch);
-
-#endif

@@ -1,6 +1,5 @@
 /* Streams the file of an upload form from the request's body, and enforces its size range. */
-#ifndef LARDER_MASTER_S3_POST_FILE_H
-#define LARDER_MASTER_S3_POST_FILE_H
+#pragma once
 
 #include "common/http/http_source.h"
 #include "common/http/multipart.h"
@@ -30,5 +29,3 @@ void post_file_explain(struct post_file *file, enum multipart_result result);
  * so. */
 bool post_file_exceeds(struct post_file *file, uint64_t size) MUST_CHECK;
 void post_file_free(struct post_file *file);
-
-#endif

@@ -2,8 +2,7 @@
  * Uploads from HTML forms (PostObject). A form is translated into the PutObject request that it
  * stands for, which then takes the same route as any other.
  */
-#ifndef LARDER_MASTER_S3_POST_OBJECT_H
-#define LARDER_MASTER_S3_POST_OBJECT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -39,5 +38,3 @@ int s3_post_result(struct s3 *s3, const char *md5);
 void post_object_free(struct post_object *post); /* Accepts NULL. */
 /* Returns the field of the form that begins with the access key, or NULL. */
 const char *post_object_credential(const struct s3 *s3);
-
-#endif

@@ -1,7 +1,6 @@
 /* The S3 requests and headers for an object's tags, lock and ACL
  * (common/format/objects/properties.h). */
-#ifndef LARDER_MASTER_S3_PROPERTIES_H
-#define LARDER_MASTER_S3_PROPERTIES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -65,5 +64,3 @@ bool s3_check_repeated_lock(struct s3 *s3, const struct stored *upload) MUST_CHE
 /* Enables versioning and object lock in `settings`, if a CreateBucket request asks for that.
  * Returns false if it has refused the request. */
 bool s3_initial_lock(struct s3 *s3, struct settings_change *settings) MUST_CHECK;
-
-#endif

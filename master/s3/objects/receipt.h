@@ -1,7 +1,6 @@
 /* A receipt describes a deposit (deposit.h). A follower sends it to the leader in place of the
  * upload's body; see larder-protocol(7), 'Deposits'. */
-#ifndef LARDER_MASTER_S3_RECEIPT_H
-#define LARDER_MASTER_S3_RECEIPT_H
+#pragma once
 
 #include "common/access/checksum.h"
 #include "common/encryption/client_key.h"
@@ -35,5 +34,3 @@ static inline uint64_t receipt_age_ms(const struct receipt *receipt)
 {
     return receipt ? receipt->age_ms : 0;
 }
-
-#endif

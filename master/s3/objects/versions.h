@@ -1,6 +1,5 @@
 /* What the S3 operations share in order to act on one version of an object (larder-s3(7)). */
-#ifndef LARDER_MASTER_S3_VERSIONS_H
-#define LARDER_MASTER_S3_VERSIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -39,5 +38,3 @@ bool s3_bypasses_governance(const struct s3 *s3, const char *key, size_t len);
 
 /* Implements PutBucketVersioning. */
 void s3_put_versioning(struct s3 *s3);
-
-#endif

@@ -7,8 +7,7 @@
  * Functions that take a worker must be called on its event loop. The others may be called from any
  * thread.
  */
-#ifndef LARDER_MASTER_SHARDS_H
-#define LARDER_MASTER_SHARDS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -151,5 +150,3 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 /* Returns the version of the list that the shard had when it began its response. Returns 0 if the
  * response did not come from that shard. */
 uint64_t shards_response_version(const struct http_call *call, unsigned shard) MUST_CHECK;
-
-#endif

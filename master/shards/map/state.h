@@ -2,8 +2,7 @@
  * A master's state about the shards. The files in this directory mostly read it, and those in
  * master/shards keep it up to date.
  */
-#ifndef LARDER_MASTER_STATE_H
-#define LARDER_MASTER_STATE_H
+#pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -80,5 +79,3 @@ bool shards_lack_space(const struct shards *shards) MUST_CHECK;
 /* Returns another shard that is not ready to move keys under the current list, or 0 if all are
  * ready. The lock must be held. */
 unsigned shards_laggard(const struct shards *shards);
-
-#endif

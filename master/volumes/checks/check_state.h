@@ -1,7 +1,6 @@
 /* The state of the health checks. It is private to health_check.c and the check_*.c files, which
  * all run on the first event loop. */
-#ifndef LARDER_MASTER_CHECK_STATE_H
-#define LARDER_MASTER_CHECK_STATE_H
+#pragma once
 
 #include "master/context.h"
 #include "master/index/index.h"
@@ -79,5 +78,3 @@ void check_report_dates(const struct health_check *health);
 
 /* --- check_epoch.c --- */
 void check_begin_epoch(struct health_check *health);
-
-#endif

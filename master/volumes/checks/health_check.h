@@ -3,8 +3,7 @@
  * the volume table. It also claims the volumes' disks, and sends each larder volume its name if the
  * volume does not have it.
  */
-#ifndef LARDER_MASTER_HEALTH_CHECK_H
-#define LARDER_MASTER_HEALTH_CHECK_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -26,5 +25,3 @@ void health_check_free(void *job);
  */
 void health_check_release_disks(struct health_check *health);
 bool health_check_idle(const void *job) MUST_CHECK;
-
-#endif

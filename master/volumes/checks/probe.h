@@ -2,8 +2,7 @@
  * This module finds out what kind of server is at an address, and whether it is healthy, with GET
  * /admin/health.
  */
-#ifndef LARDER_MASTER_PROBE_H
-#define LARDER_MASTER_PROBE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -41,5 +40,3 @@ bool probe_is_master(const struct http_call *call);
 /* Parses the body of a response to GET /admin/health into `report`. Any body that is not from a
  * larder-volume is reported as a WebDAV volume that is up. */
 void probe_parse(struct volume_report *report, const char *text, size_t len);
-
-#endif

@@ -2,8 +2,7 @@
  * This module claims the disks of one volume for this master, based on the owners that health
  * checks report. All calls must come from the event loop of the health checks.
  */
-#ifndef LARDER_MASTER_CLAIMS_H
-#define LARDER_MASTER_CLAIMS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -59,5 +58,3 @@ void claims_release(struct claims *claims);
 /* Releases the disks of a volume that was removed from the store. Its empty disks are left without
  * any owner. Does nothing while a claim is in progress, so call it regularly. */
 void claims_end(struct claims *claims);
-
-#endif

@@ -2,8 +2,7 @@
  * This module decides whether the master may use or claim a disk (larder-protocol(7), 'Owners').
  * The decision is a pure function, so that tests/model can check it exhaustively.
  */
-#ifndef LARDER_MASTER_OWNERSHIP_H
-#define LARDER_MASTER_OWNERSHIP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ struct ownership_case {
  * the disk turns out to have objects. */
 enum { OWNERSHIP_WHY = 3 * VOLUME_NAME_MAX + 256 };
 enum ownership ownership_judge(const struct ownership_case *disk, char why[OWNERSHIP_WHY]);
-
-#endif

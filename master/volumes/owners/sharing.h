@@ -3,8 +3,7 @@
  * (larder-protocol(7), 'Owners with shards'). It determines whether the master may claim the
  * volume's disks, and whether the volume needs a new shard list.
  */
-#ifndef LARDER_MASTER_SHARING_H
-#define LARDER_MASTER_SHARING_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -51,5 +50,3 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
 /* Returns true if the volume's list says that this shard has left the store, although the shard's
  * own map still includes it. */
 bool sharing_is_gone(struct master *master, const struct volume_report *report) MUST_CHECK;
-
-#endif

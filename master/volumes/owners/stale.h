@@ -13,8 +13,7 @@
  * The master never claims a stale volume, so it erases nothing on it, and the volume has no vote on
  * whether the index is outdated. A volume that is emptied loses its owner, and is no longer stale.
  */
-#ifndef LARDER_MASTER_STALE_H
-#define LARDER_MASTER_STALE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -62,5 +61,3 @@ bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_
 /* Changes the report of the member `name`, so that a single disk which was given up stays down if
  * it returns with its old files. */
 void stale_keep_out_disks(struct master *master, const char *name, struct volume_report *report);
-
-#endif

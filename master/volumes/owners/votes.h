@@ -4,8 +4,7 @@
  * that a key does not exist (index/trust.h). The module runs on the event loop of the health
  * checks.
  */
-#ifndef LARDER_MASTER_VOTES_H
-#define LARDER_MASTER_VOTES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -44,5 +43,3 @@ void votes_update(struct votes *votes);
 /* Returns NULL if disks may be claimed. Otherwise returns the reason, for operators, which is ""
  * while the wait is a normal part of startup. */
 const char *votes_hold(const struct votes *votes);
-
-#endif

@@ -6,8 +6,7 @@
  * These requests also serve as the volume's health checks. There is one struct webdav_owner for
  * every volume of either kind, and it is used from one event loop.
  */
-#ifndef LARDER_MASTER_WEBDAV_OWNER_H
-#define LARDER_MASTER_WEBDAV_OWNER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -54,5 +53,3 @@ bool webdav_owner_has_claim(const struct webdav_owner *webdav) MUST_CHECK;
  * finished. */
 void webdav_owner_end(struct webdav_owner *webdav, bool leaves);
 bool webdav_owner_is_idle(const struct webdav_owner *webdav) MUST_CHECK;
-
-#endif

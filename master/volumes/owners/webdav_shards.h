@@ -3,8 +3,7 @@
  * larder-volume manages these files itself, but on a WebDAV volume the master needs a series of
  * requests, called a round. This module chooses each request, and webdav_owner.c sends it.
  */
-#ifndef LARDER_MASTER_WEBDAV_SHARDS_H
-#define LARDER_MASTER_WEBDAV_SHARDS_H
+#pragma once
 
 #include <stdint.h>
 
@@ -42,5 +41,3 @@ void webdav_shards_advance(struct webdav_shards *shards, const char *text);
 const struct owner *webdav_shards_first(const struct webdav_shards *shards);
 /* Adds the results of the last round to a report that already contains this shard's own owner. */
 void webdav_shards_report(const struct webdav_shards *shards, struct volume_report *report);
-
-#endif

@@ -2,8 +2,7 @@
  * These functions say whether the store's volumes can hold an erasure code. They do their own
  * locking, and may be called from any thread. `replicas` is the option of that name.
  */
-#ifndef LARDER_MASTER_CODE_FIT_H
-#define LARDER_MASTER_CODE_FIT_H
+#pragma once
 
 #include "common/format/erasure/zone_sizes.h"
 
@@ -39,5 +38,3 @@ bool code_fit_is_nearly_full(struct volumes *volumes, const char *location) MUST
 bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes) MUST_CHECK;
 /* Returns true if the location's disk, or its whole volume, has ever been replaced. */
 bool code_fit_was_replaced(struct volumes *volumes, const char *location) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Warns if the code of --erasure lets objects survive fewer failures than their replicas do. */
-#ifndef LARDER_MASTER_CODE_WARNING_H
-#define LARDER_MASTER_CODE_WARNING_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -14,5 +13,3 @@ bool code_warning(const struct master *master, char text[CODE_WARNING_SIZE]);
 
 /* Logs the warning if there is one and the volumes have been checked. Returns whether it did. */
 bool code_warning_log(const struct master *master);
-
-#endif

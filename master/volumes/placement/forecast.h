@@ -3,8 +3,7 @@
  * number of replicas would overstate that, because the replicas of an object need different
  * volumes, and because placement follows weights and zones rather than free space.
  */
-#ifndef LARDER_MASTER_FORECAST_H
-#define LARDER_MASTER_FORECAST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -33,5 +32,3 @@ bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_rep
 /* Returns the total size of the large objects that still fit if as many as possible are converted.
  * Returns 0 if that is not known, or if no more fragments fit. */
 uint64_t forecast_coded_space(struct volumes *volumes, const struct code *code) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Says whether a store is set up to keep each object on several machines. A machine is the host in
  * a volume's address, but placement and repair know only zones.
  */
-#ifndef LARDER_MASTER_MACHINE_LAYOUT_H
-#define LARDER_MASTER_MACHINE_LAYOUT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ struct machine_layout {
 
 /* `replicas` is the value of --replicas. This function may be called from any thread. */
 struct machine_layout machine_layout_get(struct volumes *volumes, unsigned replicas);
-
-#endif

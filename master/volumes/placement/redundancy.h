@@ -5,8 +5,7 @@
  * Directories that share a drive (drives.h) or a file system count as one "disk" here.
  * Zones are ignored unless every volume has one, because a volume without a zone could be anywhere.
  */
-#ifndef LARDER_MASTER_REDUNDANCY_H
-#define LARDER_MASTER_REDUNDANCY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -77,5 +76,3 @@ struct location_condition {
 };
 
 struct location_condition redundancy_condition(struct volumes *volumes, const char *location);
-
-#endif

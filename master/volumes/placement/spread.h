@@ -2,8 +2,7 @@
  * This module chooses the replica locations of a key from its placement order, so that they are
  * spread over the zones as evenly as possible; see larder-design(7), 'Placement'.
  */
-#ifndef LARDER_MASTER_SPREAD_H
-#define LARDER_MASTER_SPREAD_H
+#pragma once
 
 #include <stddef.h>
 
@@ -33,5 +32,3 @@ void spread_choose(struct spread *spread, size_t wanted);
 /* Appends locations that can replace a chosen one if it fails: the next SPREAD_SPARES by the same
  * rule, and one more for each chosen zone that has no spare among those. */
 void spread_add_spares(struct spread *spread);
-
-#endif

@@ -2,8 +2,7 @@
  * What all fakes share: a trace of their calls, and allocations that fail when a test wants them
  * to. The Makefile wraps the allocators of these programs.
  */
-#ifndef LARDER_TESTS_FLOW_FAKE_BASE_H
-#define LARDER_TESTS_FLOW_FAKE_BASE_H
+#pragma once
 
 #include <stdarg.h>
 #include <stdbool.h>
@@ -141,5 +140,3 @@ static inline void be_quiet(void)
 {
     log_set_level((enum log_level)(LOG_ERROR + 1));
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* A fake HTTP client for requests to volumes. The test moves their bytes, and decides how they
  * end. */
-#ifndef LARDER_TESTS_FLOW_FAKE_CLIENT_H
-#define LARDER_TESTS_FLOW_FAKE_CLIENT_H
+#pragma once
 
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_congestion.h"
@@ -172,5 +171,3 @@ static inline void calls_forget(void)
     ck_assert_ptr_null(calls.first);
     memset(&calls, 0, sizeof calls);
 }
-
-#endif

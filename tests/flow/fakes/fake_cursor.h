@@ -1,6 +1,5 @@
 /* A fake index for code that uses cursors. Its keys are "/k000000" and so on. */
-#ifndef LARDER_TESTS_FLOW_FAKE_CURSOR_H
-#define LARDER_TESTS_FLOW_FAKE_CURSOR_H
+#pragma once
 
 #include "common/format/objects/record.h"
 #include "master/index/index.h"
@@ -67,5 +66,3 @@ enum status index_cursor_end(struct index_cursor *cursor)
     fake_cursor.open--;
     return cursor->st;
 }
-
-#endif

@@ -2,8 +2,7 @@
  * A fake etcd within the test's process. It has keys with revisions and leases, and transactions.
  * The test chooses a fault for each request. A request without a response can take effect later.
  */
-#ifndef LARDER_TESTS_FLOW_FAKE_ETCD_H
-#define LARDER_TESTS_FLOW_FAKE_ETCD_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "master/cluster/etcd.h"
@@ -262,5 +261,3 @@ enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsign
         fake_etcd.responding(etcd);
     return ST_OK;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* Fakes the requests that go to several volumes at once. The test sees them in the trace, and
  * supplies the responses. */
-#ifndef LARDER_TESTS_FLOW_FAKE_FANOUT_H
-#define LARDER_TESTS_FLOW_FAKE_FANOUT_H
+#pragma once
 
 #include "master/replicas/fanout.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -93,5 +92,3 @@ static inline void volumes_all_answer(const char *word)
     }
     volumes_answer(text);
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* Fakes the HEAD requests for the replicas of several keys. The test responds for one key at a
  * time. */
-#ifndef LARDER_TESTS_FLOW_FAKE_HEADS_H
-#define LARDER_TESTS_FLOW_FAKE_HEADS_H
+#pragma once
 
 #include "master/replicas/fanout.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -51,5 +50,3 @@ static inline void copies_are(struct fanout_response first)
 
 static const struct fanout_response well = {.http = 200, .md5 = MD5};
 static const struct fanout_response missing = {.http = 404};
-
-#endif

@@ -1,6 +1,5 @@
 /* A fake of the health summary, in which the store's state never causes a refusal. */
-#ifndef LARDER_TESTS_FLOW_FAKE_HEALTH_H
-#define LARDER_TESTS_FLOW_FAKE_HEALTH_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "master/health/health.h"
@@ -24,5 +23,3 @@ void health_of_lasting_codes(const struct master *master UNUSED, const char *con
                              struct health *health UNUSED)
 {
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* The history of a key in a bucket without versioning: it has no versions and no sidecar. */
-#ifndef LARDER_TESTS_FLOW_FAKE_HISTORY_H
-#define LARDER_TESTS_FLOW_FAKE_HISTORY_H
+#pragma once
 
 #include "master/buckets/object_lock.h"
 #include "master/index/keylock.h"
@@ -117,5 +116,3 @@ void history_add_changes(const struct edit *edit UNUSED, struct index_change *ch
 void history_release(struct edit *edit UNUSED)
 {
 }
-
-#endif

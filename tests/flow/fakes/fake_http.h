@@ -2,8 +2,7 @@
  * A fake client with one request at a time. The test sends the body, and examines the response. The
  * response frees the request, so a flow that uses the request afterwards touches freed memory.
  */
-#ifndef LARDER_TESTS_FLOW_FAKE_HTTP_H
-#define LARDER_TESTS_FLOW_FAKE_HTTP_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
@@ -276,5 +275,3 @@ static inline bool answer_has(const char *line)
     const char *at = strstr(client.fields, line);
     return at && (at == client.fields || at[-1] == '\n') && at[strlen(line)] == '\n';
 }
-
-#endif

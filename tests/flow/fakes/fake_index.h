@@ -2,8 +2,7 @@
  * A fake index that holds one key. The test decides when each commit completes and whether it
  * fails. The stored text is what a restarted master would find.
  */
-#ifndef LARDER_TESTS_FLOW_FAKE_INDEX_H
-#define LARDER_TESTS_FLOW_FAKE_INDEX_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/meta.h"
@@ -258,5 +257,3 @@ static inline void index_commits(void)
     fake_index.pending = NULL;
     change->committed(change->arg, st);
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads objects from a fake index, which has no record cache. */
-#ifndef LARDER_TESTS_FLOW_FAKE_INDEX_OBJECT_H
-#define LARDER_TESTS_FLOW_FAKE_INDEX_OBJECT_H
+#pragma once
 
 #include "master/index/index_object.h"
 
@@ -13,5 +12,3 @@ enum status index_get_object(struct index *index, const struct key *key, struct 
     st = index_get_meta(index, key, rec, text, meta);
     return st == ST_NOT_FOUND ? ST_NO_METADATA : st;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* A fake lock for one key. It checks that each lock is released exactly once, by its holder. */
-#ifndef LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
-#define LARDER_TESTS_FLOW_FAKE_KEYLOCK_H
+#pragma once
 
 #include "common/format/objects/key.h"
 #include "master/index/keylock.h"
@@ -67,5 +66,3 @@ void keylock_release(struct keylock *locks UNUSED, const struct key *key)
     fake_lock.held = fake_lock.is_deleted = false;
     note("unlock");
 }
-
-#endif

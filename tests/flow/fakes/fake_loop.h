@@ -1,6 +1,5 @@
 /* A fake event loop, whose clock advances only when the test says so. */
-#ifndef LARDER_TESTS_FLOW_FAKE_LOOP_H
-#define LARDER_TESTS_FLOW_FAKE_LOOP_H
+#pragma once
 
 #include "common/base/loop.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -135,5 +134,3 @@ static inline void loop_turns(void)
 {
     time_passes(0);
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* A master without threads, sockets or disks. It has the parts of struct worker that flows need. */
-#ifndef LARDER_TESTS_FLOW_FAKE_MASTER_H
-#define LARDER_TESTS_FLOW_FAKE_MASTER_H
+#pragma once
 
 #include "common/format/objects/key.h"
 #include "master/cluster/one_machine_uploads.h"
@@ -65,5 +64,3 @@ static inline void master_is_new(void)
     fake_worker.random = 1;
     ck_assert_int_eq(key_from_bytes(&fake_key, "/k", 2), ST_OK);
 }
-
-#endif

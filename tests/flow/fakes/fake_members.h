@@ -2,8 +2,7 @@
  * The real volume table and registry on the fake index, for tests of changes to volumes. The index
  * records each change as "NAME=JSON".
  */
-#ifndef LARDER_TESTS_FLOW_FAKE_MEMBERS_H
-#define LARDER_TESTS_FLOW_FAKE_MEMBERS_H
+#pragma once
 
 #include "common/base/loop.h"
 #include "master/repair/janitor.h"
@@ -74,5 +73,3 @@ static inline void members_end(void)
 void janitor_wake(struct janitor *janitor UNUSED)
 {
 }
-
-#endif

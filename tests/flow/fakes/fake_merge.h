@@ -1,6 +1,5 @@
 /* Stubs for tests of lists and watches in a store without shards. They must not be called. */
-#ifndef LARDER_TESTS_FLOW_FAKE_MERGE_H
-#define LARDER_TESTS_FLOW_FAKE_MERGE_H
+#pragma once
 
 #include <check.h>
 
@@ -24,5 +23,3 @@ void merged_watch_range(struct worker *worker UNUSED, struct http_request *req U
 {
     ck_abort();
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* The key filter of a fake index in which no key has versions. */
-#ifndef LARDER_TESTS_FLOW_FAKE_NO_HISTORY_H
-#define LARDER_TESTS_FLOW_FAKE_NO_HISTORY_H
+#pragma once
 
 #include "master/index/index.h"
 
@@ -8,5 +7,3 @@ bool index_may_have_history(const struct index *index UNUSED, const struct key *
 {
     return false;
 }
-
-#endif

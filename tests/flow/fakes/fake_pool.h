@@ -1,6 +1,5 @@
 /* A fake thread pool, whose jobs run when the test says so. */
-#ifndef LARDER_TESTS_FLOW_FAKE_POOL_H
-#define LARDER_TESTS_FLOW_FAKE_POOL_H
+#pragma once
 
 #include "common/base/pool.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -34,5 +33,3 @@ static inline void pool_runs(void)
     job->run(job->arg);
     job->done(job->arg);
 }
-
-#endif

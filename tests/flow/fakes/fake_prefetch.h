@@ -1,6 +1,5 @@
 /* A fake of index_prefetch.h, for an index whose reads are never slow. */
-#ifndef LARDER_TESTS_FLOW_FAKE_PREFETCH_H
-#define LARDER_TESTS_FLOW_FAKE_PREFETCH_H
+#pragma once
 
 #include "master/index/cache/index_prefetch.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -16,5 +15,3 @@ bool index_prefetch(struct index *index UNUSED, const struct index_lookup *looku
     ck_abort_msg("a fast index needs no prefetch");
     return false;
 }
-
-#endif

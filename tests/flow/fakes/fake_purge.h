@@ -1,6 +1,5 @@
 /* A fake purge, which the tests call a burial. It stays in progress until the test ends it. */
-#ifndef LARDER_TESTS_FAKE_PURGE_H
-#define LARDER_TESTS_FAKE_PURGE_H
+#pragma once
 
 #include "master/replicas/purge.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -34,5 +33,3 @@ static inline void burial_is_over(void)
     burial.rec = NULL;
     burial.buried(burial.arg);
 }
-
-#endif

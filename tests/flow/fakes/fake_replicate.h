@@ -1,6 +1,5 @@
 /* A fake of the upload of one object to several locations. The test decides how it proceeds. */
-#ifndef LARDER_TESTS_FLOW_FAKE_REPLICATE_H
-#define LARDER_TESTS_FLOW_FAKE_REPLICATE_H
+#pragma once
 
 #include "master/repair/erasure/conversion.h"
 #include "master/replicas/replicate.h"
@@ -114,5 +113,3 @@ bool conversion_frees_space(const struct master *master UNUSED)
 {
     return false;
 }
-
-#endif

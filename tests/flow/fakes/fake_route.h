@@ -1,6 +1,5 @@
 /* Fakes the routing of a store with one master, which redirects no request to another shard. */
-#ifndef LARDER_TESTS_FLOW_FAKE_ROUTE_H
-#define LARDER_TESTS_FLOW_FAKE_ROUTE_H
+#pragma once
 
 #include <check.h>
 
@@ -18,5 +17,3 @@ void pass_on_to_shard(struct worker *worker UNUSED, struct http_request *req UNU
 {
     ck_abort();
 }
-
-#endif

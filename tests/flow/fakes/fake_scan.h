@@ -1,6 +1,5 @@
 /* A read-only fake index with the keys "/k00000" and so on. Every third key is unlinked. */
-#ifndef LARDER_TESTS_FLOW_FAKE_SCAN_H
-#define LARDER_TESTS_FLOW_FAKE_SCAN_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/record.h"
@@ -130,5 +129,3 @@ bool index_outdated(const struct index *index UNUSED)
 {
     return false;
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* Background threads that take turns on the fake clock. Only one thread runs at a time, until it
  * pauses, so every run of a test has the same order of events. */
-#ifndef LARDER_TESTS_FLOW_FAKE_THREAD_H
-#define LARDER_TESTS_FLOW_FAKE_THREAD_H
+#pragma once
 
 #include <semaphore.h>
 
@@ -117,5 +116,3 @@ FAKE(void, thread_stop, struct thread *thread)
         fake_resume(fake);
     __real_thread_stop(thread);
 }
-
-#endif

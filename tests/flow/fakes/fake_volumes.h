@@ -1,7 +1,6 @@
 /* The fake volumes "v1:1" to "v6:1". Every key is placed in that order. The test sets their
  * states. */
-#ifndef LARDER_TESTS_FLOW_FAKE_VOLUMES_H
-#define LARDER_TESTS_FLOW_FAKE_VOLUMES_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "master/volumes/placement/code_fit.h"
@@ -268,5 +267,3 @@ bool volumes_settled(struct volumes *volumes UNUSED, const char *location)
 {
     return volume_at(location)->settled;
 }
-
-#endif

@@ -31,8 +31,7 @@
  * ALLOW() and DENY() make a policy's statements, with TO() for the actions, ON() for the resource,
  * and PROVIDED() or WHEN() for a condition.
  */
-#ifndef LARDER_TESTS_FLOW_ACCESS_FIXTURE_H
-#define LARDER_TESTS_FLOW_ACCESS_FIXTURE_H
+#pragma once
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -549,5 +548,3 @@ static inline void check_s3_copy(struct s3 *s3)
     if (s3_check_readable(s3, &source, current->lookup) && s3_check_inherited_tags(s3, &source))
         conclude(ALLOWED, NULL);
 }
-
-#endif

@@ -20,8 +20,7 @@
  * append. A leader is parked if its term has ended while etcd is full: it keeps the leader key, but
  * refuses writes.
  */
-#ifndef LARDER_TESTS_FLOW_CLUSTER_FIXTURE_H
-#define LARDER_TESTS_FLOW_CLUSTER_FIXTURE_H
+#pragma once
 
 #include <errno.h>
 #include <inttypes.h>
@@ -639,5 +638,3 @@ static inline enum status append_two_changes(uint64_t term)
 #define SICK(name)       ",\"sick\":\"" name "\""
 #define REACHES_ALL      ",\"unreachable\":[]"
 #define MISSES_A         ",\"unreachable\":[\"c:9\",\"a:1\"]"
-
-#endif

@@ -1,6 +1,5 @@
 /* What the tests of copy.c share: they copy a replica from one volume to others, with fakes. */
-#ifndef LARDER_TESTS_FLOW_COPY_FIXTURE_H
-#define LARDER_TESTS_FLOW_COPY_FIXTURE_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "master/replicas/copy.h"
@@ -100,5 +99,3 @@ static inline void second_source_is_good(void)
     upload_ends(ST_OK, "SS");
     ck_assert_int_eq(ended, ST_OK);
 }
-
-#endif

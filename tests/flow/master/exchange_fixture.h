@@ -8,8 +8,7 @@
  * a `result`, in which case `cause` is a part of the message. JSON is written with single quotes.
  * INVALID(), REFUSED() and NO_ISSUER() set both the `result` and the `cause`.
  */
-#ifndef LARDER_TESTS_FLOW_EXCHANGE_FIXTURE_H
-#define LARDER_TESTS_FLOW_EXCHANGE_FIXTURE_H
+#pragma once
 
 #define WALL_MS UINT64_C(1000000) /* The claims in the tables are checked at the second 1000. */
 
@@ -335,5 +334,3 @@ static inline void tick_after(uint64_t ms)
     if (fake_pool.job)
         pool_runs();
 }
-
-#endif

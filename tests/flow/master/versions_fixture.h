@@ -2,8 +2,7 @@
  * Runs the real edits and key locks against an index of many keys in memory. The fixture also
  * tracks the files that uploads create and purges remove.
  */
-#ifndef LARDER_TESTS_FLOW_VERSIONS_FIXTURE_H
-#define LARDER_TESTS_FLOW_VERSIONS_FIXTURE_H
+#pragma once
 
 #include "common/format/entry.h"
 #include "common/format/index_keys.h"
@@ -441,5 +440,3 @@ static inline void teardown(void)
     ck_assert_ptr_null(fake_timers);
     keylock_free(fake_master.locks);
 }
-
-#endif

@@ -15,8 +15,7 @@
  * machine that decides on changes to the roster. `state` has the state of the failover checks, and
  * `home` is the machine's disk.
  */
-#ifndef LARDER_TESTS_FLOW_FAILOVER_FIXTURE_H
-#define LARDER_TESTS_FLOW_FAILOVER_FIXTURE_H
+#pragma once
 
 #include <semaphore.h>
 
@@ -170,5 +169,3 @@ FAKE(struct http_call *, http_call_start, struct http_client *client UNUSED,
     (void)sem_post(&has_announced);
     return NULL;
 }
-
-#endif

@@ -2,8 +2,7 @@
  * A store, an rclone, a watch and a clock for `larder follow`, without processes or threads. The
  * source is the bucket "b". Each key is a letter, and each object's content is a digit.
  */
-#ifndef LARDER_TESTS_FLOW_FOLLOW_FIXTURE_H
-#define LARDER_TESTS_FLOW_FOLLOW_FIXTURE_H
+#pragma once
 
 #include <errno.h>
 #include <setjmp.h>
@@ -369,5 +368,3 @@ bool rclone_run(struct rclone_run *run, const char *const *words)
         return transfer(run, words, objects, objects_of(dashes[2]));
     return true;
 }
-
-#endif

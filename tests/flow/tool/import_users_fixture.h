@@ -12,8 +12,7 @@
  * The fake master refuses a request that contains "odd" as invalid, and one with "taken" because
  * the name exists. It is unavailable for a request that contains "down".
  */
-#ifndef LARDER_TESTS_FLOW_IMPORT_USERS_FIXTURE_H
-#define LARDER_TESTS_FLOW_IMPORT_USERS_FIXTURE_H
+#pragma once
 
 #include <stdarg.h>
 
@@ -271,5 +270,3 @@ static inline void import_and_check(const struct row *row)
     .policies = "'p':" READING ",'q':" READING,                                                    \
     .old_policies = POLICY("p", FROM_MINIO) POLICY("q", FROM_MINIO), .users = ANN
 #define UPLOADING "{'Statement':[" ALLOW(TO("PutObject") ON("*")) "]}"
-
-#endif

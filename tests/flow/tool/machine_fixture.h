@@ -2,8 +2,7 @@
  * The machine "a" of `larder server`, with one real directory, but without processes or a network.
  * A machine is named by a letter: "b" has the ID bbb…, the master b:3000 and the volume b:3001.
  */
-#ifndef LARDER_TESTS_FLOW_MACHINE_FIXTURE_H
-#define LARDER_TESTS_FLOW_MACHINE_FIXTURE_H
+#pragma once
 
 #include <fcntl.h>
 #include <signal.h>
@@ -295,5 +294,3 @@ static int run_tests_on_a_machine(void)
     int failed = run_tests_with_fixture(NULL, clear);
     return !files_remove_directory(&scratch, "disk") || rmdir(scratch.path) || failed;
 }
-
-#endif

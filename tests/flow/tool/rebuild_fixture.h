@@ -1,6 +1,5 @@
 /* Rebuilds an index from two fake volumes into a temporary directory, and reads the result. */
-#ifndef LARDER_TESTS_FLOW_REBUILD_FIXTURE_H
-#define LARDER_TESTS_FLOW_REBUILD_FIXTURE_H
+#pragma once
 
 #include <dirent.h>
 #include <stdio.h>
@@ -76,5 +75,3 @@ static inline void check_index(const char *key, const char *expected)
     ck_assert_str_eq(buf_text(&value), expected);
     buf_free(&value);
 }
-
-#endif

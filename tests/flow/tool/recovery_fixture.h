@@ -3,8 +3,7 @@
  * a command prints and changes. Files and records are in the notation of recovery_notation.h. JSON
  * is written with single quotes. Pauses take no time.
  */
-#ifndef LARDER_TESTS_FLOW_RECOVERY_FIXTURE_H
-#define LARDER_TESTS_FLOW_RECOVERY_FIXTURE_H
+#pragma once
 
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -340,5 +339,3 @@ static inline void run_row(const char *name, int (*command)(int argc, char **arg
     buf_addf(&pattern, "exit %d: *%s*", status, says ? says : "");
     match_row(name, buf_text(&actual), buf_text(&pattern));
 }
-
-#endif

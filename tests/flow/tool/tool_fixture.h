@@ -3,8 +3,7 @@
  * relatives. The entries that a test adds are listed, served and counted, and any other URL gets
  * 404. A server that the test has not named does not respond.
  */
-#ifndef LARDER_TESTS_FLOW_TOOL_FIXTURE_H
-#define LARDER_TESTS_FLOW_TOOL_FIXTURE_H
+#pragma once
 
 #include <pthread.h>
 #include <stdio.h>
@@ -333,5 +332,3 @@ static UNUSED int fake_run(int (*command)(int argc, char **argv), const char *ar
     free(text);
     return result;
 }
-
-#endif

@@ -2,8 +2,7 @@
  * A disk on which a test can make the k-th call fail, or all calls for a certain file. It tracks
  * what a power loss would discard, which files are open, and how many syncs were requested.
  */
-#ifndef LARDER_TESTS_FLOW_VOLUME_FAULTS_H
-#define LARDER_TESTS_FLOW_VOLUME_FAULTS_H
+#pragma once
 
 #include <errno.h>
 #include <fcntl.h>
@@ -403,5 +402,3 @@ static const struct disk twin = {
     .get_attribute = twin_attribute,
     .list_attributes = twin_list_attributes,
 };
-
-#endif

@@ -2,8 +2,7 @@
  * A volume server within the test's process, and a client for it. The server has a temporary
  * directory, and uses the disk of volume_faults.h.
  */
-#ifndef LARDER_TESTS_FLOW_VOLUME_FIXTURE_H
-#define LARDER_TESTS_FLOW_VOLUME_FIXTURE_H
+#pragma once
 
 #include <dirent.h>
 #include <errno.h>
@@ -247,5 +246,3 @@ static inline void claim_sv00_for(const char *epoch, const char *former)
     }
     ck_assert_int_eq(http_fetch_status(fetcher), 200);
 }
-
-#endif

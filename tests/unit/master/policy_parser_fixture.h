@@ -5,8 +5,7 @@
  * JSON is written with single quotes. The macros of policy_fixture.h build statements: TO() is an
  * Action, ON() a Resource, USER() and ANYONE a Principal, and WHEN() and PROVIDED() a Condition.
  */
-#ifndef LARDER_TESTS_UNIT_POLICY_PARSER_FIXTURE_H
-#define LARDER_TESTS_UNIT_POLICY_PARSER_FIXTURE_H
+#pragma once
 
 #include <fnmatch.h>
 #include <stdio.h>
@@ -71,5 +70,3 @@ static inline struct policy_request request_for(enum action action, const char *
 #define HAS_IF_NONE_MATCH "'Null':{'s3:if-none-match':false}"
 #define HAS_IF_MATCH      "'StringLike':{'s3:if-match':'*'}"
 #define CREATES_OBJECT    "'Bool':{'s3:ObjectCreationOperation':true}"
-
-#endif

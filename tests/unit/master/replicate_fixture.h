@@ -1,6 +1,5 @@
 /* What the tests of replicate.c share: an upload to several volumes, whose bytes the test moves. */
-#ifndef LARDER_TESTS_UNIT_REPLICATE_FIXTURE_H
-#define LARDER_TESTS_UNIT_REPLICATE_FIXTURE_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "master/replicas/replicate.h"
@@ -126,5 +125,3 @@ static inline void check_results(const char *expected)
         ck_assert_uint_eq(ends, 1);                                                                \
         ck_assert_int_eq(ended, st);                                                               \
     } while (0)
-
-#endif

@@ -1,7 +1,6 @@
 /* Helps the tests of an off-site copy's medium. Each test runs in a new directory, `home`, which
  * has the folders "target" and "outside". */
-#ifndef LARDER_TESTS_UNIT_TOOL_MEDIUM_FIXTURE_H
-#define LARDER_TESTS_UNIT_TOOL_MEDIUM_FIXTURE_H
+#pragma once
 
 #include <ftw.h>
 #include <stdlib.h>
@@ -94,5 +93,3 @@ static inline unsigned mode_of(const char *path)
 }
 
 static const enum medium_creation creations[] = {MEDIUM_IN_PLACE, MEDIUM_ATOMIC};
-
-#endif

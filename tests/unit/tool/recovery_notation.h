@@ -10,8 +10,7 @@
  * Objects have 10 bytes, and are older than the backup unless they are "new". file_of() and
  * add_clause() have the other words.
  */
-#ifndef LARDER_TESTS_UNIT_RECOVERY_NOTATION_H
-#define LARDER_TESTS_UNIT_RECOVERY_NOTATION_H
+#pragma once
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -294,5 +293,3 @@ static inline void compare_row(const char *name, const char *actual, const char 
     wrong_rows++;
     (void)fprintf(stderr, "%s:\n  expected: %s\n  actual:   %s\n", name, expected, actual);
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Sets up a key and the files that a scan has found of it, and resolves them to a record. */
-#ifndef LARDER_TESTS_UNIT_RESOLVE_FIXTURE_H
-#define LARDER_TESTS_UNIT_RESOLVE_FIXTURE_H
+#pragma once
 
 #include <stdio.h>
 #include <string.h>
@@ -67,5 +66,3 @@ static inline void resolve_key(size_t count, unsigned replicas, const struct rec
     resolver_free(resolver);
     inventory_free(inventory);
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Adds replicas and tombstones to the key of resolve_fixture.h, on volumes that a test names. */
-#ifndef LARDER_TESTS_UNIT_RESOLVE_VOLUMES_H
-#define LARDER_TESTS_UNIT_RESOLVE_VOLUMES_H
+#pragma once
 
 #include "tests/unit/tool/resolve_fixture.h"
 
@@ -29,5 +28,3 @@ static inline void add_tombstone(enum volume volume, uint64_t generation)
 {
     add_mark(&group.tombstones, volume, generation);
 }
-
-#endif

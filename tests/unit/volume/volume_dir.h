@@ -1,6 +1,5 @@
 /* A volume's directory for tests. It opens the subvolumes without a server. */
-#ifndef LARDER_TESTS_UNIT_VOLUME_DIR_H
-#define LARDER_TESTS_UNIT_VOLUME_DIR_H
+#pragma once
 
 #include <ftw.h>
 #include <stdio.h>
@@ -154,5 +153,3 @@ static inline TCase *dir_case(Suite *suite, const char *name, const TTest *const
     tcase_add_checked_fixture(tcase, setup, teardown);
     return tcase;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Asks a master what an access key can do, or what an edit would gain, and words the reports. */
-#ifndef LARDER_TOOLS_API_ACCESS_H
-#define LARDER_TOOLS_API_ACCESS_H
+#pragma once
 
 #include "common/protocol/reports/access_report.h"
 
@@ -46,5 +45,3 @@ void preview_add_gains(struct buf *out, const struct preview *preview);
 /* Appends why a change was withheld, and what to do. `who` names the access key that might have
  * lost its limits, as in "a member". */
 void preview_explain_withheld(struct buf *out, const struct preview *preview, const char *who);
-
-#endif

@@ -3,8 +3,7 @@
  * file. If the input is invalid, each function appends the reason to `why` and returns false. No
  * message quotes a secret key.
  */
-#ifndef LARDER_TOOLS_ACCOUNT_OPTIONS_H
-#define LARDER_TOOLS_ACCOUNT_OPTIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -35,5 +34,3 @@ bool account_options_policies(const struct option_list *names, struct account_te
 /* Likewise for the groups. */
 bool account_options_groups(const struct option_list *names, struct account_text *account,
                             struct buf *why) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Sends requests about the stored accounts to a master (larder-api(7), 'Access keys'). */
-#ifndef LARDER_TOOLS_API_ACCOUNTS_H
-#define LARDER_TOOLS_API_ACCOUNTS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -79,5 +78,3 @@ void accounts_add_lines(struct buf *lines, const struct json *list);
 struct credentials *accounts_link(const struct buf *lines) MUST_CHECK;
 /* Gives the named account the expiry time and the status that it inherits in that set. */
 void accounts_inherit(struct account_text *account, const char *name, struct credentials *linked);
-
-#endif

@@ -1,6 +1,5 @@
 /* Has a store import an export of access keys (common/access/accounts/account_export.h). */
-#ifndef LARDER_TOOLS_API_ACCOUNTS_IMPORT_H
-#define LARDER_TOOLS_API_ACCOUNTS_IMPORT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -19,5 +18,3 @@ enum import_mode {
  * returns false. */
 bool accounts_import_export(struct client *client, const struct buf *export, enum import_mode mode,
                             struct buf *why) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * failures. Items are processed while they are being listed, so memory use does not grow with their
  * number.
  */
-#ifndef LARDER_TOOLS_BATCH_H
-#define LARDER_TOOLS_BATCH_H
+#pragma once
 
 #include "common/base/options/options.h"
 #include "tools/larder/api/object_list.h"
@@ -125,5 +124,3 @@ void batch_tally(const struct batch_job *job, uint64_t bytes);
 void batch_note_delete(const struct batch_job *job);
 /* Prints the job's key as one line on standard output. */
 void batch_print(const struct batch_job *job);
-
-#endif

@@ -2,8 +2,7 @@
  * Sends blocking requests to a store's master. The client fails over between several masters, and
  * follows redirects to the leader and to other shards. Each thread needs its own client.
  */
-#ifndef LARDER_TOOLS_CLIENT_H
-#define LARDER_TOOLS_CLIENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -166,5 +165,3 @@ void client_why(const struct client *client, enum status st, struct buf *out);
  * fails: `st`, or ST_PEER if a response arrived. */
 enum status client_explain(const struct client *client, enum status st, const char *action,
                            const struct key *key);
-
-#endif

@@ -2,8 +2,7 @@
  * Has the store test its disks. A volume or disk that has died counts as running until it has been
  * checked again, so this comes before any work that gives up replicas.
  */
-#ifndef LARDER_TOOLS_DISK_CHECKS_H
-#define LARDER_TOOLS_DISK_CHECKS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ struct client;
 bool disk_checks_await(struct client *client, struct buf *why) MUST_CHECK;
 /* Returns whether the store's status says that its disks may sleep. */
 bool disk_checks_may_sleep(struct client *client) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Downloads an object to a file or to standard output, and verifies its MD5. A regular file is
  * either written completely or left unchanged.
  */
-#ifndef LARDER_TOOLS_DOWNLOAD_H
-#define LARDER_TOOLS_DOWNLOAD_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -40,5 +39,3 @@ enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_DISK_FULL };
 
 /* Runs the download, and prints an error if it fails. Call interrupt_watch() first. */
 enum download_result download_run(const struct download *download) MUST_CHECK;
-
-#endif

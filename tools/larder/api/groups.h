@@ -1,6 +1,5 @@
 /* Sends changes of groups to a master (larder-api-details(7), 'Groups'). */
-#ifndef LARDER_TOOLS_API_GROUPS_H
-#define LARDER_TOOLS_API_GROUPS_H
+#pragma once
 
 #include "common/protocol/groups.h"
 #include "tools/larder/api/accounts.h"
@@ -8,5 +7,3 @@
 /* Returns like accounts_call(). Of `call`, the caller sets only `retries`. */
 struct json *groups_change(struct client *client, const struct group_change *change,
                            struct accounts_call *call, struct buf *why) MUST_CHECK;
-
-#endif

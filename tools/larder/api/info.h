@@ -2,8 +2,7 @@
  * Reads index records from the master, either for one key (GET /KEY?record) or for all keys (GET
  * /admin/keys).
  */
-#ifndef LARDER_TOOLS_INFO_H
-#define LARDER_TOOLS_INFO_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -84,5 +83,3 @@ void keylist_free(struct keylist *list);
  * info_free() after the last call. Returns ST_NOT_FOUND after the last record, and prints an error
  * for any other failure. */
 enum status keylist_next(struct keylist *list, struct info *info) MUST_CHECK;
-
-#endif

@@ -9,8 +9,7 @@
  * Each entry is a symbolic link in $XDG_CACHE_HOME/larder/md5, so it is written atomically and
  * needs no lock. Entries may be deleted at any time, and all errors of the cache are ignored.
  */
-#ifndef LARDER_TOOLS_KNOWN_MD5_H
-#define LARDER_TOOLS_KNOWN_MD5_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/stat.h>
@@ -43,5 +42,3 @@ bool known_md5_is_entry(const char *path) MUST_CHECK;
 
 /* The rule for which files get an entry. `file_system` is the f_type of statfs(2). */
 bool known_md5_suits(const struct stat *file, long file_system, time_t now) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * each shard. If a lineage continues an earlier one, clients have made every change in between, and
  * the store has lost nothing.
  */
-#ifndef LARDER_TOOLS_API_LINEAGE_H
-#define LARDER_TOOLS_API_LINEAGE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -40,5 +39,3 @@ struct lineage_step {
 /* Compares two lineages. `before` may be NULL. Returns false if the master cannot be asked. */
 bool lineage_compare(const struct lineage_source *source, const struct json *before,
                      const struct json *now, struct lineage_step *step) MUST_CHECK;
-
-#endif

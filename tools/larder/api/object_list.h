@@ -2,8 +2,7 @@
  * Lists the objects that have a given prefix, with their sizes, times and MD5s, using GET
  * /PREFIX?list&sizes. It can also list their versions.
  */
-#ifndef LARDER_TOOLS_OBJECT_LIST_H
-#define LARDER_TOOLS_OBJECT_LIST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -70,5 +69,3 @@ enum object_lookup object_list_find(struct client *client, const struct key *key
 /* Looks for any object in the folder whose name is `path` and a slash, in the same way. */
 enum object_lookup object_list_find_folder(struct client *client, const char *path,
                                            size_t len) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads the tags, the retention and the legal hold of an object, and changes its tags. */
-#ifndef LARDER_TOOLS_OBJECT_PROPERTIES_H
-#define LARDER_TOOLS_OBJECT_PROPERTIES_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
@@ -35,5 +34,3 @@ bool object_properties_set_tags(struct client *client, const struct key *key,
 void object_properties_text(const struct object_properties *properties, struct buf *out);
 /* Adds members to the open JSON object. */
 void object_properties_json(const struct object_properties *properties, struct buf *out);
-
-#endif

@@ -5,8 +5,7 @@
  * The functions block, and retry a temporary failure for about 25 seconds. On failure, they append
  * the reason to `why`.
  */
-#ifndef LARDER_TOOLS_API_OFFSITE_REPORTS_H
-#define LARDER_TOOLS_API_OFFSITE_REPORTS_H
+#pragma once
 
 #include "common/base/status.h"
 #include "common/protocol/offsite_copies.h"
@@ -33,5 +32,3 @@ enum status offsite_forget(struct client *client, const char *name, struct buf *
 void offsite_describe(struct buf *out, const struct offsite_copy *copy);
 /* Appends what to do about an overdue or failing copy, without a final period. */
 void offsite_advise(struct buf *out, const struct offsite_copy *copy);
-
-#endif

@@ -1,6 +1,5 @@
 /* Recognizes a master or volume server whose release is too early for this command (release.h). */
-#ifndef LARDER_TOOLS_API_OLD_RELEASE_H
-#define LARDER_TOOLS_API_OLD_RELEASE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -19,5 +18,3 @@ enum { OLD_RELEASE_WHY = 200 };
  */
 bool old_release_responded(const struct http_fetcher *fetcher,
                            char why[OLD_RELEASE_WHY]) MUST_CHECK;
-
-#endif

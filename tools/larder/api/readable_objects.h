@@ -4,8 +4,7 @@
  *
  * This is only a shortcut. If it does not find an object, the caller must look it up.
  */
-#ifndef LARDER_TOOLS_READABLE_OBJECTS_H
-#define LARDER_TOOLS_READABLE_OBJECTS_H
+#pragma once
 
 #include "tools/larder/api/object_list.h"
 
@@ -24,5 +23,3 @@ struct readable_objects {
 const struct listed_object *readable_objects_find(struct readable_objects *objects,
                                                   const struct key *key) MUST_CHECK;
 void readable_objects_free(struct readable_objects *objects);
-
-#endif

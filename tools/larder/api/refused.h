@@ -1,6 +1,5 @@
 /* Puts a refused request into words, for `larder top` and the console. */
-#ifndef LARDER_TOOLS_REFUSED_H
-#define LARDER_TOOLS_REFUSED_H
+#pragma once
 
 struct buf;
 struct traffic_refusal;
@@ -9,5 +8,3 @@ struct traffic_refusal;
 void refused_describe_request(struct buf *out, const struct traffic_refusal *refusal);
 /* Appends a sentence about the action and the policy, or nothing if permissions did not decide. */
 void refused_describe_rule(struct buf *out, const struct traffic_refusal *refusal);
-
-#endif

@@ -2,8 +2,7 @@
  * Interprets the master's /admin/status and /admin/volumes for operators, so that `larder status`
  * and the console say the same.
  */
-#ifndef LARDER_TOOLS_REPORT_H
-#define LARDER_TOOLS_REPORT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -108,5 +107,3 @@ bool report_lacks_conversions(const struct store_status *status);
  * `leader` is the leader's status, or NULL. */
 void report_describe_erasure(struct buf *out, const struct store_status *status,
                              const struct store_status *leader);
-
-#endif

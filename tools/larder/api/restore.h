@@ -3,8 +3,7 @@
  * that it had at some time. Objects that did not exist at that time are kept. A restore destroys no
  * data, and repeating it changes nothing. These functions print nothing.
  */
-#ifndef LARDER_TOOLS_RESTORE_H
-#define LARDER_TOOLS_RESTORE_H
+#pragma once
 
 #include "tools/larder/api/versions.h"
 
@@ -52,5 +51,3 @@ bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why
 bool restore_concerns(const struct listed_object *newest, uint64_t at_ms) MUST_CHECK;
 /* Restores such a key. The caller sets `client`, `at_ms` and `dry_run`, and frees `why`. */
 enum undo_result restore_key(struct undo *undo, const struct listed_object *newest) MUST_CHECK;
-
-#endif

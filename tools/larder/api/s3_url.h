@@ -5,8 +5,7 @@
  * "s3://b/k" is also the ordinary way to write the key /s3://b/k. This literal meaning wins if the
  * store has that key, so resolving a URL takes requests to the master.
  */
-#ifndef LARDER_TOOLS_S3_URL_H
-#define LARDER_TOOLS_S3_URL_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -68,5 +67,3 @@ struct s3_url_plan {
  * standard error, because the name may be mistyped. Returns the exit status. */
 int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg, char *const *args,
                int count);
-
-#endif

@@ -1,6 +1,5 @@
 /* Writes what can still be read of an object that is beyond repair, for `larder get --salvage`. */
-#ifndef LARDER_TOOLS_SALVAGE_H
-#define LARDER_TOOLS_SALVAGE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -12,5 +11,3 @@ struct download;
  * uses only the client, the key, the version and the file of `download`. Returns true if every byte
  * was read, and otherwise prints an error. Call interrupt_watch() first. */
 bool salvage_run(const struct download *download) MUST_CHECK;
-
-#endif

@@ -1,8 +1,7 @@
 /* Makes a URL with which anyone can download one object from the S3 endpoint, until the URL
  * expires, and lists and revokes the lasting links among these URLs. These functions print nothing.
  */
-#ifndef LARDER_TOOLS_SHARE_H
-#define LARDER_TOOLS_SHARE_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
@@ -53,5 +52,3 @@ void share_free(struct share *share);
 bool share_list(struct client *client, struct link_list *list, struct buf *why) MUST_CHECK;
 bool share_revoke(struct client *client, const char *name, uint64_t expires_ms,
                   struct buf *why) MUST_CHECK;
-
-#endif

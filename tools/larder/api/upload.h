@@ -6,8 +6,7 @@
  * or was corrupted in transit. A stream can be read only once, and is sent without a length. These
  * functions print an error if the input cannot be read.
  */
-#ifndef LARDER_TOOLS_UPLOAD_H
-#define LARDER_TOOLS_UPLOAD_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "tools/larder/terminal/output.h"
@@ -45,5 +44,3 @@ bool upload_digest(struct upload *upload, struct progress_share *share) MUST_CHE
  * cannot. `type` is the Content-Type, or NULL or "" for none. */
 enum status upload_send(struct upload *upload, struct client *client, const struct key *key,
                         const char *type, struct progress_share *share) MUST_CHECK;
-
-#endif

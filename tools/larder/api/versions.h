@@ -2,8 +2,7 @@
  * Reads the versions of one object, and makes an earlier version current again
  * (larder-buckets(7)). These functions print nothing.
  */
-#ifndef LARDER_TOOLS_VERSIONS_H
-#define LARDER_TOOLS_VERSIONS_H
+#pragma once
 
 #include "common/format/objects/version.h"
 #include "tools/larder/api/buckets/settings.h"
@@ -85,5 +84,3 @@ struct undo {
 enum undo_result versions_undo(struct undo *undo) MUST_CHECK;
 /* Brings back a key that is known to be unlinked. */
 enum undo_result versions_undo_unlink(struct undo *undo) MUST_CHECK;
-
-#endif

@@ -8,8 +8,7 @@
  * On failure, these functions write a message such as "GET http://…: no connection" to `why`, which
  * must have VOLUME_WHY bytes.
  */
-#ifndef LARDER_TOOLS_VOLUME_H
-#define LARDER_TOOLS_VOLUME_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -158,5 +157,3 @@ enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_fi
 enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_file *file,
                              struct volume_copy *copy, void (*on_read)(void *arg, size_t bytes),
                              void *arg, char *why) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * - DIR or MACHINE:DIR is the one volume in that absolute directory. The "/volume" that
  *   `larder server` appends to its directories may be left out.
  */
-#ifndef LARDER_TOOLS_VOLUME_CHOICE_H
-#define LARDER_TOOLS_VOLUME_CHOICE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -49,5 +48,3 @@ void volume_choice_free(struct volume_choice *choice);
 
 /* Replaces each item of `list` with the names of its volumes. Prints an error on failure. */
 bool volume_choice_resolve(struct option_list *list, const struct volume_list *volumes) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * the index for keys to repair) and audits (comparisons of the index with the volumes). A wait
  * survives a restart of the master, and ends when a signal arrives. Call interrupt_watch() first.
  */
-#ifndef LARDER_TOOLS_WAIT_H
-#define LARDER_TOOLS_WAIT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -106,5 +105,3 @@ bool wait_for_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
 /* Waits until the master has no work left. By then, it has finished deleting old replicas. Also
  * returns WAIT_DONE if `timeout_ms` passes first. */
 enum wait_result wait_until_idle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
-
-#endif

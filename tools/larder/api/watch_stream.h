@@ -3,8 +3,7 @@
  * /PREFIX?watch). If the connection is lost, the stream reconnects and resumes after the last
  * event, so no event is skipped or repeated.
  */
-#ifndef LARDER_TOOLS_WATCH_STREAM_H
-#define LARDER_TOOLS_WATCH_STREAM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -59,5 +58,3 @@ enum watch_end watch_stream_run(struct watch_stream *stream) MUST_CHECK;
 
 /* Frees the buffers, but not the client. */
 void watch_stream_free(struct watch_stream *stream);
-
-#endif

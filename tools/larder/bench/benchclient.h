@@ -2,8 +2,7 @@
  * The simulated clients of one worker thread of `larder bench`. Each client performs one operation
  * at a time, and has its own connection to each server that it uses.
  */
-#ifndef LARDER_TOOLS_BENCHCLIENT_H
-#define LARDER_TOOLS_BENCHCLIENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -73,5 +72,3 @@ void benchclient_event(void *data, uint32_t events);
 /* Fails operations that have timed out, and ends the pauses that follow failures. Call it
  * periodically. */
 void benchthread_tick(struct benchthread *thread);
-
-#endif

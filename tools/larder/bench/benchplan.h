@@ -3,8 +3,7 @@
  * threads. The keys and the objects' contents are derived from the plan, so a later run can verify
  * what an earlier one wrote.
  */
-#ifndef LARDER_TOOLS_BENCHPLAN_H
-#define LARDER_TOOLS_BENCHPLAN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -143,5 +142,3 @@ bool benchobject_matches(const struct benchplan *plan, const struct benchobject 
 /* Computes the MD5 of the first `size` bytes, in lower-case hex. Returns false on failure. */
 bool benchobject_md5(const struct benchplan *plan, const struct benchobject *object, uint64_t size,
                      char hex[MD5_HEX + 1]) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Defines the statistics that each thread of `larder bench` collects, and the report that is
  * printed at the end.
  */
-#ifndef LARDER_TOOLS_BENCHREPORT_H
-#define LARDER_TOOLS_BENCHREPORT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -103,5 +102,3 @@ void benchstats_merge(struct benchstats *to, const struct benchstats *from);
 /* Appends the report of a run, either as text or as one line of JSON. */
 void benchreport(const struct benchplan *plan, const struct benchstats *stats, uint64_t elapsed_ns,
                  bool interrupted, bool json, struct buf *out);
-
-#endif

@@ -3,8 +3,7 @@
  * The parser does no I/O. It is strict, and requires CRLF line endings, which larder's servers and
  * common proxies all send. The "head" of a response is its status line and headers.
  */
-#ifndef LARDER_BENCH_RESPONSE_PARSER_H
-#define LARDER_BENCH_RESPONSE_PARSER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -76,5 +75,3 @@ void response_parser_end(struct response_parser *parser);
 const char *response_parser_header(const struct response_parser *parser, const char *name);
 
 void response_parser_free(struct response_parser *parser);
-
-#endif

@@ -1,6 +1,5 @@
 /* Lets other commands use the parser of `larder server`. */
-#ifndef LARDER_TOOLS_COMMANDS_SERVER_H
-#define LARDER_TOOLS_COMMANDS_SERVER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -8,5 +7,3 @@
 
 /* Parses a file of --config, and starts nothing. Returns false after printing the mistake. */
 bool server_check_config(const char *file) MUST_CHECK;
-
-#endif

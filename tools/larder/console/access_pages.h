@@ -1,6 +1,5 @@
 /* These functions show what an access key can do, and ask before an edit drops a bucket limit. */
-#ifndef LARDER_TOOLS_CONSOLE_ACCESS_PAGES_H
-#define LARDER_TOOLS_CONSOLE_ACCESS_PAGES_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "tools/larder/api/access.h"
@@ -39,5 +38,3 @@ void page_access(struct console_page *page, const struct access_report *report);
 struct preview access_guard(const struct visit *visit, bool drops_limit);
 /* Renders the question for a withheld edit, with a button that sends the same form again. */
 void access_confirm(struct visit *visit, const struct preview *preview);
-
-#endif

@@ -1,6 +1,5 @@
 /* This module decides to which address an OpenID Connect issuer sends a browser back. */
-#ifndef LARDER_TOOLS_CONSOLE_CALLBACK_H
-#define LARDER_TOOLS_CONSOLE_CALLBACK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,5 +24,3 @@ struct callback {
  * `secure` says that the browser uses TLS. Returns NULL, or the reason why the URI is invalid. */
 const char *callback_locate(struct callback *callback, const char *setting, const char *host,
                             bool secure) MUST_CHECK;
-
-#endif

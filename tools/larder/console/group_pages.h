@@ -1,7 +1,6 @@
 /* These functions render the console's pages for groups, in the same way as those of pages.h. In
  * all of them, `list` is the master's list of accounts. */
-#ifndef LARDER_TOOLS_CONSOLE_GROUP_PAGES_H
-#define LARDER_TOOLS_CONSOLE_GROUP_PAGES_H
+#pragma once
 
 #include "common/protocol/groups.h"
 #include "tools/larder/console/pages.h"
@@ -22,5 +21,3 @@ void page_group(struct console_page *page, const struct json *list, const struct
                 const struct group *was);
 /* Asks whether to remove a group. */
 void page_confirm_group(struct console_page *page, const struct group *group);
-
-#endif

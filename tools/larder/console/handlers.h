@@ -1,6 +1,5 @@
 /* This header declares the console's handlers, which routes.c calls. They are listed by file. */
-#ifndef LARDER_TOOLS_CONSOLE_HANDLERS_H
-#define LARDER_TOOLS_CONSOLE_HANDLERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -207,5 +206,3 @@ void sign_on_update_offer(struct console *console);
 
 /* GET /my-key shows the temporary access key for the tools of a person from the issuer. */
 void route_tools_key(struct visit *visit);
-
-#endif

@@ -2,8 +2,7 @@
  * This module writes HTML. It escapes all inserted text, so that keys and messages cannot inject
  * markup.
  */
-#ifndef LARDER_TOOLS_HTML_H
-#define LARDER_TOOLS_HTML_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -36,5 +35,3 @@ void html(struct buf *out, const char *markup, ...);
 /* Returns whether $t shows both texts alike. A field that the user has not edited comes back as it
  * was shown, which need not be the stored text. */
 bool html_looks_same(const char *text, const char *other);
-
-#endif

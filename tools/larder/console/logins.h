@@ -2,8 +2,7 @@
  * This module remembers who has signed in to the console. Logins exist only in memory. Its
  * functions may be called on any thread.
  */
-#ifndef LARDER_TOOLS_LOGINS_H
-#define LARDER_TOOLS_LOGINS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -42,5 +41,3 @@ void logins_remove(struct logins *logins, const char id[SHA256_HEX]);
 
 /* Generates a random token. Returns false and sets errno on failure. */
 bool login_random_token(char token[SHA256_HEX + 1]) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The overview's lines about the store's offsite copies. */
-#ifndef LARDER_TOOLS_OFFSITE_SECTION_H
-#define LARDER_TOOLS_OFFSITE_SECTION_H
+#pragma once
 
 #include "common/protocol/offsite_copies.h"
 
@@ -11,5 +10,3 @@ bool offsite_section_begin_warning(struct console_page *page,
                                    const struct offsite_copies *copies) MUST_CHECK;
 /* Appends a paragraph for each copy. */
 void offsite_section_add(struct buf *out, const struct offsite_copies *copies);
-
-#endif

@@ -6,12 +6,9 @@
  * repetition waits for the first request and gets its response. A repetition is refused if it is
  * late, or if the browser has shown a page in between, because that response may no longer be true.
  */
-#ifndef LARDER_TOOLS_CONSOLE_ONCE_H
-#define LARDER_TOOLS_CONSOLE_ONCE_H
+#pragma once
 
 #include "tools/larder/console/web.h"
 
 /* Works like routes_respond(), but does not pass on a form that has been sent before. */
 void once_respond(void *arg, struct web_request *request);
-
-#endif

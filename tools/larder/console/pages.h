@@ -2,8 +2,7 @@
  * These functions render the console's pages, each as a complete HTML document in page->out. They
  * send no requests.
  */
-#ifndef LARDER_TOOLS_PAGES_H
-#define LARDER_TOOLS_PAGES_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/hashes/crypto.h"
@@ -294,5 +293,3 @@ void page_confirm_bucket_policy(struct console_page *page, const struct bucket_p
 void page_policy_trim_folder(struct buf *document, const char *bucket);
 /* Returns false, and appends the reason to `why`, if a template's placeholder is left. */
 bool page_policy_is_complete(const char *document, struct buf *why) MUST_CHECK;
-
-#endif

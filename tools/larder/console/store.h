@@ -2,8 +2,7 @@
  * This module is the console's client for masters and volume servers. Its functions may be called
  * on any thread. They block, but every request has a timeout.
  */
-#ifndef LARDER_TOOLS_STORE_H
-#define LARDER_TOOLS_STORE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -127,5 +126,3 @@ bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
 /* Fills in only `traffic` and `has_traffic`. */
 void store_survey_traffic(struct session *session, struct survey *survey);
 void survey_free(struct survey *survey);
-
-#endif

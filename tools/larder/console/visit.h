@@ -1,6 +1,5 @@
 /* This header declares the state of one request from a browser, and helpers for its handlers. */
-#ifndef LARDER_TOOLS_VISIT_H
-#define LARDER_TOOLS_VISIT_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -128,5 +127,3 @@ bool visit_parse_selection(struct visit *visit, struct selection *selection);
 /* Parses a parameter that is a version ID, or is absent or empty for VERSION_NONE. If it is
  * invalid, renders an error page and returns false. */
 bool visit_parse_version(struct visit *visit, const char *name, struct version_id *id);
-
-#endif

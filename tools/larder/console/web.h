@@ -5,8 +5,7 @@
  * A handler waits for the browser only in web_send(). The request is read before the handler
  * starts, and `body` is sent after it has returned, so that a slow client holds no thread.
  */
-#ifndef LARDER_TOOLS_WEB_H
-#define LARDER_TOOLS_WEB_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -79,5 +78,3 @@ void web_respond_early(struct web_request *request);
 
 /* Returns whether `host`, a name or an address with an optional port, is the loopback interface. */
 bool web_is_loopback(const char *host);
-
-#endif

@@ -2,8 +2,7 @@
  * Finds the causes behind the problems in the master's status, such as a machine that is down, and
  * decides which problems only follow from them. outage_text.h puts the result into words.
  */
-#ifndef LARDER_TOOLS_OUTAGE_H
-#define LARDER_TOOLS_OUTAGE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -69,5 +68,3 @@ bool outage_explains_availability(const struct outage *outage);
 bool outage_is_own(const struct outage *outage, const struct status_problem *problem);
 /* Appends the name of the machine at an address. If another has that name too, adds the host. */
 void outage_add_machine(struct buf *out, const struct volume_list *volumes, const char *address);
-
-#endif

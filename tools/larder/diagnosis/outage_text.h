@@ -2,8 +2,7 @@
  * Describes an outage for `larder status` on a terminal and for the console: its cause, the
  * consequences, and one next step. Problems that the cause does not explain follow separately.
  */
-#ifndef LARDER_TOOLS_OUTAGE_TEXT_H
-#define LARDER_TOOLS_OUTAGE_TEXT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -38,5 +37,3 @@ void outage_text_free(struct outage_text *outage_text);
 /* Returns the advice for one of the status's problems that fits how the store is run. */
 const char *outage_text_advice(const struct store_status *status,
                                const struct status_problem *problem);
-
-#endif

@@ -4,8 +4,7 @@
  *
  * The functions block. On failure, they append a message to `why` and return false.
  */
-#ifndef LARDER_TOOLS_EDITED_FILE_H
-#define LARDER_TOOLS_EDITED_FILE_H
+#pragma once
 
 #include <limits.h>
 #include <stdbool.h>
@@ -34,5 +33,3 @@ bool edited_file_replace(const struct edited_file *file, const struct buf *conte
                          struct buf *why) MUST_CHECK;
 
 void edited_file_close(struct edited_file *file);
-
-#endif

@@ -3,8 +3,7 @@
  * their names, as exFAT ignores the case of letters. The first key *claims* the file's name. Only
  * one thread may use a set of claims.
  */
-#ifndef LARDER_TOOLS_NAME_CLAIMS_H
-#define LARDER_TOOLS_NAME_CLAIMS_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
@@ -40,5 +39,3 @@ const char *name_claims_find(struct name_claims *claims, const char *key) MUST_C
 
 /* Forgets all claims, and keeps the rules. */
 void name_claims_clear(struct name_claims *claims);
-
-#endif

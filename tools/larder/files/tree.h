@@ -2,8 +2,7 @@
  * Walks and creates directory trees on the local machine. Symbolic links are never followed below
  * the directory that the user named.
  */
-#ifndef LARDER_TOOLS_TREE_H
-#define LARDER_TOOLS_TREE_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/stat.h>
@@ -48,5 +47,3 @@ const char *tree_name(const char *path);
 /* Returns whether the path is relative and has no ".", ".." or empty components. A trailing '/' is
  * allowed. */
 bool tree_is_normalized(const char *path);
-
-#endif

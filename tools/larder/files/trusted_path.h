@@ -1,11 +1,8 @@
 /* Lets root open a directory without following a link that another user has planted. */
-#ifndef LARDER_TOOLS_TRUSTED_PATH_H
-#define LARDER_TOOLS_TRUSTED_PATH_H
+#pragma once
 
 #include "common/base/attr.h"
 
 /* Opens a directory, and follows only the links of root and of this user. Returns 0 or an errno,
  * which is ELOOP for any other link. */
 int trusted_path_open(const char *typed, int *dir) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Writes an uncompressed ZIP archive of any size as a stream, in about 3 MiB of memory. libzip
  * would need to seek in its output, and keeps every entry in memory.
  */
-#ifndef LARDER_TOOLS_ZIP_WRITER_H
-#define LARDER_TOOLS_ZIP_WRITER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,5 +51,3 @@ void zip_writer_free(struct zip_writer *zip);
  * the component apart from its neighbours. A final slash makes a directory only if `is_empty`.
  * If `is_taken`, a folder has the same path, so the last component gets the checksum too. */
 void zip_add_safe_name(struct buf *out, const char *path, bool is_empty, bool is_taken);
-
-#endif

@@ -3,8 +3,7 @@
  * differ. A copy that is merely stale was stored after the source began, and before the source's
  * object. A later copy suggests a rollback, and an earlier one a replaced store.
  */
-#ifndef LARDER_TOOLS_FOLLOW_AGES_H
-#define LARDER_TOOLS_FOLLOW_AGES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -26,5 +25,3 @@ struct age_evidence {
  * returns false on failure. */
 bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_evidence *evidence,
                          size_t *count) MUST_CHECK;
-
-#endif

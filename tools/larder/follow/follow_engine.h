@@ -1,6 +1,5 @@
 /* Runs the copy of `larder follow`. */
-#ifndef LARDER_TOOLS_FOLLOW_ENGINE_H
-#define LARDER_TOOLS_FOLLOW_ENGINE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -13,5 +12,3 @@ struct follow_options {
 
 /* Copies from one rclone path to another, and returns the exit status of `larder follow`. */
 int follow_engine_run(const struct follow_options *options, const char *source, const char *target);
-
-#endif

@@ -3,8 +3,7 @@
  * extra is "seen" if the watch has reported its deletion. The files in RCLONE_REMOVED are no
  * extras.
  */
-#ifndef LARDER_TOOLS_FOLLOW_EXTRAS_H
-#define LARDER_TOOLS_FOLLOW_EXTRAS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -57,5 +56,3 @@ void extras_log_names(const struct buf *names, const struct buf *prefix, const c
 void extras_log_unseen(const struct extras *extras, const struct buf *prefix, const char *event);
 
 void extras_free(struct extras *extras);
-
-#endif

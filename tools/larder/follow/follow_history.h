@@ -6,8 +6,7 @@
  * Each check compares the source's lineage (api/lineage.h) with the one before. The
  * last lineage and the verdict are kept in a file; see larder-files(5).
  */
-#ifndef LARDER_TOOLS_FOLLOW_HISTORY_H
-#define LARDER_TOOLS_FOLLOW_HISTORY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -81,5 +80,3 @@ void follow_history_doubt(struct follow_history *history);
 void follow_history_withhold(struct follow_history *history);
 /* Makes the source, as it was at the last check, the start of an unbroken history. */
 void follow_history_accept(struct follow_history *history);
-
-#endif

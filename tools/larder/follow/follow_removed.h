@@ -3,8 +3,7 @@
  * had them. They move into a folder RCLONE_REMOVED/TIME. That folder is at the top of the target,
  * or in each bucket if the target is a remote's root.
  */
-#ifndef LARDER_TOOLS_FOLLOW_REMOVED_H
-#define LARDER_TOOLS_FOLLOW_REMOVED_H
+#pragma once
 
 #include "tools/larder/follow/rclone.h"
 
@@ -17,5 +16,3 @@ bool removed_add(struct rclone_remotes *remotes, const struct buf *names,
 void removed_note_expired(struct buf *folders, const char *name);
 /* Deletes those folders. A failure is only logged, because the copy is complete all the same. */
 void removed_delete_expired(const struct rclone_remotes *remotes, const struct buf *folders);
-
-#endif

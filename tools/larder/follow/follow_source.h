@@ -1,6 +1,5 @@
 /* Asks the master about the source of `larder follow`, for the facts that rclone cannot see. */
-#ifndef LARDER_TOOLS_FOLLOW_SOURCE_H
-#define LARDER_TOOLS_FOLLOW_SOURCE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ struct source_survey {
  * returns false on failure, or if the master's index may lack keys, as it does after a restore. */
 bool source_survey(const char *masters, const struct buf *prefix, const struct extras *listed,
                    struct source_survey *survey) MUST_CHECK;
-
-#endif

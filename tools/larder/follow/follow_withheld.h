@@ -6,8 +6,7 @@
  * The set is not stored. After a restart, every key is withheld until the set has been found again.
  * The new set has each key of the old one whose copy still differs.
  */
-#ifndef LARDER_TOOLS_FOLLOW_WITHHELD_H
-#define LARDER_TOOLS_FOLLOW_WITHHELD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -44,5 +43,3 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
                             struct rclone_remotes *remotes, const struct buf *prefix) MUST_CHECK;
 
 void withheld_forget(struct withheld *withheld);
-
-#endif

@@ -2,8 +2,7 @@
  * Runs rclone for `larder follow`. Each call waits for rclone, and copies its errors to standard
  * error. If a signal arrives, or rclone makes no progress, the call ends rclone and fails.
  */
-#ifndef LARDER_TOOLS_RCLONE_H
-#define LARDER_TOOLS_RCLONE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -100,5 +99,3 @@ bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed
 /* Copies every object that is missing or different in the target. It deletes nothing. With
  * RCLONE_KEEP, it copies the missing ones, and fails if any is different. */
 bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Says which names rclone can copy, and how it spells them. It does no I/O. */
-#ifndef LARDER_TOOLS_RCLONE_NAMES_H
-#define LARDER_TOOLS_RCLONE_NAMES_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -33,5 +32,3 @@ const char *rclone_find_removed(const char *name) MUST_CHECK;
 
 /* Appends the path of a remote or a directory in a form to which a name can be appended. */
 void rclone_add_folder(struct buf *out, const char *remote);
-
-#endif

@@ -3,8 +3,7 @@
  * its statistics stand still during a long listing. So its progress is measured by the bytes that
  * it reads and writes, on sockets too.
  */
-#ifndef LARDER_TOOLS_RCLONE_PROCESS_H
-#define LARDER_TOOLS_RCLONE_PROCESS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -27,5 +26,3 @@ struct rclone_activity rclone_activity_begin(void);
 /* Prints an error and returns true if a whole period has passed without progress. Otherwise, it
  * starts the next period once the current one is over. */
 bool rclone_has_stalled(struct rclone_activity *progress, pid_t pid) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Runs one rclone process for rclone.c, and ends it if it stalls or may no longer continue. */
-#ifndef LARDER_TOOLS_RCLONE_RUN_H
-#define LARDER_TOOLS_RCLONE_RUN_H
+#pragma once
 
 #include "tools/larder/follow/rclone.h"
 
@@ -29,5 +28,3 @@ struct rclone_run {
 
 /* Returns whether rclone succeeded. `words` are its arguments, followed by NULL. */
 bool rclone_run(struct rclone_run *run, const char *const *words);
-
-#endif

@@ -1,6 +1,5 @@
 /* Passes the CA certificates that this command trusts on to rclone. */
-#ifndef LARDER_TOOLS_RCLONE_TRUST_H
-#define LARDER_TOOLS_RCLONE_TRUST_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -16,5 +15,3 @@ void rclone_trust_note_files(const char *paths);
  * environment, so call it before starting a thread. On failure, it prints an error and returns
  * false. */
 bool rclone_trust_extend(const char *other_file) MUST_CHECK;
-
-#endif

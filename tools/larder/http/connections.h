@@ -3,8 +3,7 @@
  * connections, with or without TLS, and limits their number, their memory and their time. Each
  * connection carries one request. Everything runs on the event loop.
  */
-#ifndef LARDER_TOOLS_CONNECTIONS_H
-#define LARDER_TOOLS_CONNECTIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -66,5 +65,3 @@ bool connection_send(struct connection *connection, int status, const char *data
 void connection_end(struct connection *connection, int status, const char *body, size_t len);
 /* Releases the connection and closes it, so that the browser sees the response as incomplete. */
 void connection_abort(struct connection *connection);
-
-#endif

@@ -1,6 +1,5 @@
 /* Imports one bucket: its settings, then its objects, and finally a comparison of the listings. */
-#ifndef LARDER_TOOLS_IMPORT_BUCKET_H
-#define LARDER_TOOLS_IMPORT_BUCKET_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ void import_examine_bucket(struct import_job *job, const char *bucket);
 /* Sets the record's `has_own_objects` if the job's bucket has an object that was written in larder.
  * Returns false after an error. */
 bool import_find_own_objects(struct import_job *job);
-
-#endif

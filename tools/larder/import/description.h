@@ -1,7 +1,6 @@
 /* Describes an object in a form that is the same for the source and for larder. The "original" is
  * the source's object, and the "copy" is larder's. */
-#ifndef LARDER_TOOLS_IMPORT_DESCRIPTION_H
-#define LARDER_TOOLS_IMPORT_DESCRIPTION_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/objects/import_stamp.h"
@@ -81,5 +80,3 @@ bool stamp_matches_original(const struct description *copy,
                             const struct description *original) MUST_CHECK;
 bool stamp_matches_copy(const struct description *copy,
                         const struct description *original) MUST_CHECK;
-
-#endif

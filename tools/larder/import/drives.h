@@ -5,8 +5,7 @@
  * such a directory. An object or a delete marker `a` therefore hides `a/b`, which GET still
  * returns.
  */
-#ifndef LARDER_TOOLS_IMPORT_DRIVES_H
-#define LARDER_TOOLS_IMPORT_DRIVES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -40,5 +39,3 @@ bool drives_find_hidden(const struct drives *drives, const char *bucket, drives_
                         void *arg) MUST_CHECK;
 /* Visits the name of each bucket on the drives once, and returns like drives_find_hidden(). */
 bool drives_find_buckets(const struct drives *drives, drives_visitor *visit, void *arg) MUST_CHECK;
-
-#endif

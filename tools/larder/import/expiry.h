@@ -2,8 +2,7 @@
  * An imported object keeps its time, so a lifecycle rule can expire it as soon as it arrives. This
  * module compares what the rules of the source and of larder do to an object.
  */
-#ifndef LARDER_TOOLS_IMPORT_EXPIRY_H
-#define LARDER_TOOLS_IMPORT_EXPIRY_H
+#pragma once
 
 #include "common/format/lifecycle/rules.h"
 #include "tools/larder/import/job.h"
@@ -28,5 +27,3 @@ void expiry_name_rule(struct buf *out, const char *id);
 /* Appends the source's document with only the rules that larder accepts, or nothing if there are
  * none. Appends a line to `refused` for each other rule. */
 void expiry_select_rules(const struct xml *root, struct buf *out, struct buf *refused);
-
-#endif

@@ -1,6 +1,5 @@
 /* Counts the older versions and delete markers that stay behind at the source. */
-#ifndef LARDER_TOOLS_IMPORT_HISTORY_H
-#define LARDER_TOOLS_IMPORT_HISTORY_H
+#pragma once
 
 #include "tools/larder/import/job.h"
 
@@ -15,5 +14,3 @@ void history_check_lock(struct import_job *job, const struct import_page_entry *
 void history_fail(struct import_job *job);
 /* Adds the bucket's counts to the list of what was not carried. */
 void history_end(struct import_job *job);
-
-#endif

@@ -1,6 +1,5 @@
 /* The state that the threads of an import share, and that of each thread. */
-#ifndef LARDER_TOOLS_IMPORT_JOB_H
-#define LARDER_TOOLS_IMPORT_JOB_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -111,5 +110,3 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
                  const struct remote *remote);
 /* Adds a line to the list of what was not carried. `why` may be NULL. */
 void import_omit(struct import_job *job, const char *what, const char *why);
-
-#endif

@@ -7,8 +7,7 @@
  * the arrival, or withdraws the announcement. If the import is killed in between, the object counts
  * as one that may have arrived.
  */
-#ifndef LARDER_TOOLS_IMPORT_JOURNAL_H
-#define LARDER_TOOLS_IMPORT_JOURNAL_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -45,5 +44,3 @@ void journal_withdraw(struct journal *journal, uint64_t digest);
 
 /* Saves the remaining entries after the workers have ended. Prints an error if it fails. */
 bool journal_save(struct journal *journal) MUST_CHECK;
-
-#endif

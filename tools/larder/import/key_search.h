@@ -2,8 +2,7 @@
  * Finds the keys of one bucket that MinIO does not list (see drives.h), with its read-only admin
  * call inspect-data. That returns the files that match a pattern, from all drives.
  */
-#ifndef LARDER_TOOLS_IMPORT_KEY_SEARCH_H
-#define LARDER_TOOLS_IMPORT_KEY_SEARCH_H
+#pragma once
 
 #include "tools/larder/import/drives.h"
 
@@ -19,5 +18,3 @@ bool key_search_run(struct key_search *search) MUST_CHECK;
 bool key_search_visit(const struct key_search *search, drives_visitor *visit, void *arg) MUST_CHECK;
 /* Returns whether the key was listed, but not found. */
 bool key_search_lacks(struct key_search *search, const char *key) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads the statements of a policy as MinIO does. */
-#ifndef LARDER_TOOLS_IMPORT_MINIO_POLICY_H
-#define LARDER_TOOLS_IMPORT_MINIO_POLICY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -38,5 +37,3 @@ bool minio_covers(const struct json *statement, const char *name);
 bool minio_has_default(const char *key);
 /* Returns whether MinIO finds that a condition holds for a request that lacks the key. */
 bool minio_holds_without_key(const char *comparison, const char *key, const struct json *values);
-
-#endif

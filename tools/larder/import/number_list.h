@@ -5,8 +5,7 @@
  * The functions block. Several threads may call them with the same client, because they take turns.
  * After a failure, they append the master's reason to `why`, as client_why() does.
  */
-#ifndef LARDER_TOOLS_IMPORT_NUMBER_LIST_H
-#define LARDER_TOOLS_IMPORT_NUMBER_LIST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -39,5 +38,3 @@ bool number_list_read(struct list_place place, struct number_list *list,
 bool number_list_create(struct list_place place, const struct number_list *list,
                         struct buf *why) MUST_CHECK;
 bool number_list_delete(struct list_place place, struct buf *why) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Converts a list of numbers to and from an object's tags. The tags are named 0, 1 and so on, and
  * have the numbers in hexadecimal. */
-#ifndef LARDER_TOOLS_IMPORT_NUMBER_TAGS_H
-#define LARDER_TOOLS_IMPORT_NUMBER_TAGS_H
+#pragma once
 
 #include "common/format/objects/tags.h"
 #include "tools/larder/import/number_list.h"
@@ -12,5 +11,3 @@ enum { NUMBER_TAGS_SIZE = TAGS_PER_OBJECT * (sizeof "&0=" + TAG_VALUE_MAX) };
 void number_tags_encode(char tags[NUMBER_TAGS_SIZE], const struct number_list *list);
 /* Returns false if the tags are invalid, or have no number. */
 bool number_tags_decode(struct number_list *list, const char *tags, size_t len) MUST_CHECK;
-
-#endif

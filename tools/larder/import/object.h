@@ -1,6 +1,5 @@
 /* Decides what to do with one key, does it, and reports the result. */
-#ifndef LARDER_TOOLS_IMPORT_OBJECT_H
-#define LARDER_TOOLS_IMPORT_OBJECT_H
+#pragma once
 
 #include <stdint.h>
 
@@ -28,5 +27,3 @@ void import_check_trace(struct import_job *job, const struct import_page_entry *
 /* Sets `has_found_own_object` unless larder's object or delete marker is known to be an import's.
  */
 void import_check_ownership(struct import_job *job, const struct import_page_entry *entry);
-
-#endif

@@ -1,6 +1,5 @@
 /* Parses a response to ListObjectsV2 or ListObjectVersions. */
-#ifndef LARDER_TOOLS_IMPORT_PAGE_H
-#define LARDER_TOOLS_IMPORT_PAGE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -35,5 +34,3 @@ void import_page_free(struct import_page *page);
 
 /* Copies an ETag without its quotes. The result is "" if it is too long or unfit for a header. */
 void etag_unquote(char etag[ETAG_SIZE], const char *text);
-
-#endif

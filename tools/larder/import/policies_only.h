@@ -1,6 +1,5 @@
 /* `larder import --bucket-policies-only` copies only the policies, into a store that is in use. */
-#ifndef LARDER_TOOLS_IMPORT_POLICIES_ONLY_H
-#define LARDER_TOOLS_IMPORT_POLICIES_ONLY_H
+#pragma once
 
 struct import_job;
 
@@ -9,5 +8,3 @@ void import_policy(struct import_job *job, const char *bucket);
 /* Names and counts the policy, if any, of a bucket that the source does not list. An earlier
  * release may have imported that policy too. */
 void import_report_unchecked_policy(struct import_job *job, const char *bucket);
-
-#endif

@@ -1,6 +1,5 @@
 /* Names the requests that a policy allows on MinIO, but may not allow after the import. */
-#ifndef LARDER_TOOLS_IMPORT_POLICY_REFUSALS_H
-#define LARDER_TOOLS_IMPORT_POLICY_REFUSALS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -13,5 +12,3 @@
  * text is not JSON, or if memory runs out. */
 bool policy_name_refusals(const struct buf *text, bool is_of_user, const char *locked_buckets,
                           struct buf *out) MUST_CHECK;
-
-#endif

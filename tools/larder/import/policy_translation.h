@@ -1,7 +1,6 @@
 /* Translates a bucket policy of MinIO into AWS's language; see larder-minio-policies(7).
  * The result never allows a request that MinIO refuses. */
-#ifndef LARDER_TOOLS_IMPORT_POLICY_TRANSLATION_H
-#define LARDER_TOOLS_IMPORT_POLICY_TRANSLATION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -27,5 +26,3 @@ bool policy_intersect(const struct buf *first, const struct buf *second, struct 
 /* Fills an empty `out` with a policy of only the Deny statements, if the text has any. Returns
  * false if the text is not JSON, or if memory runs out. */
 bool policy_keep_denials(const struct buf *text, struct buf *out) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * The store keeps the record even if the bucket is deleted; see larder-files(5), 'Buckets and
  * uploads'. It applies to every source, because a source often gets another URL after the move.
  */
-#ifndef LARDER_TOOLS_IMPORT_RECORD_H
-#define LARDER_TOOLS_IMPORT_RECORD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -61,5 +60,3 @@ bool import_record_load(struct import_record *record, struct client *client,
                         const char *bucket) MUST_CHECK;
 bool import_record_save(struct import_record *record, struct client *client,
                         const char *bucket) MUST_CHECK;
-
-#endif

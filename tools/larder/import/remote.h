@@ -1,6 +1,5 @@
 /* Sends blocking S3 requests, in path style, to the source or to larder. Nothing is printed. */
-#ifndef LARDER_TOOLS_IMPORT_REMOTE_H
-#define LARDER_TOOLS_IMPORT_REMOTE_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
@@ -69,5 +68,3 @@ bool remote_lacks_setting(const struct remote *remote) MUST_CHECK;
 bool remote_lost_response(const struct remote *remote) MUST_CHECK;
 /* If the last failure is worth another attempt, pauses and returns true. *since_ms starts at 0. */
 bool remote_should_retry(const struct remote *remote, uint64_t *since_ms) MUST_CHECK;
-
-#endif

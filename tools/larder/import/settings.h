@@ -1,6 +1,5 @@
 /* Copies a bucket's settings, and notes those that larder does not get. */
-#ifndef LARDER_TOOLS_IMPORT_SETTINGS_H
-#define LARDER_TOOLS_IMPORT_SETTINGS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -51,5 +50,3 @@ bool import_fetch_policy(struct import_job *job, struct remote *remote, struct b
 /* Replaces a policy of MinIO with its translation. If `reports` is set, it also reports how that
  * differs from MinIO. Returns false after an error. */
 bool import_translate_policy(struct import_job *job, struct buf *policy, bool reports);
-
-#endif

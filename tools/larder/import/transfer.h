@@ -1,6 +1,5 @@
 /* Moves one object's bytes from the source to larder, and verifies them before they are stored. */
-#ifndef LARDER_TOOLS_IMPORT_TRANSFER_H
-#define LARDER_TOOLS_IMPORT_TRANSFER_H
+#pragma once
 
 #include "tools/larder/import/description.h"
 #include "tools/larder/import/job.h"
@@ -26,5 +25,3 @@ struct remote *transfer_store(const struct transfer_order *order,
 /* Reads the object, and sets *matches to whether it has this MD5. */
 struct remote *transfer_compare(const struct transfer_order *order, const char *md5,
                                 bool *matches) MUST_CHECK;
-
-#endif

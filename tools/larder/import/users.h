@@ -1,6 +1,5 @@
 /* Copies MinIO's users, groups, service accounts and policies into the store. */
-#ifndef LARDER_TOOLS_IMPORT_USERS_H
-#define LARDER_TOOLS_IMPORT_USERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -28,5 +27,3 @@ bool import_users_check(struct client *client, const struct users_options *optio
  * `locked_buckets` names the buckets with object lock, separated by commas. */
 bool import_users(struct client *client, const struct users_options *options,
                   const char *locked_buckets) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Compares policies by their content, since MinIO orders their lists differently in each export. */
-#ifndef LARDER_TOOLS_IMPORT_USERS_CANONICAL_H
-#define LARDER_TOOLS_IMPORT_USERS_CANONICAL_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -14,5 +13,3 @@ struct json;
 void users_canonical_add(struct buf *out, const struct json *value);
 /* Returns whether two JSON texts are valid and have the same canonical form. */
 bool users_canonical_equal(const char *first, const char *second) MUST_CHECK;
-
-#endif

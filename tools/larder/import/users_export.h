@@ -1,6 +1,5 @@
 /* Reads the ZIP file of `mc admin cluster iam export`. */
-#ifndef LARDER_TOOLS_IMPORT_USERS_EXPORT_H
-#define LARDER_TOOLS_IMPORT_USERS_EXPORT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -52,5 +51,3 @@ struct exported_service_account {
 /* Interprets an entry of EXPORT_SERVICE_ACCOUNTS. Returns NULL, or why it cannot be imported. */
 const char *users_export_service_account(const struct json *entry,
                                          struct exported_service_account *account) MUST_CHECK;
-
-#endif

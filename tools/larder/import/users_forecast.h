@@ -1,7 +1,6 @@
 /* Predicts whether imported users and policies fit into the store's table of accounts, and names
  * the requests that MinIO allows its users, but that larder may refuse. */
-#ifndef LARDER_TOOLS_IMPORT_USERS_FORECAST_H
-#define LARDER_TOOLS_IMPORT_USERS_FORECAST_H
+#pragma once
 
 #include "tools/larder/import/users_export.h"
 
@@ -17,5 +16,3 @@ bool users_size_check(const struct json *store, const struct users_export *file,
  * policy_name_refusals(). Returns false if memory runs out. */
 bool users_report_refusals(const struct users_export *file, const struct json *imported,
                            const char *locked_buckets) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides which policies and groups an imported user or group gets. */
-#ifndef LARDER_TOOLS_IMPORT_USERS_GRANTS_H
-#define LARDER_TOOLS_IMPORT_USERS_GRANTS_H
+#pragma once
 
 #include "common/access/accounts/account_details.h"
 #include "tools/larder/import/users_export.h"
@@ -35,5 +34,3 @@ struct grants grants_of_user(const struct users_export *file, const char *user,
 struct grants grants_read(const struct json *account);
 void grants_put(struct buf *body, const struct grants *grants);
 bool grants_equal(const struct grants *a, const struct grants *b) MUST_CHECK;
-
-#endif

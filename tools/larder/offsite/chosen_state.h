@@ -1,7 +1,6 @@
 /* Opens the state of TARGET that `restore` and `check` read. A function that returns false has
  * printed why. */
-#ifndef LARDER_TOOLS_OFFSITE_CHOSEN_STATE_H
-#define LARDER_TOOLS_OFFSITE_CHOSEN_STATE_H
+#pragma once
 
 #include "tools/larder/offsite/copy/state.h"
 #include "tools/larder/offsite/readers.h"
@@ -42,5 +41,3 @@ bool chosen_state_open(struct chosen_state *chosen, const char *typed) MUST_CHEC
  * is chosen. */
 bool chosen_state_read_last_head(struct chosen_state *chosen) MUST_CHECK;
 void chosen_state_close(struct chosen_state *chosen);
-
-#endif

@@ -1,6 +1,5 @@
 /* Interprets --at, and selects the list or the old night that it means. It does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_CHOSEN_TIME_H
-#define LARDER_TOOLS_OFFSITE_CHOSEN_TIME_H
+#pragma once
 
 #include "tools/larder/offsite/copy/catalog.h"
 #include "tools/larder/offsite/copy/night_rules.h"
@@ -25,5 +24,3 @@ uint64_t chosen_time_later_night(const struct catalog *catalog, const struct nig
                                  uint64_t at_ms, uint64_t until_ms);
 /* Returns the time of the oldest state, or 0 if there is none. */
 uint64_t chosen_time_oldest(const struct catalog *catalog, const struct nights *old);
-
-#endif

@@ -1,7 +1,6 @@
 /* The saved configuration of this machine's *copy*, which is the backup that `larder offsite` keeps
  * of a store. A function that returns false has printed why. */
-#ifndef LARDER_TOOLS_OFFSITE_CONFIG_H
-#define LARDER_TOOLS_OFFSITE_CONFIG_H
+#pragma once
 
 #include <stdint.h>
 
@@ -63,5 +62,3 @@ void offsite_config_write_record(const char *name, const struct buf *text);
 /* Appends the content of such a file, or nothing if it cannot be read. */
 void offsite_config_read_record(const char *name, struct buf *text);
 bool offsite_config_delete(const char *name) MUST_CHECK; /* The file may be missing. */
-
-#endif

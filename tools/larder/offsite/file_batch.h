@@ -1,6 +1,5 @@
 /* Computes the MD5s of many files in TARGET, with several threads and few runs of rclone. */
-#ifndef LARDER_TOOLS_OFFSITE_FILE_BATCH_H
-#define LARDER_TOOLS_OFFSITE_FILE_BATCH_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 
@@ -32,5 +31,3 @@ bool file_batch_is_full(const struct file_batch *batch) MUST_CHECK;
 const char *file_batch_name(const struct file_batch *batch, const struct batched_file *file);
 /* Removes the files, and frees their memory. */
 void file_batch_clear(struct file_batch *batch);
-
-#endif

@@ -3,8 +3,7 @@
  * file only once, and skips a file whose `is_checked` is set. Unless it says otherwise, a function
  * that returns false could not finish, and has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_FILE_CHECK_H
-#define LARDER_TOOLS_OFFSITE_FILE_CHECK_H
+#pragma once
 
 #include "tools/larder/offsite/copy/state.h"
 #include "tools/larder/offsite/file_batch.h"
@@ -35,5 +34,3 @@ bool file_check_earlier_states(struct file_check *check, file_check_chooser *cho
 /* Prints the numbers of the faults. Returns whether there was none. */
 bool file_check_summarize(const struct file_check *check);
 void file_check_free(struct file_check *check);
-
-#endif

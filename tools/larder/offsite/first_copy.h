@@ -1,6 +1,5 @@
 /* The last step of `larder offsite setup`. */
-#ifndef LARDER_TOOLS_OFFSITE_FIRST_COPY_H
-#define LARDER_TOOLS_OFFSITE_FIRST_COPY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -9,5 +8,3 @@
 /* Starts the saved copy, and waits for its first outcome. If it returns false, it has printed
  * why. */
 bool offsite_make_first_copy(bool nightly) MUST_CHECK;
-
-#endif

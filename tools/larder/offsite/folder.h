@@ -1,6 +1,5 @@
 /* Chooses the folder with the files of this machine's copy, which also decides who runs the job. */
-#ifndef LARDER_TOOLS_OFFSITE_FOLDER_H
-#define LARDER_TOOLS_OFFSITE_FOLDER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ bool offsite_folder_choose_server(const struct folder_facts *facts) MUST_CHECK;
 bool offsite_is_supervised(void) MUST_CHECK;
 /* Sets `path` to the folder, which may not exist yet. */
 void offsite_folder_find(struct buf *path);
-
-#endif

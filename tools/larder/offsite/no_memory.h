@@ -1,6 +1,5 @@
 /* Reports a failed allocation for any part of `larder offsite`. */
-#ifndef LARDER_TOOLS_OFFSITE_NO_MEMORY_H
-#define LARDER_TOOLS_OFFSITE_NO_MEMORY_H
+#pragma once
 
 #include "tools/larder/terminal/output.h"
 
@@ -10,5 +9,3 @@ static inline bool offsite_fail_for_memory(void)
     output_error("cannot continue: out of memory");
     return false;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* The command line of `larder offsite`, and its actions. Each action returns the exit status. */
-#ifndef LARDER_TOOLS_OFFSITE_OPTIONS_H
-#define LARDER_TOOLS_OFFSITE_OPTIONS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -34,5 +33,3 @@ int offsite_status(const struct offsite_options *options);
 int offsite_check(const struct offsite_options *options);
 int offsite_restore(const struct offsite_options *options);
 int offsite_remove(const struct offsite_options *options);
-
-#endif

@@ -3,8 +3,7 @@
  * copy has its outcome when it ends. A continuous copy fails with each error, and is complete again
  * after its next complete round.
  */
-#ifndef LARDER_TOOLS_OFFSITE_OUTCOME_H
-#define LARDER_TOOLS_OFFSITE_OUTCOME_H
+#pragma once
 
 #include <stdint.h>
 
@@ -45,5 +44,3 @@ void offsite_outcome_note_round(enum outcome_state state);
  * or round. */
 void offsite_outcome_forget_messages(void);
 void offsite_outcome_end(bool has_succeeded);
-
-#endif

@@ -2,8 +2,7 @@
  * Knows the passphrase with which larder encrypts a TARGET. It comes from --passphrase-file, or
  * from the saved configuration of this machine's copy.
  */
-#ifndef LARDER_TOOLS_OFFSITE_PASSPHRASE_H
-#define LARDER_TOOLS_OFFSITE_PASSPHRASE_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -20,5 +19,3 @@ bool passphrase_use_file(const char *path) MUST_CHECK;
 void passphrase_note_saved(const char *location, const char *passphrase);
 /* Returns the passphrase for a result of offsite_target_normalize(), or "" if there is none. */
 const char *passphrase_for(const char *location);
-
-#endif

@@ -8,8 +8,7 @@
  * lists, and again before it deletes files. A reader that has opened a list therefore finds its
  * files.
  */
-#ifndef LARDER_TOOLS_OFFSITE_READERS_H
-#define LARDER_TOOLS_OFFSITE_READERS_H
+#pragma once
 
 #include "common/base/thread.h"
 #include "tools/larder/offsite/copy/copy.h"
@@ -29,5 +28,3 @@ void reader_mark_remove(struct reader_mark *mark); /* Leaves a zeroed struct. */
 enum readers { READERS_NONE, READERS_PRESENT, READERS_UNKNOWN /* The reason was printed. */ };
 /* The job calls this. It also deletes the marks of readers that have died. */
 enum readers readers_find(struct copy *copy) MUST_CHECK;
-
-#endif

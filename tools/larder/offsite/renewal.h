@@ -1,6 +1,5 @@
 /* Keeps a copy running on a machine of its store when the addresses, CA or access keys change. */
-#ifndef LARDER_TOOLS_OFFSITE_RENEWAL_H
-#define LARDER_TOOLS_OFFSITE_RENEWAL_H
+#pragma once
 
 struct buf;
 struct offsite_copies;
@@ -18,5 +17,3 @@ enum renewal offsite_renew_token(void);
 /* Appends a paragraph that names the copies of other machines, if there are any, and says how to
  * give them new tokens. */
 void offsite_advise_new_tokens(struct buf *out, const struct offsite_copies *copies);
-
-#endif

@@ -3,8 +3,7 @@
  * object for each bucket. The member "bucket" is its name, and the others are S3's documents as
  * strings, under the names of their query parameters. A function that fails has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_SAVED_SETTINGS_H
-#define LARDER_TOOLS_OFFSITE_SAVED_SETTINGS_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -29,5 +28,3 @@ bool offsite_settings_are_current(struct client *client, const struct json *know
 /* Sets *settings to the object that describes a bucket of the store. The caller frees it. */
 bool offsite_fetch_settings(struct client *client, const char *bucket,
                             struct json **settings) MUST_CHECK;
-
-#endif

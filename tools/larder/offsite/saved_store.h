@@ -2,8 +2,7 @@
  * Fetches and describes the member `store` of a night's head. It has the store's own settings, and
  * its access keys, groups and policies, which the master has encrypted with the root password.
  */
-#ifndef LARDER_TOOLS_OFFSITE_SAVED_STORE_H
-#define LARDER_TOOLS_OFFSITE_SAVED_STORE_H
+#pragma once
 
 #include "common/base/attr.h"
 
@@ -16,5 +15,3 @@ struct json *saved_store_fetch(struct client *client) MUST_CHECK;
 /* Appends full sentences, without a final newline, that say whether the member has the access keys,
  * and if not, why and what to do. `store` is NULL for a night without that member. */
 void saved_store_describe(struct buf *out, const struct json *store);
-
-#endif

@@ -2,8 +2,7 @@
  * Starts and stops this machine's copy. A function that returns false has printed why,
  * except for those that only answer a question.
  */
-#ifndef LARDER_TOOLS_OFFSITE_SCHEDULE_H
-#define LARDER_TOOLS_OFFSITE_SCHEDULE_H
+#pragma once
 
 #include <stdbool.h>
 #include <time.h>
@@ -38,5 +37,3 @@ bool offsite_is_timer_stopped(void) MUST_CHECK;
 bool offsite_is_scheduled(void) MUST_CHECK;
 /* Disables any units, and ends a copy that is in progress. */
 bool offsite_disable(void) MUST_CHECK;
-
-#endif

@@ -1,10 +1,7 @@
 /* The part of `larder offsite status` that describes TARGET's nights. */
-#ifndef LARDER_TOOLS_OFFSITE_STATUS_NIGHTS_H
-#define LARDER_TOOLS_OFFSITE_STATUS_NIGHTS_H
+#pragma once
 
 #include "tools/larder/offsite/target.h"
 
 /* Prints an error and returns false if TARGET cannot be read. */
 bool offsite_show_nights(const struct offsite_target *target, uint64_t keep_seconds) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Connects this process to the store that a token names. Call
  * these functions while there are no other threads. If they return false, they have printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_STORE_H
-#define LARDER_TOOLS_OFFSITE_STORE_H
+#pragma once
 
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/remote.h"
@@ -51,5 +50,3 @@ struct client *offsite_admin_client(void) MUST_CHECK;
  * into the configuration's token. Returns NULL unless it is the token's store. It ignores the
  * variables that name a master, a CA or a cluster secret, which may be meant for another store. */
 struct client *offsite_own_store_client(struct offsite_config *config) MUST_CHECK;
-
-#endif

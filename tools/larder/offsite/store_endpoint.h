@@ -1,6 +1,5 @@
 /* Identifies the store of a client, and chooses the S3 endpoint through which rclone reaches it. */
-#ifndef LARDER_TOOLS_OFFSITE_STORE_ENDPOINT_H
-#define LARDER_TOOLS_OFFSITE_STORE_ENDPOINT_H
+#pragma once
 
 #include "tools/larder/offsite/store.h"
 
@@ -14,5 +13,3 @@ bool offsite_store_choose_endpoint(struct offsite_store *store) MUST_CHECK;
 
 /* Returns whether the master that responds now has another S3 endpoint. */
 bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
-
-#endif

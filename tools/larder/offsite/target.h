@@ -4,8 +4,7 @@
  * may write. Two jobs would give their lists the same numbers, and prune each other's files. A
  * directory needs no rclone. A function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_TARGET_H
-#define LARDER_TOOLS_OFFSITE_TARGET_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
@@ -78,5 +77,3 @@ bool offsite_target_check_store(const struct offsite_target *target, const char 
 bool offsite_target_admit_job(struct offsite_target *target, const char *job) MUST_CHECK;
 /* Checks that TARGET still has the marker with which it was opened, and still admits that job. */
 bool offsite_target_check_same(const struct offsite_target *target) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Checks that `setup` may use a TARGET. A function that returns false has printed why. */
-#ifndef LARDER_TOOLS_OFFSITE_TARGET_CHECKS_H
-#define LARDER_TOOLS_OFFSITE_TARGET_CHECKS_H
+#pragma once
 
 #include "tools/larder/offsite/target.h"
 
@@ -17,5 +16,3 @@ struct target_check {
 bool offsite_check_target(const struct target_check *check) MUST_CHECK;
 /* Prints a note if an existing TARGET shares its file system with the system or with a store. */
 void offsite_warn_of_shared_disk(const struct offsite_target *target);
-
-#endif

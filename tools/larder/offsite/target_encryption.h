@@ -3,8 +3,7 @@
  * on the folder OFFSITE_ENCRYPTED, beside which TARGET has only a README.txt in plain text. A
  * function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_TARGET_ENCRYPTION_H
-#define LARDER_TOOLS_OFFSITE_TARGET_ENCRYPTION_H
+#pragma once
 
 #include "tools/larder/offsite/target.h"
 
@@ -16,5 +15,3 @@ bool target_encryption_begin(struct offsite_target *target, const char *passphra
 /* Checks the passphrase of a TARGET in whose crypt remote no copy is visible. */
 bool target_encryption_check_unused(const struct offsite_target *target) MUST_CHECK;
 bool target_encryption_write_readme(const struct offsite_target *target) MUST_CHECK;
-
-#endif

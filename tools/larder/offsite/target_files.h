@@ -1,6 +1,5 @@
 /* Reads and writes larder's own small files in TARGET. A function that fails has printed why. */
-#ifndef LARDER_TOOLS_OFFSITE_TARGET_FILES_H
-#define LARDER_TOOLS_OFFSITE_TARGET_FILES_H
+#pragma once
 
 #include "tools/larder/offsite/target.h"
 
@@ -18,5 +17,3 @@ bool offsite_target_create(const struct offsite_target *target) MUST_CHECK;
 bool offsite_target_put(const struct offsite_target *target, const char *name,
                         const struct buf *text) MUST_CHECK;
 bool offsite_target_delete(const struct offsite_target *target, const char *name) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Decides whether `larder offsite setup` may use a TARGET, and which job may write to it. It does
  * no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_TARGET_RULES_H
-#define LARDER_TOOLS_OFFSITE_TARGET_RULES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -37,5 +36,3 @@ enum target_verdict target_rules_judge(const struct target_facts *facts);
 /* Returns whether the job with the ID `job` may write to a TARGET whose marker names `marked`. A
  * marker of release 1.7.0 or earlier names no job, so the first job that runs adds its own ID. */
 bool target_rules_admit(const char *marked, const char *job);
-
-#endif

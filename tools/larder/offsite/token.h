@@ -2,8 +2,7 @@
  * The off-site token has all that another machine needs to copy or restore a store, but no cluster
  * secret. Its text is OFFSITE_TOKEN_PREFIX, followed by a JSON object in base64.
  */
-#ifndef LARDER_TOOLS_OFFSITE_TOKEN_H
-#define LARDER_TOOLS_OFFSITE_TOKEN_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
@@ -30,5 +29,3 @@ const char *offsite_token_parse(struct offsite_token *token, const char *text,
                                 size_t len) MUST_CHECK;
 void offsite_token_format(const struct offsite_token *token, struct buf *out);
 void offsite_token_free(struct offsite_token *token); /* Leaves a zeroed struct. */
-
-#endif

@@ -1,6 +1,5 @@
 /* The steps of `larder offsite token`. If they return false, they have printed why. */
-#ifndef LARDER_TOOLS_OFFSITE_TOKEN_COMMAND_H
-#define LARDER_TOOLS_OFFSITE_TOKEN_COMMAND_H
+#pragma once
 
 #include "tools/larder/offsite/token.h"
 
@@ -14,5 +13,3 @@ bool token_command_set_ca(struct offsite_token *token, const char *masters,
                           const char *path) MUST_CHECK;
 /* Creates an access key that can only read, and puts it into the token. */
 bool token_command_add_reader(struct client *admin, struct offsite_token *token) MUST_CHECK;
-
-#endif

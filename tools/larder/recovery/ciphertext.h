@@ -1,6 +1,5 @@
 /* Reads the files of one encrypted object as a single stream, and finds its name and label. */
-#ifndef LARDER_TOOLS_CIPHERTEXT_H
-#define LARDER_TOOLS_CIPHERTEXT_H
+#pragma once
 
 #include <stdint.h>
 #include <stdio.h>
@@ -29,5 +28,3 @@ const char *ciphertext_label(struct ciphertext *input);
 /* Sets `name` to each name that a suffix of the path could stand for, until `fits` accepts it. */
 bool ciphertext_find_name(const char *path, struct key *name, bool (*fits)(void *),
                           void *arg) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * any corruption, because a key that was deleted starts again at generation 0. A sealed fragment
  * stands for the object that its manifest describes.
  */
-#ifndef LARDER_TOOLS_CONTENT_H
-#define LARDER_TOOLS_CONTENT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -42,5 +41,3 @@ bool content_matches(const struct scan_file *file, const struct scan_file *chose
 /* Returns whether `file` shows different content from `chosen`. A file that has lost its MD5
  * cannot contradict one that has an MD5. */
 bool content_contradicts(const struct scan_file *file, const struct scan_file *chosen);
-
-#endif

@@ -6,8 +6,7 @@
  * - examiner_run() fetches the current record and checks the files again, so it is safe to use
  *   while clients are writing.
  */
-#ifndef LARDER_TOOLS_EXAMINE_H
-#define LARDER_TOOLS_EXAMINE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -131,5 +130,3 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
  * result of the last examiner_run(). Returns true if a tombstone was removed. */
 bool examiner_drop_tombstones(struct examiner *examiner, const struct key *key,
                               const struct findings *findings) MUST_CHECK;
-
-#endif

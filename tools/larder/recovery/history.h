@@ -9,8 +9,7 @@
  * moves to the object's key unless it is a delete marker. The null version moves to its version key
  * if it is a delete marker or is not the newest version.
  */
-#ifndef LARDER_TOOLS_HISTORY_H
-#define LARDER_TOOLS_HISTORY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -100,5 +99,3 @@ enum status history_add(struct recovery_history *history, struct scan_group *gro
                         struct resolution *resolution) MUST_CHECK;
 /* Stores the remaining entries if `st` is ST_OK, and frees them. Returns the first error. */
 enum status history_finish(struct recovery_history *history, enum status st) MUST_CHECK;
-
-#endif

@@ -7,8 +7,7 @@
  * scanning it. Every volume must be reachable, unless the user has excluded it with --without.
  * After inventory_probe(), any thread may read it.
  */
-#ifndef LARDER_TOOLS_INVENTORY_H
-#define LARDER_TOOLS_INVENTORY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -161,5 +160,3 @@ bool inventory_has_exclusions(const struct inventory *inventory);
 
 /* Returns whether `name` is "sv" followed by two to eight uppercase hex digits. */
 bool inventory_is_disk_name(const char *name);
-
-#endif

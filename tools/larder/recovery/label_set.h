@@ -1,6 +1,5 @@
 /* A set of the labels of fragments, of any codes. A zeroed struct is empty. */
-#ifndef LARDER_TOOLS_LABEL_SET_H
-#define LARDER_TOOLS_LABEL_SET_H
+#pragma once
 
 #include <assert.h>
 #include <stdbool.h>
@@ -44,5 +43,3 @@ static inline bool label_set_take(struct label_set *set, struct label *label)
     }
     return false;
 }
-
-#endif

@@ -1,6 +1,5 @@
 /* Pairs the records of the index with the files that a scan found for the same version. */
-#ifndef LARDER_TOOLS_MERGE_H
-#define LARDER_TOOLS_MERGE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ typedef enum status merge_visit(void *arg, struct version_records records,
  * suspects of `scan`. */
 enum status merge_run(struct client *client, bool restored, struct scan *scan, merge_visit *visit,
                       void *arg) MUST_CHECK;
-
-#endif

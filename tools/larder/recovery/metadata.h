@@ -6,8 +6,7 @@
  * A WebDAV volume lists no headers. Its objects get no metadata here, and the master
  * compares their replicas when it first needs them.
  */
-#ifndef LARDER_TOOLS_METADATA_H
-#define LARDER_TOOLS_METADATA_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -46,5 +45,3 @@ uint64_t metadata_count_stripped(const struct metadata *metadata);
 /* These two accept NULL. They tell whether any object has lost its metadata, and print which. */
 bool metadata_any_lost(const struct metadata *metadata);
 void metadata_report(const struct metadata *metadata);
-
-#endif

@@ -2,8 +2,7 @@
  * Finds volumes that are missing from a restored index or from --volumes. It uses the member list
  * that the master stores on every volume; see larder-files(5), 'Members'. These functions block.
  */
-#ifndef LARDER_TOOLS_MISSING_VOLUMES_H
-#define LARDER_TOOLS_MISSING_VOLUMES_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
@@ -39,5 +38,3 @@ enum status members_find_unverified(struct inventory *inventory) MUST_CHECK;
 /* Tells an inventory from a master which other volumes the store has given up. Records may also
  * name volumes that have just joined, or that the master has never been told of. */
 enum status members_find_given_up(struct inventory *inventory) MUST_CHECK;
-
-#endif

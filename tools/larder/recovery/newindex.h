@@ -3,8 +3,7 @@
  * DIR.checkpoint-new, and replaces DIR when it is complete and synced. Until then, the content of
  * DIR is unchanged. DIR is locked throughout, so that no master or other command can use it.
  */
-#ifndef LARDER_TOOLS_NEWINDEX_H
-#define LARDER_TOOLS_NEWINDEX_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -79,5 +78,3 @@ enum status newindex_finish(struct newindex *index, char **old) MUST_CHECK;
 
 /* Unlocks DIR and frees `index`, which may be NULL. An unfinished new index is removed. */
 void newindex_free(struct newindex *index);
-
-#endif

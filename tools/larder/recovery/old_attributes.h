@@ -1,6 +1,5 @@
 /* Reads the extended attributes of a file on an old disk (larder-files(5), 'Attributes'). */
-#ifndef LARDER_TOOLS_OLD_ATTRIBUTES_H
-#define LARDER_TOOLS_OLD_ATTRIBUTES_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/hashes/block_digest.h"
@@ -15,5 +14,3 @@ enum old_check { OLD_UNVERIFIABLE, OLD_INTACT, OLD_CORRUPT };
 /* Checks a replica against its own MD5 attribute, or else against the block digest that it has
  * while its MD5 is pending. `md5` is the MD5 of the file's actual content. */
 enum old_check old_attributes_check(int fd, const char *md5) MUST_CHECK;
-
-#endif

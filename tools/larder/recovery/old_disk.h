@@ -4,8 +4,7 @@
  * Objects that were deleted or overwritten since the disk left look the same, unless the caller can
  * tell.
  */
-#ifndef LARDER_TOOLS_OLD_DISK_H
-#define LARDER_TOOLS_OLD_DISK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -66,5 +65,3 @@ bool old_disk_is_locked(const char *dir, const char *relative);
 enum status old_disks_compare(const struct old_disks *disks, struct client *client,
                               const struct inventory *inventory,
                               const struct scan *store) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Identifies the files in an old disk's quarantine. volume/scrub/quarantine.h has the format. */
-#ifndef LARDER_TOOLS_OLD_QUARANTINE_H
-#define LARDER_TOOLS_OLD_QUARANTINE_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -10,5 +9,3 @@
  * has since been replaced or deleted on that disk. Otherwise, it appends the file's former path
  * "aa/bb/NAME" to `former`, or nothing if that path is lost. */
 bool old_quarantine_identify(const char *disk, const char *name, struct buf *former) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Compares an old disk's sidecars with the store, and describes them in the terms of an S3
  * client. */
-#ifndef LARDER_TOOLS_OLD_SIDECAR_H
-#define LARDER_TOOLS_OLD_SIDECAR_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -28,5 +27,3 @@ void old_sidecar_name(struct buf *out, const struct key *home);
  * `version` is a file of the sidecar's version, or NULL if there is none. */
 void old_sidecar_print(const struct key *sidecar, const struct scan_file *file,
                        const struct scan_file *version);
-
-#endif

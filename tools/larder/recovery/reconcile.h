@@ -4,8 +4,7 @@
  * master. The master refuses other writes in the meantime. If the store has shards, each outdated
  * shard is reconciled for the keys that it owns.
  */
-#ifndef LARDER_TOOLS_RECONCILE_H
-#define LARDER_TOOLS_RECONCILE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -52,5 +51,3 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
                           bool *healthy) MUST_CHECK;
 /* Releases the lease and frees the reconciler, which may be NULL. */
 void reconcile_end(struct reconciler *reconciler);
-
-#endif

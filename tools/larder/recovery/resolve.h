@@ -71,8 +71,7 @@
  * A file that loses only because of its time, or because its deletion is presumed, is "spared": it
  * becomes neither a replica nor garbage, and stays on its disk for the operator to judge.
  */
-#ifndef LARDER_TOOLS_RESOLVE_H
-#define LARDER_TOOLS_RESOLVE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -150,5 +149,3 @@ void resolver_free(struct resolver *resolver);
  * record_free() on `resolution->record`, even after a failure. */
 enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
                     struct resolution *resolution) MUST_CHECK;
-
-#endif

@@ -15,8 +15,7 @@
  *
  * In all functions, `known` is the key's record in the earlier index, or NULL.
  */
-#ifndef LARDER_TOOLS_RESOLVE_FORMS_H
-#define LARDER_TOOLS_RESOLVE_FORMS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -47,5 +46,3 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
 /* Adds file `i` of `known`, which could not be scanned, to a record of the same generation. */
 enum status resolve_forms_keep(struct record *record, const struct record *known,
                                size_t i) MUST_CHECK;
-
-#endif

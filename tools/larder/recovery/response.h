@@ -1,6 +1,5 @@
 /* Provides helpers that the recovery commands share for checking and reading responses. */
-#ifndef LARDER_TOOLS_RESPONSE_H
-#define LARDER_TOOLS_RESPONSE_H
+#pragma once
 
 #include "common/base/json.h"
 #include "tools/larder/api/client.h"
@@ -16,5 +15,3 @@ static inline enum status response_expect(const struct client *client, enum stat
     client_explain(client, st, doing, NULL);
     return st ? st : ST_PEER;
 }
-
-#endif

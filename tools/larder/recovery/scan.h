@@ -20,8 +20,7 @@
  * '/' and contain no NUL. The entries of one group are therefore adjacent, and suspects sort before
  * all other entries.
  */
-#ifndef LARDER_TOOLS_SCAN_H
-#define LARDER_TOOLS_SCAN_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -195,5 +194,3 @@ enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
 /* Reads the next suspect. Returns ST_NOT_FOUND at the end. Do not use the same reader for
  * scan_next(). */
 enum status scan_next_suspect(struct scan_reader *reader, struct key *key) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Reads the settings of buckets from the volumes, for the recovery commands. One thread at a time
  * may use a struct stored_settings. */
-#ifndef LARDER_TOOLS_STORED_SETTINGS_H
-#define LARDER_TOOLS_STORED_SETTINGS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -28,5 +27,3 @@ enum status stored_settings_read(struct stored_settings *settings, const struct 
 /* Returns whether the bucket of the object `key` may have object lock. That includes a bucket whose
  * settings are missing or cannot be read. */
 bool stored_settings_may_lock(struct stored_settings *settings, const struct key *key) MUST_CHECK;
-
-#endif

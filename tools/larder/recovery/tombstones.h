@@ -3,8 +3,7 @@
  * gone, so a disk can accumulate any number of them. They are therefore processed one at a time as
  * the response arrives.
  */
-#ifndef LARDER_TOOLS_TOMBSTONES_H
-#define LARDER_TOOLS_TOMBSTONES_H
+#pragma once
 
 #include <stdint.h>
 
@@ -26,5 +25,3 @@ typedef enum status tombstone_visit(void *arg, const struct key *key, uint64_t g
 enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory_volume *volume,
                             const char *disk, tombstone_visit *visit, void *arg,
                             char *why) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * A topology is the list of a store's shards, together with the report that each shard gives about
  * itself. The functions that send requests block.
  */
-#ifndef LARDER_TOOLS_TOPOLOGY_H
-#define LARDER_TOOLS_TOPOLOGY_H
+#pragma once
 
 #include "common/base/status.h"
 #include "common/format/placement/shard_map.h"
@@ -60,5 +59,3 @@ void topology_act_as(struct topology *topology, unsigned shard, const char *id);
  * this shard owns. This function stores the progress of the move in the map, and sets the map's
  * state to SHARD_NORMAL. Call topology_act_as() first. Prints an error on failure. */
 enum status topology_announce(struct topology *topology) MUST_CHECK;
-
-#endif

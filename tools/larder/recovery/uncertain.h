@@ -5,8 +5,7 @@
  * later. A rebuild therefore gives it no record (resolve.h). Such a file is "uncertain" until an
  * operator removes it, and `larder lost` and `larder verify` name its key.
  */
-#ifndef LARDER_TOOLS_UNCERTAIN_H
-#define LARDER_TOOLS_UNCERTAIN_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -31,5 +30,3 @@ typedef void uncertain_visit(void *arg, const struct key *home, const struct sca
  * not exclude. `inventory` may be NULL. Prints an error if a server cannot be asked. */
 enum status uncertain_find(struct client *client, const struct inventory *inventory,
                            uncertain_visit *visit, void *arg) MUST_CHECK;
-
-#endif

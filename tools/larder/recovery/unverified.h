@@ -14,8 +14,7 @@
  *
  * Any other doubtful file is left out of the record, and the master sets it aside later.
  */
-#ifndef LARDER_TOOLS_UNVERIFIED_H
-#define LARDER_TOOLS_UNVERIFIED_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -33,5 +32,3 @@ bool unverified_trusted_have_all(const struct inventory *inventory, unsigned rep
  * NULL. Returns true if it has removed a file that may be the key's object after all. */
 bool unverified_filter(const struct inventory *inventory, bool trusted_have_all,
                        const struct record *known, struct scan_group *group) MUST_CHECK;
-
-#endif

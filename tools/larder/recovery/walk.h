@@ -8,8 +8,7 @@
  *
  * A stray is a file whose name does not encode a key. Strays are counted, but never changed.
  */
-#ifndef LARDER_TOOLS_WALK_H
-#define LARDER_TOOLS_WALK_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,5 +38,3 @@ struct walk_result {
 enum status walk_run(const struct inventory *inventory, unsigned threads, bool with_headers,
                      struct scan *scan, struct walk_result *result) MUST_CHECK;
 void walk_result_free(struct walk_result *result);
-
-#endif

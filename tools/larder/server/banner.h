@@ -1,6 +1,5 @@
 /* Prints what `larder server` tells the operator when the store has started. */
-#ifndef LARDER_TOOLS_BANNER_H
-#define LARDER_TOOLS_BANNER_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -15,5 +14,3 @@ void banner_print(const struct machine *machine, const struct store_status *stat
 bool banner_print_api(struct machine *machine) MUST_CHECK;
 /* Prints the result of --setup-only. */
 void banner_print_setup(const struct machine *machine);
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads and writes the small files that `larder server` keeps in its directories. */
-#ifndef LARDER_TOOLS_SERVER_FILES_H
-#define LARDER_TOOLS_SERVER_FILES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -57,5 +56,3 @@ const char *files_make_absolute(const char *typed, bool resolve,
 
 /* Prints that `what` has failed for a directory with errno `err`, and how to get access to it. */
 void files_report_directory(const char *what, const char *path, int err);
-
-#endif

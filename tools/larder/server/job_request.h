@@ -10,8 +10,7 @@
  *
  * The format is described in larder-files(5), with the other files of a directory.
  */
-#ifndef LARDER_TOOLS_JOB_REQUEST_H
-#define LARDER_TOOLS_JOB_REQUEST_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -82,5 +81,3 @@ void job_requests_finish(void);
 /* Writes the errors of a start that has failed into the accepted requests. Returns true if there
  * were any requests. The next start then accepts none. */
 bool job_requests_refuse(void) MUST_CHECK;
-
-#endif

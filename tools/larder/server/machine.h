@@ -28,8 +28,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_MACHINE_H
-#define LARDER_TOOLS_MACHINE_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -169,5 +168,3 @@ struct machine {
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
 };
-
-#endif

@@ -2,8 +2,7 @@
  * Keeps the membership record and the master's list of volumes in agreement. The master learns of
  * disks that were replaced, and the record learns of the volumes on other machines.
  */
-#ifndef LARDER_TOOLS_MONITOR_H
-#define LARDER_TOOLS_MONITOR_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -30,5 +29,3 @@ struct observation monitor_check(struct machine *machine);
 /* Sets the record's number of replicas from this machine's pending edit, which is a number or
  * "auto". If `edit` is NULL, the roster decides. An automatic number also follows the disks. */
 void monitor_choose_replicas(struct machine *machine, const char *edit);
-
-#endif

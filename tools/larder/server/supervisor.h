@@ -1,6 +1,5 @@
 /* Runs this machine's programs until a signal stops them. */
-#ifndef LARDER_TOOLS_SUPERVISOR_H
-#define LARDER_TOOLS_SUPERVISOR_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
@@ -19,5 +18,3 @@ enum supervisor_end {
 
 /* All programs have exited when this function returns. */
 enum supervisor_end supervisor_run(struct machine *machine) MUST_CHECK;
-
-#endif

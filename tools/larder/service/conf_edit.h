@@ -3,8 +3,7 @@
  * its order and its line endings. The text must be valid, and must have passed through
  * text_decode(). The caller checks buf_ok().
  */
-#ifndef LARDER_TOOLS_CONF_EDIT_H
-#define LARDER_TOOLS_CONF_EDIT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -31,5 +30,3 @@ void conf_edit_put(struct buf *text, const char *name, const char *value);
 void conf_edit_list_comments(const struct buf *text, const char *beginning, struct buf *rests);
 /* Removes those lines. */
 void conf_edit_remove_comments(struct buf *text, const char *beginning);
-
-#endif

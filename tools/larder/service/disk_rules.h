@@ -1,6 +1,5 @@
 /* The rules by which `larder disk` and `larder join` accept or refuse a change. They do no I/O. */
-#ifndef LARDER_TOOLS_DISK_RULES_H
-#define LARDER_TOOLS_DISK_RULES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -55,5 +54,3 @@ enum restart_effect {
 /* Judges the restart of a running machine. `address` is its address in the roster, or "". */
 enum restart_effect disk_rules_restart_effect(const struct store_status *status,
                                               const char *address);
-
-#endif

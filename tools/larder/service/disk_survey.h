@@ -2,8 +2,7 @@
  * A *survey* finds this machine's membership record and the condition of its disks. Unlike the
  * inspection of a start (server/disks/inspection.h), it takes no locks, so the service may run.
  */
-#ifndef LARDER_TOOLS_DISK_SURVEY_H
-#define LARDER_TOOLS_DISK_SURVEY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -49,5 +48,3 @@ bool disk_survey_lacks_index(const struct disk_survey *survey, const struct disk
 const char *disk_survey_find_file(const struct disk_survey *survey, const char *name);
 /* Returns whether a `larder server` has locked one of the directories. */
 bool disk_survey_is_in_use(const struct disk_survey *survey) MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  *
  * The paths are absolute. Functions that return false have printed an error.
  */
-#ifndef LARDER_TOOLS_NEW_DIRECTORY_H
-#define LARDER_TOOLS_NEW_DIRECTORY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ bool new_directory_check(const struct service *service, const struct disk_survey
                          const char *path, bool may_share) MUST_CHECK;
 /* Creates the directory if it is absent, and gives it to the service's user. */
 bool new_directory_create(const struct service *service, const char *path) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  *
  * Functions that return false have printed an error.
  */
-#ifndef LARDER_TOOLS_SERVER_CONF_H
-#define LARDER_TOOLS_SERVER_CONF_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -56,5 +55,3 @@ bool server_conf_read_password(const struct service *service, struct buf *passwo
 /* Replaces that file atomically. Only root and the service can read a new file. */
 bool server_conf_write_password(const struct service *service,
                                 const struct buf *password) MUST_CHECK;
-
-#endif

@@ -10,8 +10,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_SERVICE_H
-#define LARDER_TOOLS_SERVICE_H
+#pragma once
 
 #include <stdbool.h>
 #include <sys/types.h>
@@ -91,5 +90,3 @@ void service_begin_setup(const struct service *service, struct child *command);
  * receives the beginning of its standard output. `command->status` is -1 if nothing has run. */
 bool service_run(const struct service *service, struct child *command, const struct buf *input,
                  struct buf *output) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * service depends on the command for its next start, the command *holds* those signals, and ends
  * only when it releases them.
  */
-#ifndef LARDER_TOOLS_SERVICE_SIGNALS_H
-#define LARDER_TOOLS_SERVICE_SIGNALS_H
+#pragma once
 
 /* Installs the handlers, and ignores SIGPIPE. */
 void signals_catch(void);
@@ -14,5 +13,3 @@ void signals_set_advice(const char *line);
 void signals_hold(void);
 /* Ends the process if a signal has arrived since signals_hold(). */
 void signals_release(void);
-
-#endif

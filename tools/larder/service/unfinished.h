@@ -6,8 +6,7 @@
  * service's state directory, because the service's user must not be able to forge a mark.
  * Without a unit, a job has no more privileges than that user, and the file is on a disk.
  */
-#ifndef LARDER_TOOLS_UNFINISHED_H
-#define LARDER_TOOLS_UNFINISHED_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -37,5 +36,3 @@ void unfinished_set(struct buf *marks, const char *kind, const char *subject, bo
 void unfinished_read_comments(struct buf *marks, const struct buf *conf);
 /* Removes those comments from the text of server.conf. */
 void unfinished_remove_comments(struct buf *conf);
-
-#endif

@@ -1,6 +1,5 @@
 /* Prints the figures of `larder status`: the progress of background work, and internal counters. */
-#ifndef LARDER_TOOLS_FIGURES_H
-#define LARDER_TOOLS_FIGURES_H
+#pragma once
 
 #include <stdint.h>
 
@@ -34,5 +33,3 @@ void figures_end_scrubs(struct scrub_lines *scrubs);
  * the volume server does not respond promptly. */
 void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_volume *volume,
                          const char *indent);
-
-#endif

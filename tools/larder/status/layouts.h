@@ -1,6 +1,5 @@
 /* `larder status` has two layouts. */
-#ifndef LARDER_TOOLS_LAYOUTS_H
-#define LARDER_TOOLS_LAYOUTS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -13,5 +12,3 @@ void layout_for_pipe(const struct store_status *status, const struct volume_list
 /* Prints the status for a person at a terminal with this many columns. */
 void layout_for_terminal(const struct store_status *status, const struct volume_list *volumes,
                          unsigned columns, bool verbose);
-
-#endif

@@ -1,6 +1,5 @@
 /* Completes a follower's status with what only the leader knows. */
-#ifndef LARDER_TOOLS_LEADER_H
-#define LARDER_TOOLS_LEADER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -17,5 +16,3 @@ void leader_mark_refused(struct volume_list *volumes, const struct store_status 
                          struct buf *why);
 /* Calls report_describe_erasure(), with the leader's status if that is needed. */
 void leader_describe_erasure(struct buf *out, const struct store_status *status);
-
-#endif

@@ -1,6 +1,5 @@
 /* Prints the parts of `larder status` that both layouts have. */
-#ifndef LARDER_TOOLS_SECTIONS_H
-#define LARDER_TOOLS_SECTIONS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -28,5 +27,3 @@ void section_outage_text(const struct store_status *status, const struct outage_
 /* Prints the tables of machines, shards, buckets and webhook targets, if the store has any.
  * Unless `volumes` is NULL, the machines get their names as well as their addresses. */
 void section_tables(const struct store_status *status, const struct volume_list *volumes);
-
-#endif

@@ -1,6 +1,5 @@
 /* Sets up the access key with which `larder` signs its requests. */
-#ifndef LARDER_TOOLS_ACCESS_KEY_H
-#define LARDER_TOOLS_ACCESS_KEY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -30,5 +29,3 @@ void access_key_drop_secret(void);
 /* Does the same. If the user has given no access key, it first loads the admin's from the
  * credentials file of the local store, if that can be read. */
 void access_key_use_alone(void);
-
-#endif

@@ -6,8 +6,7 @@
  *
  * The functions that validate an argument print an error and return false if it is invalid.
  */
-#ifndef LARDER_TOOLS_ARGUMENTS_H
-#define LARDER_TOOLS_ARGUMENTS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -78,5 +77,3 @@ bool arguments_version(const char *text, bool single, struct version_id *id) MUS
 
 /* Converts a VOLUME argument to the volume's name. */
 bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * Commands use blocking calls instead of event loops. Those that work in parallel use threads, with
  * one HTTP client or fetcher per thread.
  */
-#ifndef LARDER_TOOLS_COMMANDS_H
-#define LARDER_TOOLS_COMMANDS_H
+#pragma once
 
 enum {
     EXIT_OK = 0,
@@ -73,5 +72,3 @@ void key_set_default_file(const char *path);
  * keys that differ. `masters` is passed to client_new(). Returns EXIT_FAILED if the indexes differ,
  * and EXIT_TROUBLE, after printing an error, if they cannot be compared. */
 int masters_compare(const char *masters);
-
-#endif

@@ -5,8 +5,7 @@
  * escape sequences instead of executing them. So are the characters that override the direction of
  * text, which appear as "<U+202E>", for example. The terminal is assumed to use UTF-8.
  */
-#ifndef LARDER_TOOLS_CONTROL_FILTER_H
-#define LARDER_TOOLS_CONTROL_FILTER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,5 +24,3 @@ void control_filter_add(struct control_filter *filter, const char *text, size_t 
                         struct buf *out);
 /* Appends what is still held back, and resets the colours if the text has left any set. */
 void control_filter_end(struct control_filter *filter, struct buf *out);
-
-#endif

@@ -1,7 +1,6 @@
 /* The file to which a command writes an object. A regular file is either written completely or left
  * unchanged. These functions print their own errors. */
-#ifndef LARDER_TOOLS_DESTINATION_H
-#define LARDER_TOOLS_DESTINATION_H
+#pragma once
 
 #include <stdint.h>
 
@@ -47,5 +46,3 @@ bool destination_rewind(struct destination *output);
 /* Renames the temporary file to its final name. Like cp and curl, this does not call fsync(). The
  * file is closed first, because close() may report a delayed write error (NFS, quotas). */
 bool destination_finish(struct destination *output);
-
-#endif

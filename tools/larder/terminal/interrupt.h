@@ -2,8 +2,7 @@
  * Lets long-running commands stop cleanly on SIGINT or SIGTERM. A command checks for a signal
  * between its steps. Sending the same signal again terminates the process immediately.
  */
-#ifndef LARDER_TOOLS_INTERRUPT_H
-#define LARDER_TOOLS_INTERRUPT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -24,5 +23,3 @@ int interrupt_fd(void);
 
 /* Sleeps for `ms` milliseconds, or until a signal arrives. */
 void interrupt_sleep(unsigned long long ms);
-
-#endif

@@ -1,6 +1,5 @@
 /* Reads a client's key in the forms in which people save it. */
-#ifndef LARDER_TOOLS_KEY_FILE_H
-#define LARDER_TOOLS_KEY_FILE_H
+#pragma once
 
 #include "common/encryption/client_key.h"
 
@@ -8,5 +7,3 @@
 bool key_file_parse(struct client_key *key, const char *content, size_t len) MUST_CHECK;
 /* Reads the key from a file. Prints an error and returns false on failure. */
 bool key_file_read(struct client_key *key, const char *path) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * arguments_run() loads them, unless the user has named another store's master. Until then, and for
  * a setting that was not found, the functions that return a setting return NULL.
  */
-#ifndef LARDER_TOOLS_LOCAL_CONFIG_H
-#define LARDER_TOOLS_LOCAL_CONFIG_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -65,5 +64,3 @@ void local_config_advise(struct buf *message);
 /* Returns the words after "Run the command" for a user who may not use the store's files. Root is
  * refused too if it has no capabilities, as in a container. */
 const char *local_config_advise_user(void);
-
-#endif

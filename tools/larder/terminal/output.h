@@ -3,8 +3,7 @@
  * print. On a terminal, control characters are filtered (see control_filter.h), and the progress
  * line is erased before anything else is written.
  */
-#ifndef LARDER_TOOLS_OUTPUT_H
-#define LARDER_TOOLS_OUTPUT_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -111,5 +110,3 @@ void progress_counts(struct buf *out, const char *text, const uint64_t *numbers)
 
 /* Appends a duration such as "0:07", "12:30", "3:05:00" or "2d 04:00". */
 void progress_duration(struct buf *out, uint64_t ms);
-
-#endif

@@ -1,7 +1,6 @@
 /* Lets a command keep a record of what it prints (output.h), except for its progress, or drop the
  * errors of a step that may fail. */
-#ifndef LARDER_TOOLS_OUTPUT_OBSERVER_H
-#define LARDER_TOOLS_OUTPUT_OBSERVER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -15,5 +14,3 @@ void output_observe(output_observer *observer);
 
 /* Sets whether output_error() drops the messages of the calling thread. */
 void output_mute_errors(bool mutes);
-
-#endif

@@ -1,6 +1,5 @@
 /* Sets up the CLI's proxy, and provides advice for requests that fail because of a proxy. */
-#ifndef LARDER_TOOLS_PROXY_H
-#define LARDER_TOOLS_PROXY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool proxy_sent_error(const struct http_fetcher *fetcher);
  * request failed at the proxy, or if a direct connection failed while http_proxy or a similar
  * variable is set. The advice starts with ". ", and never contains a password. */
 const char *proxy_advice(enum http_fault fault);
-
-#endif

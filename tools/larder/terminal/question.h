@@ -1,6 +1,5 @@
 /* Asks the user to confirm a change. */
-#ifndef LARDER_TOOLS_QUESTION_H
-#define LARDER_TOOLS_QUESTION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -14,5 +13,3 @@ bool question_ask(const char *question) MUST_CHECK;
 /* Works like that on the controlling terminal, so that standard input may be a pipe. Returns false
  * if there is no such terminal, or if the preceding messages did not go to a terminal. */
 bool question_ask_tty(const char *question) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Finds the directory of a `larder server` that the user has started by hand, and that no file in
  * /etc/larder therefore names.
  */
-#ifndef LARDER_TOOLS_RUNNING_STORE_H
-#define LARDER_TOOLS_RUNNING_STORE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -16,5 +15,3 @@ struct buf;
  * LARDER_CONFIG_DIR turns the search off, as it does the search for configuration files. Any thread
  * may call this. */
 bool running_store_find(struct buf *dir) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Suggests what to type instead of a command that larder does not have. */
-#ifndef LARDER_TOOLS_SUGGESTIONS_H
-#define LARDER_TOOLS_SUGGESTIONS_H
+#pragma once
 
 #include <stddef.h>
 
@@ -14,5 +13,3 @@ const char *suggestions_equivalent(char *const *words);
  * It appends nothing if no name is similar. */
 void suggestions_add_similar(struct buf *out, const char *word, const char *const *names,
                              size_t count);
-
-#endif

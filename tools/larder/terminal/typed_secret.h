@@ -4,8 +4,7 @@
  *
  * Check a secret only when something new is created with it, so that whatever exists keeps opening.
  */
-#ifndef LARDER_TOOLS_TYPED_SECRET_H
-#define LARDER_TOOLS_TYPED_SECRET_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -15,5 +14,3 @@
 const char *typed_secret_flaw(const char *secret) MUST_CHECK;
 /* Prints an error and returns false if the secret has a flaw. `name` says which secret it is. */
 bool typed_secret_check(const char *secret, const char *name) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Provides worker threads that process items from a bounded queue, and a throttle that limits their
  * combined transfer rate.
  */
-#ifndef LARDER_TOOLS_WORKERS_H
-#define LARDER_TOOLS_WORKERS_H
+#pragma once
 
 #include <stddef.h>
 #include <stdint.h>
@@ -49,5 +48,3 @@ void throttle_moved(struct throttle *throttle, uint64_t bytes);
 /* Like throttle_moved(), but returns the milliseconds to wait after `now_ms` instead of
  * sleeping. */
 uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t now_ms) MUST_CHECK;
-
-#endif

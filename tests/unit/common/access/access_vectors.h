@@ -1,7 +1,6 @@
 /* Request heads that botocore, curl 7.88 and curl 8.14 have signed with the access key "K" and the
  * secret key "secret". */
-#ifndef LARDER_TESTS_UNIT_ACCESS_VECTORS_H
-#define LARDER_TESTS_UNIT_ACCESS_VECTORS_H
+#pragma once
 
 #define SIGNED_AT 1798158708LL
 
@@ -181,5 +180,3 @@ static const char stream_body[] =
     "\r\n"
     "x-amz-trailer-signature:781d23d40b78ccfcd8c3a8dfdb4a3a625aa76970438cd3669271cb6427e5fdf9\r\n"
     "\r\n";
-
-#endif

@@ -1,6 +1,5 @@
 /* What the tests of secrets, sessions and tokens share. */
-#ifndef LARDER_TESTS_UNIT_TOKEN_FIXTURE_H
-#define LARDER_TESTS_UNIT_TOKEN_FIXTURE_H
+#pragma once
 
 #include <stdio.h>
 #include <string.h>
@@ -106,5 +105,3 @@ static inline void add_grants(struct buf *out, const struct account *identity)
     for (size_t i = 0; account_policy(identity, i); i++)
         buf_addf(out, "%s%s", i ? "," : "", account_policy_name(identity, i));
 }
-
-#endif

@@ -1,7 +1,6 @@
 /* A checkpoint's stream and the index that is built from it, for the tests of loading and
  * fetching. */
-#ifndef LARDER_TESTS_UNIT_CHECKPOINT_FIXTURE_H
-#define LARDER_TESTS_UNIT_CHECKPOINT_FIXTURE_H
+#pragma once
 
 #include "common/checkpoint/checkpoint_load.h"
 
@@ -182,5 +181,3 @@ static inline void load_and_swap(enum checkpoint_load_kind kind)
 }
 
 /* --- Loading --- */
-
-#endif

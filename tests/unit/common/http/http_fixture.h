@@ -1,8 +1,7 @@
 /*
  * A server on a thread of its own, with a handler for each path that the tests need.
  */
-#ifndef LARDER_TESTS_UNIT_HTTP_FIXTURE_H
-#define LARDER_TESTS_UNIT_HTTP_FIXTURE_H
+#pragma once
 
 #include <pthread.h>
 #include <signal.h>
@@ -426,5 +425,3 @@ static inline void wait_for_stat(const char *name, unsigned long long value)
     while (stat_of(name) != value)
         ck_assert_msg(loop_now_ms() < give_up, "%s never became %llu", name, value);
 }
-
-#endif

@@ -2,8 +2,7 @@
  * A small server for the tests of HTTP clients, with one thread per connection. A request's path
  * chooses the response. The server ends with the test's process.
  */
-#ifndef LARDER_TESTS_UNIT_HTTP_PEER_H
-#define LARDER_TESTS_UNIT_HTTP_PEER_H
+#pragma once
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -241,5 +240,3 @@ static inline const char *url(const char *path)
     (void)snprintf(to, sizeof text[0], "http://127.0.0.1:%d%s", port, path);
     return to;
 }
-
-#endif

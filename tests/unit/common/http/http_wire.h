@@ -2,8 +2,7 @@
  * A client on plain sockets, which sends exactly the given bytes and reads the responses. The test
  * fails if the server sends anything else than a response.
  */
-#ifndef LARDER_TESTS_UNIT_HTTP_WIRE_H
-#define LARDER_TESTS_UNIT_HTTP_WIRE_H
+#pragma once
 
 #include <errno.h>
 #include <netinet/in.h>
@@ -191,5 +190,3 @@ static inline int ask(const char *text, struct buf *body)
     client_free(client);
     return answer.status;
 }
-
-#endif

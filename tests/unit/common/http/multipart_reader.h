@@ -1,6 +1,5 @@
 /* Feeds a form to the multipart parser in pieces, for its unit test and its fuzzer. */
-#ifndef LARDER_TESTS_UNIT_MULTIPART_READER_H
-#define LARDER_TESTS_UNIT_MULTIPART_READER_H
+#pragma once
 
 #include "common/http/multipart.h"
 
@@ -30,5 +29,3 @@ static inline enum multipart_result read_form(struct multipart *form, const char
     }
     return result ? result : multipart_end(form);
 }
-
-#endif

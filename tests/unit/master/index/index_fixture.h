@@ -2,8 +2,7 @@
  * What the tests of the index share: a real LevelDB and committer in a temporary directory, and an
  * event loop on which a test waits for commits. Each test opens the index with its own options.
  */
-#ifndef LARDER_TESTS_UNIT_INDEX_FIXTURE_H
-#define LARDER_TESTS_UNIT_INDEX_FIXTURE_H
+#pragma once
 
 #include <signal.h>
 #include <stdio.h>
@@ -152,5 +151,3 @@ static inline void limit_files(rlim_t bytes)
     limit.rlim_cur = bytes ? bytes : limit.rlim_max;
     ck_assert_int_eq(setrlimit(RLIMIT_FSIZE, &limit), 0);
 }
-
-#endif

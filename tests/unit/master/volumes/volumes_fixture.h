@@ -1,7 +1,6 @@
 /* What the tests of the volume table share: adding volumes, recording health checks, and
  * lookups. */
-#ifndef LARDER_TESTS_UNIT_VOLUMES_FIXTURE_H
-#define LARDER_TESTS_UNIT_VOLUMES_FIXTURE_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "master/volumes/volumes.h"
@@ -97,5 +96,3 @@ static inline bool hesitates(const char *location)
     buf_free(&text);
     return copy.lagging;
 }
-
-#endif

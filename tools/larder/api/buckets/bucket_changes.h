@@ -6,8 +6,7 @@
  * These functions print nothing. On failure, they return false and set `why` in the form that
  * client_why() uses.
  */
-#ifndef LARDER_TOOLS_BUCKET_CHANGES_H
-#define LARDER_TOOLS_BUCKET_CHANGES_H
+#pragma once
 
 #include "tools/larder/api/buckets/bucket_values.h"
 
@@ -34,5 +33,3 @@ bool bucket_changes_check(const struct bucket_values *wanted, struct buf *why) M
 bool bucket_changes_apply(struct client *client, const char *bucket,
                           const struct bucket_values *wanted, struct buf *report,
                           struct buf *why) MUST_CHECK;
-
-#endif

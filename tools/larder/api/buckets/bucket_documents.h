@@ -1,7 +1,6 @@
 /* Converts between a bucket's everyday values (bucket_values.h) and the S3 documents that hold
  * them. These functions send no requests. */
-#ifndef LARDER_TOOLS_BUCKET_DOCUMENTS_H
-#define LARDER_TOOLS_BUCKET_DOCUMENTS_H
+#pragma once
 
 #include "tools/larder/api/buckets/bucket_values.h"
 #include "tools/larder/api/buckets/rule_text.h"
@@ -59,5 +58,3 @@ const char *bucket_document_others(const struct bucket_document *document, enum 
 void bucket_document_describe(struct buf *out, const struct bucket_document *document,
                               enum bucket_field field, enum rule_selection selection,
                               const struct bucket_values *wanted);
-
-#endif

@@ -1,7 +1,6 @@
 /* Sends S3's requests to /admin/buckets, where a master serves some of them on the native
  * API's port. These functions print nothing. */
-#ifndef LARDER_TOOLS_BUCKET_ROUTE_H
-#define LARDER_TOOLS_BUCKET_ROUTE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -27,5 +26,3 @@ bool bucket_route_is_denied(int http, const struct xml *root) MUST_CHECK;
 /* Sets `why` to the reason why the last request failed, in the form that client_why() uses. */
 void bucket_route_why(const struct client *client, enum status st, const struct xml *error,
                       struct buf *why);
-
-#endif

@@ -1,7 +1,6 @@
 /* The everyday settings of a bucket as plain values, and the text in which people write them.
  * bucket_changes.h reads and stores them. These functions print nothing. */
-#ifndef LARDER_TOOLS_BUCKET_VALUES_H
-#define LARDER_TOOLS_BUCKET_VALUES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -60,5 +59,3 @@ void bucket_values_format(struct buf *out, const struct bucket_values *values,
  * `values->versioning`. */
 void bucket_values_explain(struct buf *out, const struct bucket_values *values,
                            enum bucket_field field);
-
-#endif

@@ -4,8 +4,7 @@
  * These functions print nothing. On failure, they return false and set `why` in the form that
  * client_why() uses. client_status() is then that of the failed request.
  */
-#ifndef LARDER_TOOLS_BUCKETS_API_H
-#define LARDER_TOOLS_BUCKETS_API_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -85,5 +84,3 @@ bool buckets_make(struct client *client, const char *name, struct buf *why) MUST
 bool buckets_give_up_settings(struct client *client, const char *name, struct buf *why) MUST_CHECK;
 /* Removes an empty bucket with its settings, and aborts its multipart uploads. */
 bool buckets_remove(struct client *client, const char *name, struct buf *why) MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  *
  * `lifecycle` may be NULL, `field` is BUCKET_EXPIRE or BUCKET_EXPIRE_OLD, and 0 days means off.
  */
-#ifndef LARDER_TOOLS_EXPIRY_RULES_H
-#define LARDER_TOOLS_EXPIRY_RULES_H
+#pragma once
 
 #include "tools/larder/api/buckets/bucket_values.h"
 #include "tools/larder/api/buckets/rule_text.h"
@@ -19,5 +18,3 @@ void expiry_rules_write(struct buf *out, const struct xml *lifecycle, enum bucke
                         unsigned days);
 void expiry_rules_describe(struct buf *out, const struct xml *lifecycle, enum bucket_field field,
                            enum rule_selection selection, unsigned days);
-
-#endif

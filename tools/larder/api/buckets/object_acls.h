@@ -1,6 +1,5 @@
 /* Finds the public grants in the ACLs of a bucket's objects, and takes them out. */
-#ifndef LARDER_TOOLS_OBJECT_ACLS_H
-#define LARDER_TOOLS_OBJECT_ACLS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -22,5 +21,3 @@ enum object_exposure object_acls_examine(struct client *client, const char *buck
  * where it can, returns false, and appends the first failure to `why` as a clause. */
 bool object_acls_close(struct client *client, const char *bucket, struct buf *notes,
                        struct buf *why) MUST_CHECK;
-
-#endif

@@ -4,8 +4,7 @@
  * These functions print nothing. On failure, they return false and set `why` in the form that
  * client_why() uses.
  */
-#ifndef LARDER_TOOLS_OPEN_UPLOADS_H
-#define LARDER_TOOLS_OPEN_UPLOADS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -32,5 +31,3 @@ bool open_uploads_list(struct client *client, const char *bucket, const char *pr
                        open_upload_visitor *visit, void *arg, struct buf *why) MUST_CHECK;
 bool open_uploads_abort(struct client *client, const struct open_upload *upload,
                         struct buf *why) MUST_CHECK;
-
-#endif

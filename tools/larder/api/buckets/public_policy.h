@@ -1,7 +1,6 @@
 /* Finds and changes public downloads in a bucket's policy, by what its statements do and not by
  * their IDs. `policy` may be NULL. */
-#ifndef LARDER_TOOLS_PUBLIC_POLICY_H
-#define LARDER_TOOLS_PUBLIC_POLICY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ bool public_policy_has_deny(const struct json *policy) MUST_CHECK;
 void public_policy_write(struct buf *out, const struct json *policy, const char *bucket, bool on);
 void public_policy_describe(struct buf *out, const struct json *policy,
                             enum rule_selection selection, bool on);
-
-#endif

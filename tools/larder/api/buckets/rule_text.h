@@ -1,6 +1,5 @@
 /* What the modules for lifecycle rules, CORS rules and policy statements share to describe them. */
-#ifndef LARDER_TOOLS_RULE_TEXT_H
-#define LARDER_TOOLS_RULE_TEXT_H
+#pragma once
 
 #include <ctype.h>
 
@@ -37,5 +36,3 @@ static inline void rule_text_name(struct buf *out, const char *before, const cha
     else
         buf_addf(out, "%sat position %zu", before, position);
 }
-
-#endif

@@ -2,8 +2,7 @@
  * Reads a bucket's settings through /admin/buckets/NAME?SETTING. Each request is one of S3's
  * operations, and needs that operation's permission. These functions print nothing.
  */
-#ifndef LARDER_TOOLS_SETTINGS_H
-#define LARDER_TOOLS_SETTINGS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -52,5 +51,3 @@ enum bucket_versioning {
 
 /* Returns the versioning state of the bucket that contains a key or prefix. */
 enum bucket_versioning settings_versioning(struct client *client, const char *path) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* A ranking keeps the items that come first in some order, out of any number of items. */
-#ifndef LARDER_TOOLS_RANKING_H
-#define LARDER_TOOLS_RANKING_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -22,5 +21,3 @@ bool ranking_add(struct ranking *ranking, const void *item, size_t size) MUST_CH
 /* Puts `items` in order. No item may be added afterwards. */
 void ranking_sort(struct ranking *ranking);
 void ranking_free(struct ranking *ranking);
-
-#endif

@@ -1,11 +1,8 @@
 /* Implements `larder key add`, which also changes an existing access key. */
-#ifndef LARDER_TOOLS_KEY_ADD_H
-#define LARDER_TOOLS_KEY_ADD_H
+#pragma once
 
 #include "tools/larder/commands/keys/key_command.h"
 
 /* Prints an error and returns false if --prefix seems meant to narrow --bucket. */
 bool key_add_check_prefixes(const struct key_command *key) MUST_CHECK;
 bool key_add_run(struct key_command *key) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  *
  * Unless it says otherwise, a function that takes this state appends to `why` if it fails.
  */
-#ifndef LARDER_TOOLS_KEY_COMMAND_H
-#define LARDER_TOOLS_KEY_COMMAND_H
+#pragma once
 
 #include "common/access/accounts/account_text.h"
 #include "common/base/options/options.h"
@@ -70,5 +69,3 @@ bool key_command_survey(struct key_command *key, const struct buf *content,
 const char *key_command_prefixes(const struct account_text *account);
 /* Returns what the account has access to: its prefixes, or its policies, which go into `text`. */
 const char *key_command_scope(const struct account_text *account, struct buf *text);
-
-#endif

@@ -1,7 +1,6 @@
 /* Implements `larder key export` and `larder key import`; see
  * common/access/accounts/account_export.h. */
-#ifndef LARDER_TOOLS_KEY_EXPORT_H
-#define LARDER_TOOLS_KEY_EXPORT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -14,5 +13,3 @@ struct client;
 bool key_export_run(struct client *client, const char *path, struct buf *why) MUST_CHECK;
 bool key_import_run(struct client *client, const char *path, bool force,
                     struct buf *why) MUST_CHECK;
-
-#endif

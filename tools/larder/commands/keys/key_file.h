@@ -1,6 +1,5 @@
 /* Reads and edits the credentials file of `larder key`. */
-#ifndef LARDER_TOOLS_KEY_FILE_H
-#define LARDER_TOOLS_KEY_FILE_H
+#pragma once
 
 #include "tools/larder/commands/keys/key_command.h"
 
@@ -11,5 +10,3 @@ bool key_file_load(struct key_command *key, bool must_exist) MUST_CHECK;
 /* Adds the account to the file, or with `changes`, changes the existing account. */
 bool key_file_add(struct key_command *key, bool changes) MUST_CHECK;
 bool key_file_remove(struct key_command *key) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Implements `larder key group`, which adds, changes, shows, lists and removes groups. */
-#ifndef LARDER_TOOLS_KEY_GROUP_H
-#define LARDER_TOOLS_KEY_GROUP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ const char *key_group_check(const struct key_group *command) MUST_CHECK;
 /* On failure, it appends the reason to `why`. */
 bool key_group_run(struct client *client, const struct key_group *command,
                    struct buf *why) MUST_CHECK;
-
-#endif

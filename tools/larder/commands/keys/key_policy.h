@@ -1,6 +1,5 @@
 /* Implements `larder key policy`, which sets, shows, lists and removes named policies. */
-#ifndef LARDER_TOOLS_KEY_POLICY_H
-#define LARDER_TOOLS_KEY_POLICY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -16,5 +15,3 @@ const char *key_policy_check(char *const *args, int count, const char *meaning,
 /* Runs the command that `args` names. On failure, it appends the reason to `why`. */
 bool key_policy_run(struct client *client, char *const *args, const char *meaning, bool json,
                     struct buf *why) MUST_CHECK;
-
-#endif

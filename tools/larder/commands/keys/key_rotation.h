@@ -1,6 +1,5 @@
 /* Implements `larder key rotate-all`; see common/access/accounts/account_rotation.h. */
-#ifndef LARDER_TOOLS_KEY_ROTATION_H
-#define LARDER_TOOLS_KEY_ROTATION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -38,5 +37,3 @@ bool key_rotation_read_secret(const char *path, const char *name, struct buf *se
  * path in a data directory, and a file that has content but does not start with `heading`. */
 bool key_open_secret_file(struct edited_file *file, const char *path, const char *heading,
                           struct buf *why) MUST_CHECK;
-
-#endif

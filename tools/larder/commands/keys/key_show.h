@@ -1,6 +1,5 @@
 /* Prints what an access key can do, for `larder key show`, and what an edit has let users do. */
-#ifndef LARDER_TOOLS_KEY_SHOW_H
-#define LARDER_TOOLS_KEY_SHOW_H
+#pragma once
 
 #include "tools/larder/api/access.h"
 
@@ -8,5 +7,3 @@
 bool key_show_run(struct client *client, const char *name, bool json, struct buf *why) MUST_CHECK;
 /* Prints the gains of a successful edit to standard error, if there are any. */
 void key_show_gains(const struct preview *preview);
-
-#endif

@@ -5,8 +5,7 @@
  * otherwise an edit of its file, which it stores later. If the store has other machines, such an
  * edit revokes nothing there, so the command then fails.
  */
-#ifndef LARDER_TOOLS_KEY_STORE_H
-#define LARDER_TOOLS_KEY_STORE_H
+#pragma once
 
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/commands/keys/key_command.h"
@@ -31,5 +30,3 @@ bool key_store_check_is_everywhere(struct key_command *key) MUST_CHECK;
 void key_store_exchange_file(const struct key_command *key);
 /* Does the same for the mirror of a store on this machine, and makes that mirror key->path. */
 void key_store_exchange_mirror(struct key_command *key);
-
-#endif

@@ -2,8 +2,7 @@
  * The steps that `larder config set` adds for the URLs of `alert` and `heartbeat`. The functions
  * skip other settings. If they return false, they have printed an error.
  */
-#ifndef LARDER_TOOLS_CONFIG_ALERTS_H
-#define LARDER_TOOLS_CONFIG_ALERTS_H
+#pragma once
 
 #include "tools/larder/commands/machine/new_settings.h"
 
@@ -13,5 +12,3 @@ bool config_alerts_read(struct new_settings *settings) MUST_CHECK;
 bool config_alerts_encrypt(struct new_settings *settings, const char *dir) MUST_CHECK;
 /* Sends a test message, and a first heartbeat. */
 bool config_alerts_test(const struct new_settings *settings) MUST_CHECK;
-
-#endif

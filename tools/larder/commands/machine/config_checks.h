@@ -2,8 +2,7 @@
  * Tries the new settings of `larder config set` against this machine: its files, its addresses and
  * its ports. A value with which the service could not start is thus refused before it stops.
  */
-#ifndef LARDER_TOOLS_CONFIG_CHECKS_H
-#define LARDER_TOOLS_CONFIG_CHECKS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -15,5 +14,3 @@ struct settings_report;
 /* The job's details are the new settings, and its text of server.conf must have their lines. The
  * function prints an error if it returns false. */
 bool config_checks_pass(const struct job *job, const struct settings_report *report) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* The parts of `larder config set` and `unset` that may change the package's service. */
-#ifndef LARDER_TOOLS_CONFIG_SET_H
-#define LARDER_TOOLS_CONFIG_SET_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 #include "tools/larder/commands/machine/new_settings.h"
@@ -19,5 +18,3 @@ int config_set_delete_line(struct job_options *options, const struct setting_spe
 bool config_set_confirm(const struct job_options *options) MUST_CHECK;
 /* Opens the report of the service's last run. If there is none, the report has no rows. */
 void config_set_open_report(const struct job *job, struct settings_report *report);
-
-#endif

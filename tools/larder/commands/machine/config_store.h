@@ -3,8 +3,7 @@
  * needs neither the package's service nor a restart. The functions skip any setting that belongs to
  * the machine. If they return false, they have printed an error.
  */
-#ifndef LARDER_TOOLS_CONFIG_STORE_H
-#define LARDER_TOOLS_CONFIG_STORE_H
+#pragma once
 
 #include "tools/larder/commands/machine/new_settings.h"
 #include "tools/larder/server/settings/report.h"
@@ -19,5 +18,3 @@ bool config_store_request(const struct settings_report *report,
  * prints the result. */
 bool config_store_change(struct settings_report *report,
                          const struct new_settings *settings) MUST_CHECK;
-
-#endif

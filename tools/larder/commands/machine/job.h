@@ -18,8 +18,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_MACHINE_JOB_H
-#define LARDER_TOOLS_MACHINE_JOB_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -151,5 +150,3 @@ void job_undo(struct job *job);
 /* Saves server.conf, and restarts the service. If the service fails before it has changed its
  * disks, it is started again with the previous file. Pointers to disks may become invalid. */
 bool job_restart_or_undo(struct job *job) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * Nothing records how far a run has come, because every step can be repeated, and each index that
  * is replaced stays on the disk as index.old-TIME.
  */
-#ifndef LARDER_TOOLS_MACHINE_NEW_INDEX_H
-#define LARDER_TOOLS_MACHINE_NEW_INDEX_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -44,5 +43,3 @@ struct new_index_options {
 bool new_index_has_options(const struct new_index_options *options) MUST_CHECK;
 /* Returns the exit status. Call it from the handler of arguments_run(). */
 int new_index_run(const struct new_index_options *options);
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides where a new index comes from (new_index.h), and checks that this can succeed. */
-#ifndef LARDER_TOOLS_MACHINE_NEW_INDEX_PLAN_H
-#define LARDER_TOOLS_MACHINE_NEW_INDEX_PLAN_H
+#pragma once
 
 #include "common/format/owner.h"
 #include "tools/larder/commands/machine/job.h"
@@ -36,5 +35,3 @@ bool new_index_may_be_separate(const struct owner *home, const struct owner *oth
 /* Waits until this machine's master follows or leads the cluster's log. It prints an error and
  * returns false if that takes too long, or if only a corrupt index is offered. */
 bool new_index_await_fetch(struct job *job) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The settings on the command line of `larder config set`, and the rules by which that command
  * refuses them or asks first. Functions that return false have printed an error.
  */
-#ifndef LARDER_TOOLS_NEW_SETTINGS_H
-#define LARDER_TOOLS_NEW_SETTINGS_H
+#pragma once
 
 #include "tools/larder/server/settings/table.h"
 
@@ -43,5 +42,3 @@ unsigned new_setting_replicas(const struct new_setting *setting);
  * if the change needs no confirmation. */
 const char *new_setting_risk(const struct new_setting *setting, unsigned replicas,
                              bool has_other_machines);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_MACHINE_REOPEN_H
-#define LARDER_TOOLS_MACHINE_REOPEN_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 #include "tools/larder/server/security/secrets_copy.h"
@@ -36,5 +35,3 @@ bool reopen_keep_former_copy(const struct job *job, const struct buf *secret) MU
 /* Waits until the service has encrypted the copy with this password. */
 bool reopen_await_password(const struct job *job, const char *password) MUST_CHECK;
 bool reopen_drop_former_copy(const struct job *job) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Has a `larder server` without a unit start again, so that it carries out a job's requests
  * (server/job_request.h). */
-#ifndef LARDER_TOOLS_MACHINE_RESTART_H
-#define LARDER_TOOLS_MACHINE_RESTART_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -11,5 +10,3 @@ bool restart_needs_operator(const struct job *job) MUST_CHECK;
  * requests. The caller withdraws them afterwards, and sees from the record whether they have had
  * their effect. Prints an error and returns false if there has been no start. */
 bool restart_by_request(const struct job *job) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* What other commands need to know about the store's secrets and their replacement. */
-#ifndef LARDER_TOOLS_MACHINE_SECRETS_H
-#define LARDER_TOOLS_MACHINE_SECRETS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ void secrets_warn_if_unfinished(void);
 /* Prints advice if the service with this record has its secrets on the data disks, or has their
  * only copy on its system disk. */
 void secrets_advise(const struct membership *members);
-
-#endif

@@ -1,7 +1,6 @@
 /* Asks the store's other machines whether they have the same secrets as this machine. That needs no
  * master, because it asks their volume servers. */
-#ifndef LARDER_TOOLS_MACHINE_SECRETS_PROBE_H
-#define LARDER_TOOLS_MACHINE_SECRETS_PROBE_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -28,5 +27,3 @@ bool secrets_probe_run(struct secrets_probe *probe, const struct job *job) MUST_
 size_t secrets_probe_list(const struct secrets_probe *probe, enum secrets_state state,
                           struct buf *hosts);
 void secrets_probe_free(struct secrets_probe *probe);
-
-#endif

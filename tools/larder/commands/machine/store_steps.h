@@ -3,8 +3,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_STORE_STEPS_H
-#define LARDER_TOOLS_STORE_STEPS_H
+#pragma once
 
 #include "tools/larder/api/volume_choice.h"
 #include "tools/larder/commands/machine/job.h"
@@ -69,5 +68,3 @@ bool job_say_set_aside(const char *path);
 /* Says that the disks that were given up must be kept, how to check them, and whether they have the
  * secrets. `is_machine` says that the whole machine may have been replaced. */
 void job_say_keep(const struct job *job, bool is_machine);
-
-#endif

@@ -3,8 +3,7 @@
  *
  * A volume is *missing* if it does not respond, or if this machine's master cannot use it.
  */
-#ifndef LARDER_TOOLS_SURVIVORS_H
-#define LARDER_TOOLS_SURVIVORS_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -40,5 +39,3 @@ enum survivors_verdict {
  * I/O. */
 enum survivors_verdict survivors_judge(const struct survivor *machines, size_t count,
                                        const struct survivor **witness) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Lets the job that replaces the index of `larder server` read a file of `larder backup`. */
-#ifndef LARDER_TOOLS_BACKUP_H
-#define LARDER_TOOLS_BACKUP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -10,5 +9,3 @@
  * is the backup's name, or "-". Unless `store` is "", the backup must come from the store with that
  * ID. Prints the backup's size and time, or else an error. It calls interrupt_watch(). */
 bool backup_restore(int fd, const char *file, const char *store, const char *db) MUST_CHECK;
-
-#endif

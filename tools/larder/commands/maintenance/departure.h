@@ -1,6 +1,5 @@
 /* Works out what it means for the store if volumes, or a whole machine, leave it. */
-#ifndef LARDER_TOOLS_DEPARTURE_H
-#define LARDER_TOOLS_DEPARTURE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -82,5 +81,3 @@ const struct roster_machine *departure_find_leaving(const struct departure *depa
  * Prints an error and returns false after `patience_ms`, or if a signal arrives. */
 bool departure_wait(const struct departure *departure, const struct roster_machine *machine,
                     struct client *client, uint64_t patience_ms) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * is no proof of them, because a file may have vanished or become corrupt since it was last
  * checked.
  */
-#ifndef LARDER_TOOLS_EVACUATION_H
-#define LARDER_TOOLS_EVACUATION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -19,5 +18,3 @@ struct volume_choice;
  * `masters` is for client_new(). It prints the first error. */
 bool evacuation_run(const struct departure *departure, const struct volume_choice *choice,
                     struct client *client, const char *masters) MUST_CHECK;
-
-#endif

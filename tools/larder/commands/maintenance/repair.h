@@ -1,6 +1,5 @@
 /* Lets other commands run a repair or a scrub. */
-#ifndef LARDER_TOOLS_REPAIR_H
-#define LARDER_TOOLS_REPAIR_H
+#pragma once
 
 #include "tools/larder/api/wait.h"
 
@@ -8,5 +7,3 @@
 enum wait_result repair_and_wait(struct client *client);
 /* Does the same as `larder scrub --wait`. */
 enum wait_result scrub_and_wait(struct client *client);
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides whether the store can do without a machine, for `larder ok-to-stop`. It does no I/O. */
-#ifndef LARDER_TOOLS_STOP_RULES_H
-#define LARDER_TOOLS_STOP_RULES_H
+#pragma once
 
 #include "tools/larder/commands/maintenance/departure.h"
 
@@ -26,5 +25,3 @@ bool stop_rules_is_in_use(const struct volume_choice *machine) MUST_CHECK;
  * block could then not be repaired. */
 bool stop_rules_needs_scrub(const struct departure *store,
                             const struct volume_choice *machine) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Lets other commands run the checks of `larder verify`. */
-#ifndef LARDER_TOOLS_VERIFY_H
-#define LARDER_TOOLS_VERIFY_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ struct verify_result verify_unreadable(const struct verify_plan *plan, verify_vi
  * problem. */
 struct verify_result verify_old_disks(const struct verify_plan *plan, char *const *dirs, int count,
                                       const struct old_disk_hooks *hooks);
-
-#endif

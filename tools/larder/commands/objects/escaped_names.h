@@ -2,8 +2,7 @@
  * Recognizes a name with an escape, such as "a%20b", that may not be meant as percent-encoded. `ls
  * -0` and `find -0` print such names. A command that decoded one would delete another object.
  */
-#ifndef LARDER_TOOLS_ESCAPED_NAMES_H
-#define LARDER_TOOLS_ESCAPED_NAMES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -24,5 +23,3 @@ bool name_has_escape(const char *text) MUST_CHECK;
 /* Returns an exit status. It is EXIT_OK unless the store has a name literally, with its escapes, or
  * fails to say. It prints an error in those cases. Only a name with an escape takes requests. */
 int escaped_names_check(const struct escaped_names *typed) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Prints the rows of `larder ls` and `larder find`, as lines or as one JSON document. */
-#ifndef LARDER_TOOLS_KEY_PRINTER_H
-#define LARDER_TOOLS_KEY_PRINTER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -32,5 +31,3 @@ enum status key_printer_add_object(struct key_printer *printer,
 /* Ends a listing whose last result was `st`, and returns the exit status. The JSON document is
  * closed even after a failure, so that the partial result can be parsed. */
 int key_printer_end(const struct key_printer *printer, enum status st) MUST_CHECK;
-
-#endif

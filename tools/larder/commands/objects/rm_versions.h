@@ -1,6 +1,5 @@
 /* The part of `larder rm` that destroys versions. */
-#ifndef LARDER_TOOLS_RM_VERSIONS_H
-#define LARDER_TOOLS_RM_VERSIONS_H
+#pragma once
 
 #include "tools/larder/api/batch.h"
 
@@ -13,5 +12,3 @@ struct rm_options {
 /* Counts the versions of the keys or folders, asks for a confirmation, and destroys them. `arg`
  * is a struct rm_options. Returns the exit status. */
 int rm_versions(void *arg, char *const *args, int count);
-
-#endif

@@ -1,6 +1,5 @@
 /* Spells a key for the output of a command. */
-#ifndef LARDER_TOOLS_SHOWN_KEY_H
-#define LARDER_TOOLS_SHOWN_KEY_H
+#pragma once
 
 #include <stddef.h>
 
@@ -10,5 +9,3 @@ struct buf;
  * visible characters beyond ASCII stay as they are. As an argument, the result still names the same
  * key. `bytes` must be part of a string that ends with a NUL. */
 void shown_key_add(struct buf *out, const char *bytes, size_t len);
-
-#endif

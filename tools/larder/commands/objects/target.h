@@ -3,8 +3,7 @@
  * which they create objects. A target that cannot be what the user means is refused. If a script
  * may really mean it, the command only warns. Neither happens with --raw.
  */
-#ifndef LARDER_TOOLS_TARGET_H
-#define LARDER_TOOLS_TARGET_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -66,5 +65,3 @@ bool target_lacks_bucket(struct client *client, const struct buf *prefix) MUST_C
 
 /* Returns whether the text begins with a scheme, such as "https://". */
 bool target_is_url(const char *text) MUST_CHECK;
-
-#endif

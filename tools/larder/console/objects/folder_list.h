@@ -3,8 +3,7 @@
  * so a filter or another order needs a scan. One scan covers the window of the folder that it
  * can read in a few seconds, and keeps only the rows of the requested page.
  */
-#ifndef LARDER_TOOLS_FOLDER_LIST_H
-#define LARDER_TOOLS_FOLDER_LIST_H
+#pragma once
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -70,5 +69,3 @@ bool folder_list_read(struct session *session, const struct folder_view *view,
                       const struct bucket_list *buckets, atomic_uint *scans,
                       struct folder_list *listing) MUST_CHECK;
 void folder_list_free(struct folder_list *listing);
-
-#endif

@@ -1,7 +1,6 @@
 /* The console's requests for lasting links, which work like `larder share`, and the parts of other
  * pages that name such links. */
-#ifndef LARDER_TOOLS_CONSOLE_LASTING_LINKS_H
-#define LARDER_TOOLS_CONSOLE_LASTING_LINKS_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/protocol/links.h"
@@ -38,5 +37,3 @@ void route_add_link(struct visit *visit);
 void route_confirm_revoke_link(struct visit *visit);
 /* POST /revoke-link revokes the link `name`, if its expiry time is still `expires`. */
 void route_revoke_link(struct visit *visit);
-
-#endif

@@ -2,8 +2,7 @@
  * This module decides how to preview an object. Text is escaped into the page. Other content is
  * loaded by an element that runs no scripts in the console's origin.
  */
-#ifndef LARDER_TOOLS_PREVIEW_H
-#define LARDER_TOOLS_PREVIEW_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -37,5 +36,3 @@ struct preview_format {
 const struct preview_format *preview_format(const char *key, const char *type);
 /* Converts the first bytes of an object to text. Returns false if they are not text. */
 bool preview_text(struct buf *text, const struct buf *start) MUST_CHECK;
-
-#endif

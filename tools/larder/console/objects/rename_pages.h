@@ -1,6 +1,5 @@
 /* These functions render the pages that rename an object or a folder. */
-#ifndef LARDER_TOOLS_RENAME_PAGES_H
-#define LARDER_TOOLS_RENAME_PAGES_H
+#pragma once
 
 #include "tools/larder/console/pages.h"
 
@@ -28,5 +27,3 @@ void page_confirm_merge(struct console_page *page, const struct rename *rename);
 /* Renders a folder's progress, with a form that continues at the key `next`. */
 void page_renaming(struct console_page *page, const struct rename *rename, const char *next);
 void page_partly_renamed(struct console_page *page, const struct rename *rename);
-
-#endif

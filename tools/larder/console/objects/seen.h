@@ -5,8 +5,7 @@
  * has changed. A deletion can take long, and a summary cannot cover a huge folder. The question
  * therefore also carries a time, and no object that was stored later is deleted.
  */
-#ifndef LARDER_TOOLS_CONSOLE_SEEN_H
-#define LARDER_TOOLS_CONSOLE_SEEN_H
+#pragma once
 
 #include "tools/larder/api/object_list.h"
 
@@ -46,5 +45,3 @@ enum seen_deletion seen_delete_listed(struct session *session, const struct list
                                       uint64_t until_ms) MUST_CHECK;
 enum seen_deletion seen_delete(struct session *session, const struct key *key,
                                uint64_t until_ms) MUST_CHECK;
-
-#endif

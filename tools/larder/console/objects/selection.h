@@ -4,8 +4,7 @@
  * percent-encoded, because a browser would alter line breaks and invalid UTF-8. For a deleted
  * object, "?" and the ID of its delete marker follow.
  */
-#ifndef LARDER_TOOLS_SELECTION_H
-#define LARDER_TOOLS_SELECTION_H
+#pragma once
 
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
@@ -36,5 +35,3 @@ void selection_add_checkbox(struct buf *out, const char *field, const char *name
                             const char *marker);
 /* Appends a hidden field for each of the remaining rows. */
 void selection_add_fields(struct buf *out, struct selection selection);
-
-#endif

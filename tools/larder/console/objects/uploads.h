@@ -7,8 +7,7 @@
  * A browser repeats a request if it has lost the response. The module therefore recognizes the
  * previous piece of each upload, and the IDs of the uploads that were stored last.
  */
-#ifndef LARDER_TOOLS_UPLOADS_H
-#define LARDER_TOOLS_UPLOADS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -59,5 +58,3 @@ enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t o
                                  const struct buf *piece, int *status, struct buf *page) MUST_CHECK;
 /* Aborts the upload, if it is in progress. */
 void uploads_cancel(struct uploads *all, const char *id);
-
-#endif

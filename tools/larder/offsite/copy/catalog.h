@@ -8,8 +8,7 @@
  *
  * Numbers order the lists, because clocks can be wrong.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_CATALOG_H
-#define LARDER_TOOLS_OFFSITE_COPY_CATALOG_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -55,5 +54,3 @@ struct catalog_entry *catalog_list_up_to(const struct catalog *catalog, uint32_t
 struct catalog_entry *catalog_night_up_to(const struct catalog *catalog, uint32_t number);
 /* Returns the list with the latest time that is not after `time_ms`. */
 struct catalog_entry *catalog_list_at(const struct catalog *catalog, uint64_t time_ms);
-
-#endif

@@ -2,8 +2,7 @@
  * Collects the lines of many changes lists in a temporary file, and sorts them by key. A function
  * that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_CHANGES_H
-#define LARDER_TOOLS_OFFSITE_COPY_CHANGES_H
+#pragma once
 
 #include "tools/larder/offsite/copy/list_file.h"
 
@@ -32,5 +31,3 @@ bool changes_parse(const struct changes *changes, size_t position,
 /* Adds the latest lines of the key at *position to `lines`, and advances to the next key. */
 bool changes_take_key(const struct changes *changes, size_t *position,
                       struct key_lines *lines) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * for each content (tag.h), and *lists* with everything else that the store knows (catalog.h).
  * larder-files(5) describes the format. A function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_COPY_H
-#define LARDER_TOOLS_OFFSITE_COPY_COPY_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "tools/larder/offsite/copy/catalog.h"
@@ -53,5 +52,3 @@ bool copy_check_writable(const struct copy *copy) MUST_CHECK;
  * this. */
 enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_cache,
                            char md5[MD5_HEX + 1]) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The *file table* finds TARGET's files by their tags. It takes less than 50 bytes of memory per
  * file, because the names are in a temporary file. A function that fails has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_FILE_TABLE_H
-#define LARDER_TOOLS_OFFSITE_COPY_FILE_TABLE_H
+#pragma once
 
 #include <stdio.h>
 
@@ -55,5 +54,3 @@ struct copy_file *file_table_next(const struct file_table *table, const struct f
 struct file_tag file_table_tag_of(const struct line *line);
 /* Returns the line's file, or NULL if TARGET lacks it. It prefers a file of the right size. */
 struct copy_file *file_table_find(const struct file_table *table, const struct line *line);
-
-#endif

@@ -1,6 +1,5 @@
 /* The *head* is the first line of a list. It has all that does not belong to a key. */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_HEAD_H
-#define LARDER_TOOLS_OFFSITE_COPY_HEAD_H
+#pragma once
 
 #include "common/protocol/wire.h"
 
@@ -51,5 +50,3 @@ void head_free(struct list_head *head); /* Leaves an empty head. */
 /* These return the summary of a night or a hold, or NULL. */
 const struct night_summary *head_find_night(const struct list_head *head, uint64_t number);
 const struct hold_summary *head_find_hold(const struct list_head *head, uint64_t number);
-
-#endif

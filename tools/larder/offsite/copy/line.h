@@ -2,8 +2,7 @@
  * The lines of a list that follow its head; see larder-files(5). Each version or delete marker has
  * a line. The lines are in the order of their keys, and a key's newest version is first.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_LINE_H
-#define LARDER_TOOLS_OFFSITE_COPY_LINE_H
+#pragma once
 
 #include "common/format/objects/key.h"
 #include "common/protocol/reports/version_report.h"
@@ -65,5 +64,3 @@ bool line_parse(struct list_record *record, const char *text, size_t len) MUST_C
 /* Appends the key's lines, or a RECORD_GONE if it has none. Returns the number of lines. */
 size_t line_format_key(struct buf *out, const struct key_lines *lines);
 void line_format_retired(struct buf *out, const struct file_tag *tag, uint64_t since);
-
-#endif

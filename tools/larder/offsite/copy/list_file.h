@@ -2,8 +2,7 @@
  * Writes and reads one *list* in a temporary file. A list is gzipped JSON lines: a head (head.h),
  * and then the lines of line.h. A function that returns false or NULL has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_LIST_FILE_H
-#define LARDER_TOOLS_OFFSITE_COPY_LIST_FILE_H
+#pragma once
 
 #include <stdio.h>
 
@@ -56,5 +55,3 @@ enum list_step list_read(struct list_reader *reader, struct list_record *record)
 enum list_step list_read_after_versions(struct list_reader *reader,
                                         struct list_record *record) MUST_CHECK;
 void list_reader_free(struct list_reader *reader); /* Leaves a zeroed struct. */
-
-#endif

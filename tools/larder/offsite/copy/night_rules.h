@@ -1,6 +1,5 @@
 /* Names the nights of a copy, and decides which to keep. It does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_NIGHT_RULES_H
-#define LARDER_TOOLS_OFFSITE_COPY_NIGHT_RULES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -50,5 +49,3 @@ const char *keep_parse(const char *text, uint64_t *seconds) MUST_CHECK;
 /* Returns the period for a copy that has saved none. That is 30 days, or long enough for the nights
  * that TARGET has. */
 uint64_t keep_default(const struct nights *nights, uint64_t now_ms);
-
-#endif

@@ -2,8 +2,7 @@
  * Reads a *state* of the store, which is a night with the changes lists that follow it, key by key.
  * A function that returns false or LIST_BROKE has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_STATE_H
-#define LARDER_TOOLS_OFFSITE_COPY_STATE_H
+#pragma once
 
 #include "tools/larder/offsite/copy/changes.h"
 #include "tools/larder/offsite/copy/copy.h"
@@ -56,5 +55,3 @@ enum list_step state_next_retired(struct state *state, struct file_tag *tag,
                                   uint64_t *since) MUST_CHECK;
 /* Returns to the first key. */
 bool state_rewind(struct state *state) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * never changes. Only its *tag* identifies it, wherever it lies, and the rest of its path is for
  * people. These functions do no I/O.
  */
-#ifndef LARDER_TOOLS_OFFSITE_COPY_TAG_H
-#define LARDER_TOOLS_OFFSITE_COPY_TAG_H
+#pragma once
 
 #include <string.h>
 
@@ -40,5 +39,3 @@ bool tag_parse(struct file_tag *tag, const char *text, size_t len) MUST_CHECK;
  * shorter if TARGET encrypts it. */
 void tag_name_file(struct buf *name, const struct key *key, const struct file_tag *tag,
                    bool is_encrypted);
-
-#endif

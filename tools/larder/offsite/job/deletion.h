@@ -1,6 +1,5 @@
 /* Deletes the lists and files that pruning has chosen. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_DELETION_H
-#define LARDER_TOOLS_OFFSITE_JOB_DELETION_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 #include "tools/larder/offsite/job/prune_rules.h"
@@ -9,5 +8,3 @@
  * leaves them for a later run while TARGET has a reader (readers.h). Returns false, after printing
  * why, on failure. */
 bool deletion_run(struct copy *copy, const enum list_fate *fates) MUST_CHECK;
-
-#endif

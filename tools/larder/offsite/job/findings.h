@@ -3,8 +3,7 @@
  * missing or corrupt, until a night has repaired them, or no list needs them. It also remembers
  * when a check last passed. Both are kept on this machine, separately for each disk.
  */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_FINDINGS_H
-#define LARDER_TOOLS_OFFSITE_JOB_FINDINGS_H
+#pragma once
 
 #include "tools/larder/offsite/copy/tag.h"
 
@@ -24,5 +23,3 @@ void findings_replace(const struct offsite_target *target, const struct buf *exa
 void findings_note_passed_check(const struct offsite_target *target);
 /* Returns that time, or 0. */
 uint64_t findings_passed_check_ms(const struct offsite_target *target);
-
-#endif

@@ -3,8 +3,7 @@
  * last state before each break in the store's history, until the store has all of its versions
  * again, or the user releases it. A function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_HOLDS_H
-#define LARDER_TOOLS_OFFSITE_JOB_HOLDS_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 
@@ -18,5 +17,3 @@ bool holds_release(struct copy *copy, const struct list_head *head) MUST_CHECK;
 
 /* Prints the catalog's holds, with the counts in the latest night's head, and what to do. */
 void holds_describe(const struct catalog *catalog, const struct list_head *head);
-
-#endif

@@ -3,8 +3,7 @@
  * before it adopts it, unless a list has vouched for that file. A function that returns false has
  * printed why, and the job cannot continue.
  */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_KEY_BATCH_H
-#define LARDER_TOOLS_OFFSITE_JOB_KEY_BATCH_H
+#pragma once
 
 #include "tools/larder/offsite/job/copy_job.h"
 
@@ -41,5 +40,3 @@ bool key_batch_run(struct key_batch *batch) MUST_CHECK;
 void key_batch_clear(struct key_batch *batch); /* Frees the keys, but keeps the counts. */
 
 void batch_key_free(struct batch_key *key);
-
-#endif

@@ -1,6 +1,5 @@
 /* Compares a key's lines in the store with those in the copy. It does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_KEY_RULES_H
-#define LARDER_TOOLS_OFFSITE_JOB_KEY_RULES_H
+#pragma once
 
 #include "tools/larder/offsite/copy/head.h"
 #include "tools/larder/offsite/copy/line.h"
@@ -23,5 +22,3 @@ bool key_rules_is_lacking(const struct line *line) MUST_CHECK;
 /* Adds the key to a night's summary, except for `lacking`. `before` is from the night before. */
 void key_rules_count(struct night_summary *summary, const struct key_lines *lines,
                      const struct key_lines *before);
-
-#endif

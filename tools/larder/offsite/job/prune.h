@@ -1,6 +1,5 @@
 /* Deletes a copy's expired lists, and then the files that no remaining list names. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_PRUNE_H
-#define LARDER_TOOLS_OFFSITE_JOB_PRUNE_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 
@@ -8,5 +7,3 @@
  * an error and returns false on failure. */
 bool prune_copy(struct copy *copy, const struct offsite_target *target,
                 uint64_t keep_seconds) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides which lists of a copy expire. It does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_PRUNE_RULES_H
-#define LARDER_TOOLS_OFFSITE_JOB_PRUNE_RULES_H
+#pragma once
 
 #include "tools/larder/offsite/copy/catalog.h"
 #include "tools/larder/offsite/copy/night_rules.h"
@@ -32,5 +31,3 @@ enum list_fate *prune_rules_judge_full(const struct catalog *catalog,
 
 /* Returns the last complete night, or NULL. */
 struct catalog_entry *prune_rules_last_complete(const struct catalog *catalog);
-
-#endif

@@ -2,8 +2,7 @@
  * Frees the space that unfinished attempts have taken in a full TARGET. It deletes the files that
  * the store no longer has, and that only checkpoints name, if any list does. It removes no night.
  */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_RECLAIM_H
-#define LARDER_TOOLS_OFFSITE_JOB_RECLAIM_H
+#pragma once
 
 #include "tools/larder/offsite/job/copy_job.h"
 
@@ -11,5 +10,3 @@
  * --allow-deletions, with which the user also gives up the files that only rounds have copied.
  * Returns false, after printing why, on failure. */
 bool reclaim_space(struct copy_job *job, uint64_t allowed) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Keeps the `since` of each file that the copy no longer needs; see prune.c. A function that
  * returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_RETIREMENT_H
-#define LARDER_TOOLS_OFFSITE_JOB_RETIREMENT_H
+#pragma once
 
 #include "tools/larder/offsite/copy/state.h"
 
@@ -27,5 +26,3 @@ void retirement_note_needed(struct file_table *files, const struct key_lines *li
 /* Adds the files that it does not need to the night `number`. */
 bool retirement_write(const struct file_table *files, struct list_writer *night,
                       uint32_t number) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * disk, the next thirtieth once a day. The night itself reads and repairs those that it needs. The
  * others are only checked, because the store no longer has their objects.
  */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_SCRUB_H
-#define LARDER_TOOLS_OFFSITE_JOB_SCRUB_H
+#pragma once
 
 #include "tools/larder/offsite/copy/state.h"
 #include "tools/larder/offsite/job/copy_job.h"
@@ -21,5 +20,3 @@ void scrub_begin(struct scrub *scrub, struct copy_job *job, const struct state *
  * printed, and becomes a finding. Returns false, after printing why, if TARGET cannot be read. */
 bool scrub_finish(struct scrub *scrub, struct copy_job *job) MUST_CHECK;
 void scrub_free(struct scrub *scrub);
-
-#endif

@@ -1,7 +1,6 @@
 /* Lists the store key by key, with all versions and their headers. A function that returns false or
  * LIST_BROKE has printed why. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_STORE_LISTING_H
-#define LARDER_TOOLS_OFFSITE_JOB_STORE_LISTING_H
+#pragma once
 
 #include "tools/larder/offsite/copy/list_file.h"
 
@@ -24,5 +23,3 @@ void store_listing_free(struct store_listing *listing);
 
 /* Replaces the lines of `lines->key` likewise. A key that the store lacks gets none. */
 bool store_listing_find(struct client *client, struct key_lines *lines) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Gives one content its file in TARGET. Each thread needs its own `struct downloader`. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_TRANSFER_H
-#define LARDER_TOOLS_OFFSITE_JOB_TRANSFER_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 #include "tools/larder/offsite/store.h"
@@ -37,5 +36,3 @@ struct transfer {
 
 void transfer_run(struct transfer *transfer, struct downloader *downloader);
 void transfer_free(struct transfer *transfer);
-
-#endif

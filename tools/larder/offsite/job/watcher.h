@@ -1,6 +1,5 @@
 /* Collects the keys that the store's watch reports, on a thread of its own. */
-#ifndef LARDER_TOOLS_OFFSITE_JOB_WATCHER_H
-#define LARDER_TOOLS_OFFSITE_JOB_WATCHER_H
+#pragma once
 
 #include <pthread.h>
 #include <time.h>
@@ -34,5 +33,3 @@ bool watcher_start(struct watcher *watcher, const struct offsite_token *token) M
 struct watch_news watcher_take(struct watcher *watcher) MUST_CHECK;
 /* Ends the watch. Afterwards, interrupt_seen() is true. */
 void watcher_stop(struct watcher *watcher);
-
-#endif

@@ -2,8 +2,7 @@
  * The two kinds of medium, and what medium.c does for both. Each kind begins its own structs with
  * the three below, and its functions work like those of medium.h unless a comment says otherwise.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_BACKEND_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_BACKEND_H
+#pragma once
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -89,5 +88,3 @@ bool medium_note_added(struct medium_writer *writer) MUST_CHECK;
 
 /* A listing of TARGET skips the folders at its top that match these patterns. NULL ends them. */
 extern const char *const medium_skipped_folders[];
-
-#endif

@@ -7,8 +7,7 @@
  * it. Several threads may each have a file open, but the other functions must not run meanwhile. A
  * new file may be invisible until the next flush.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_MEDIUM_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_MEDIUM_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -110,5 +109,3 @@ size_t medium_read(struct medium_reader *reader, void *to, size_t max) MUST_CHEC
  * - Any other status: TARGET is unavailable, so nothing is known of the file. Only this is printed.
  */
 enum status medium_read_end(struct medium_reader *reader) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  *
  * A call belongs to the thread that starts it, and rclone dies with that thread.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_RCLONE_CALL_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_RCLONE_CALL_H
+#pragma once
 
 #include "tools/larder/server/processes/child.h"
 
@@ -45,5 +44,3 @@ bool rclone_call_exited_with(const struct rclone_call *call, int status) MUST_CH
 /* Returns whether the messages contain any of the texts, which end with NULL. */
 bool rclone_call_mentions(const struct rclone_call *call, const char *const *texts) MUST_CHECK;
 void rclone_call_print_messages(const struct rclone_call *call);
-
-#endif

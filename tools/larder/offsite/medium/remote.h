@@ -1,7 +1,6 @@
 /* The state of a TARGET that larder reaches through rclone, and what the files remote*.c
  * share. The functions of struct backend are described there. */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_REMOTE_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_REMOTE_H
+#pragma once
 
 #include <semaphore.h>
 
@@ -108,5 +107,3 @@ bool remote_prefetch(struct medium *medium, const struct buf *names) MUST_CHECK;
 void remote_read_begin(struct medium_reader *reader, const char *name, bool avoids_cache);
 size_t remote_read(struct medium_reader *reader, void *to, size_t max) MUST_CHECK;
 void remote_read_end(struct medium_reader *reader);
-
-#endif

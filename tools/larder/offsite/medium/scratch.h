@@ -1,6 +1,5 @@
 /* Creates the temporary files that keep a large copy's lists and names out of memory. */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_SCRATCH_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_SCRATCH_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdio.h>
@@ -21,5 +20,3 @@ char *scratch_map(FILE *file, size_t size) MUST_CHECK;
 bool scratch_fail(void);
 /* Accepts NULL. */
 void scratch_close(FILE *file);
-
-#endif

@@ -2,8 +2,7 @@
  * A *spool* is a private temporary directory, through which one run of rclone moves many small
  * files. Its process holds a lock on it, so that a later process can delete what a kill has left.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_SPOOL_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_SPOOL_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -22,5 +21,3 @@ void spool_close(struct spool *spool);
 
 /* Returns whether a name is spelt in a spool as it is in a remote. rclone escapes the others. */
 bool spool_can_hold(const char *name) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * follows a symbolic link, opens a device, or accepts a name that leads out of the tree. They print
  * nothing, and set errno if they return false or -1.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MEDIUM_TREE_H
-#define LARDER_TOOLS_OFFSITE_MEDIUM_TREE_H
+#pragma once
 
 #include "tools/larder/offsite/medium/medium.h"
 
@@ -31,5 +30,3 @@ struct tree_listing {
 /* Reports the regular files below the folder `path`, which may be missing, and is empty for the
  * root. After a failure, `path` names what could not be read. */
 bool tree_list(int root, struct buf *path, const struct tree_listing *listing) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The *collation* collects what several sources say about a mirror's names in a temporary file, and
  * returns it in the order of the keys. A function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_COLLATION_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_COLLATION_H
+#pragma once
 
 #include <stdio.h>
 
@@ -41,5 +40,3 @@ bool collation_sort(struct collation *collation) MUST_CHECK;
 /* Returns the key at *position, which must be less than `count`, and advances to the next key. */
 struct collated_key collation_take(const struct collation *collation, size_t *position);
 void collation_free(struct collation *collation);
-
-#endif

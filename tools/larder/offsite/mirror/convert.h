@@ -1,6 +1,5 @@
 /* Converts a mirror (mirror.h) into a copy, without copying any object again. */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_CONVERT_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_CONVERT_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 #include "tools/larder/offsite/target.h"
@@ -9,5 +8,3 @@
  * `is_mirror`. Call this after offsite_target_mark(), which keeps the old job away, and before
  * copy_list_files(). Prints an error and returns false on failure, and may then be repeated. */
 bool mirror_convert(struct copy *copy, struct offsite_target *target) MUST_CHECK;
-
-#endif

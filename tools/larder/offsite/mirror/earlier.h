@@ -2,8 +2,7 @@
  * Points TARGET at an earlier state of a mirror, for this process and every later rclone. `typed`
  * is the text with which TARGET was opened. A function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_EARLIER_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_EARLIER_H
+#pragma once
 
 #include "tools/larder/offsite/target.h"
 
@@ -18,5 +17,3 @@ bool earlier_has_versions(const struct offsite_target *target) MUST_CHECK;
 /* Reopens such a TARGET with the versions that were current at that time. */
 bool earlier_open_versions(struct offsite_target *target, const char *typed,
                            uint64_t at_ms) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Decides what a mirror's file holds, and which headers its object had. It does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_FILE_RULES_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_FILE_RULES_H
+#pragma once
 
 #include "common/format/objects/key.h"
 #include "tools/larder/offsite/mirror/old_list.h"
@@ -45,5 +44,3 @@ struct mirror_style {
  * but appends the others. */
 bool mirror_add_headers(struct buf *lines, const struct key *key, const struct json *metadata,
                         const struct mirror_style *style) MUST_CHECK;
-
-#endif

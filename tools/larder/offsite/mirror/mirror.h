@@ -3,8 +3,7 @@
  * under its own name. Releases 1.6.0 and 1.7.0 made such copies, and `larder follow` still does. A
  * function that returns false has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_MIRROR_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_MIRROR_H
+#pragma once
 
 #include "tools/larder/offsite/copy/copy.h"
 #include "tools/larder/offsite/mirror/collation.h"
@@ -54,5 +53,3 @@ void mirror_close(struct mirror *mirror);
 enum list_verdict mirror_read_settings(struct medium *medium, struct json **buckets) MUST_CHECK;
 /* Appends the start of a file that larder has written. The result is that of medium_read_end(). */
 enum status mirror_read_text(struct medium *medium, const char *name, struct buf *text) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Parses the *old list* with which release 1.7.0 described its mirror; see larder-files(5). It does
  * no I/O. A name is "BUCKET/KEY", as rclone spells it.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_OLD_LIST_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_OLD_LIST_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
@@ -59,5 +58,3 @@ const char *old_list_parse_line(struct old_list *list, const char *line, struct 
 
 /* Appends the key's bytes for a name as rclone spells it. This reverses rclone_spell(). */
 void old_name_decode(struct buf *out, const char *name);
-
-#endif

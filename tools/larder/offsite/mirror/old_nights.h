@@ -2,8 +2,7 @@
  * Lists and removes the nights that release 1.7.0 has left on a disk. Each is a directory of hard
  * links, and is itself a mirror. A function that fails has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_OLD_NIGHTS_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_OLD_NIGHTS_H
+#pragma once
 
 #include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/target.h"
@@ -20,5 +19,3 @@ const char *nights_path(const struct offsite_target *target, const char *name, s
  * has left. `nights` also has the copy's own nights. */
 bool nights_prune(const struct offsite_target *target, const struct nights *nights,
                   uint64_t keep_seconds) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Fills the collation of a mirror with its files. This header is only for the mirror's own modules.
  */
-#ifndef LARDER_TOOLS_OFFSITE_MIRROR_SOURCES_H
-#define LARDER_TOOLS_OFFSITE_MIRROR_SOURCES_H
+#pragma once
 
 #include "tools/larder/offsite/mirror/mirror.h"
 
@@ -9,5 +8,3 @@
 bool mirror_list_files(struct mirror *mirror) MUST_CHECK;
 /* Returns whether TARGET is a directory, and the last change of this file was a write. */
 bool mirror_ends_with_write(const struct mirror *mirror, const char *file) MUST_CHECK;
-
-#endif

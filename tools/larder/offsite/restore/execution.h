@@ -1,11 +1,8 @@
 /* Carries out the plan of a restore into a store. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_EXECUTION_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_EXECUTION_H
+#pragma once
 
 #include "tools/larder/offsite/restore/plan.h"
 
 /* Counts the results in the source's summary. Returns false if a repeated restore has more to do,
  * and has then printed why. */
 bool plan_execute(struct plan *plan) MUST_CHECK;
-
-#endif

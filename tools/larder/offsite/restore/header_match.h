@@ -1,7 +1,6 @@
 /* Compares the Content-Type, the other headers and the metadata of the store's object with those of
  * the copy, because a client may have uploaded the same bytes again. This does no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_HEADER_MATCH_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_HEADER_MATCH_H
+#pragma once
 
 #include "tools/larder/offsite/copy/line.h"
 
@@ -12,5 +11,3 @@ void header_match_collect(void *lines, const char *name, const char *value);
 /* Compares those lines with the saved headers, in any order. */
 enum header_match header_match_compare(const struct version_entry *saved,
                                        const struct buf *present) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Finds the held states (copy/catalog.h) that have objects which a restore of the latest state
  * would not bring back. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_HELD_STATES_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_HELD_STATES_H
+#pragma once
 
 #include "tools/larder/offsite/restore/source.h"
 
@@ -11,5 +10,3 @@ struct client;
  * sets `held_ms`. `store` is NULL for --to. Returns false, after printing why, if the chosen state
  * cannot be read. */
 bool held_states_check(struct source *source, struct client *store) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Decides what a restore does with one key, from its lines and from the versions that the store
  * has. These functions do no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_KEY_PLAN_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_KEY_PLAN_H
+#pragma once
 
 #include "common/base/hashes/md5.h"
 #include "tools/larder/offsite/copy/line.h"
@@ -65,5 +64,3 @@ size_t key_plan_count_lost_history(const struct key_lines *saved, struct stored_
 /* Returns whether the line is such a version. It needs the versions in that new order. */
 bool key_plan_is_lost(const struct line *line, const struct stored_version *sorted,
                       size_t count) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Carries out the plan for one key, and counts the results. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_KEY_UPLOAD_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_KEY_UPLOAD_H
+#pragma once
 
 #include "tools/larder/offsite/restore/task_batch.h"
 #include "tools/larder/offsite/restore/uploader.h"
@@ -9,5 +8,3 @@
  * it sets the bucket's `has_failed`. */
 bool key_upload(struct source *source, struct uploader *uploader,
                 const struct key_task *task) MUST_CHECK;
-
-#endif

@@ -1,11 +1,8 @@
 /* Runs `larder offsite restore --to DIR`, which needs no store. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_PLAIN_TREE_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_PLAIN_TREE_H
+#pragma once
 
 #include "tools/larder/offsite/restore/source.h"
 
 /* Writes each selected current object to the file DIR/KEY. Returns false if it has named a
  * fault. */
 bool plain_tree_write(struct source *source) MUST_CHECK;
-
-#endif

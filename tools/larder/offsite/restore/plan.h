@@ -3,8 +3,7 @@
  * changed, and plan_review.c shows and judges the result. A function that returns false has printed
  * why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_PLAN_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_PLAN_H
+#pragma once
 
 #include "tools/larder/offsite/restore/key_plan.h"
 #include "tools/larder/offsite/restore/source.h"
@@ -86,5 +85,3 @@ enum plan_verdict { PLAN_HARMLESS, PLAN_NEEDS_CONSENT, PLAN_REFUSED };
 /* Prints the plan, and whatever speaks against it. */
 enum plan_verdict plan_review(struct plan *plan) MUST_CHECK;
 bool plan_is_for_other_store(const struct plan *plan) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Examines the store's accounts for the token of a restore. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_ACCOUNT_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_ACCOUNT_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -9,5 +8,3 @@ struct client;
 /* Appends the names of the users' policies that depend on objects' tags, which only `admin` can
  * see. Prints an error and returns false on failure. */
 bool restore_find_tag_readers(struct client *admin, struct buf *names) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The rules by which a bucket's settings are saved and restored. They do no I/O. `saved` and
  * `present` each describe one bucket as in saved_settings.h, and may be NULL.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_RULES_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_RULES_H
+#pragma once
 
 #include "common/base/buf.h"
 
@@ -37,5 +36,3 @@ void restore_policy_without_tags(const char *policy, struct buf *out);
  * `saved` has. */
 void restore_add_missing_protection(struct buf *out, const struct json *saved,
                                     const struct json *present);
-
-#endif

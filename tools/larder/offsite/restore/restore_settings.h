@@ -3,8 +3,7 @@
  * common/access/accounts/restore_key.h for closed buckets. A function that returns false has
  * printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_SETTINGS_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_SETTINGS_H
+#pragma once
 
 #include "tools/larder/import/remote.h"
 
@@ -36,5 +35,3 @@ bool restore_begin_bucket(struct remote *store, const char *bucket,
  * their tags, the policy is made independent of tags. */
 bool restore_finish_bucket(struct remote *store, const char *bucket, const struct json *saved,
                            bool lacks_tags, uint64_t *omitted) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * newest night of the former store. It acts as the user, and not with the restore's token, which
  * lacks the permission `keys`. It applies only what the former root password has authenticated.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_STORE_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_RESTORE_STORE_H
+#pragma once
 
 #include "tools/larder/offsite/restore/store_keys.h"
 #include "tools/larder/offsite/restore/store_settings.h"
@@ -45,5 +44,3 @@ void restore_store_begin(struct restore_store *restore);
  * policies. Returns false, after saying what to do, unless all that the user expects is back. */
 bool restore_store_finish(struct restore_store *restore, bool has_tags) MUST_CHECK;
 void restore_store_free(struct restore_store *restore);
-
-#endif

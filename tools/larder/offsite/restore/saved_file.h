@@ -1,7 +1,6 @@
 /* Finds and reads the file of one line for a restore, and reports what is wrong with it. Any thread
  * may call these functions. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_SAVED_FILE_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_SAVED_FILE_H
+#pragma once
 
 #include "tools/larder/offsite/restore/source.h"
 
@@ -39,5 +38,3 @@ enum attempt saved_file_send(struct saved_file *file, saved_file_sender *send,
 
 /* Judges a file whose reader has ended with `st`, which is not ST_OK. */
 enum attempt saved_file_read_failed(const struct saved_file *file, enum status st) MUST_CHECK;
-
-#endif

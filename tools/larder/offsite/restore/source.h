@@ -2,8 +2,7 @@
  * The *source* of a restore is the chosen state of TARGET, limited to the keys that PATH selects.
  * A function that returns false or LIST_BROKE has printed why.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_SOURCE_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_SOURCE_H
+#pragma once
 
 #include <pthread.h>
 
@@ -45,5 +44,3 @@ void source_report_nothing(struct source *source);
 /* Tells this machine's job about corrupt files, and says if the state is not all that the store
  * had. Returns whether it is. */
 bool source_conclude(struct source *source) MUST_CHECK;
-
-#endif

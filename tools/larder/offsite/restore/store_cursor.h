@@ -1,7 +1,6 @@
 /* Reads the store's versions below a prefix, key by key, so that a restore can compare them with
  * the copy. It prints nothing unless it says so. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_STORE_CURSOR_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_STORE_CURSOR_H
+#pragma once
 
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/offsite/restore/key_plan.h"
@@ -28,5 +27,3 @@ void store_cursor_close(struct store_cursor *cursor); /* Leaves a zeroed struct.
 bool store_cursor_check(const struct store_cursor *cursor) MUST_CHECK;
 /* Finds out whether a bucket has neither objects nor history. It prints why if it returns false. */
 bool store_bucket_is_empty(struct client *client, const char *bucket, bool *is_empty) MUST_CHECK;
-
-#endif

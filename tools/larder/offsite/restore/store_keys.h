@@ -1,6 +1,5 @@
 /* Opens the encrypted content of a store's backup, and shows and imports its access keys. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_STORE_KEYS_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_STORE_KEYS_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/protocol/store_backup.h"
@@ -25,5 +24,3 @@ bool store_keys_plan(struct store_keys *keys) MUST_CHECK;
 bool store_keys_import(const struct store_keys *keys, struct client *admin,
                        bool has_tags) MUST_CHECK;
 void store_keys_free(struct store_keys *keys);
-
-#endif

@@ -1,6 +1,5 @@
 /* The rules by which a store's settings and access keys return. They do no I/O. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_STORE_RULES_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_STORE_RULES_H
+#pragma once
 
 #include "common/protocol/store_backup.h"
 
@@ -26,5 +25,3 @@ enum setting_step {
 /* The values are as in struct backup_settings. */
 enum setting_step store_rules_setting(enum roster_option option, const char *saved,
                                       const char *present);
-
-#endif

@@ -1,6 +1,5 @@
 /* Plans and applies a store's saved settings, by running `larder config set`. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_STORE_SETTINGS_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_STORE_SETTINGS_H
+#pragma once
 
 #include "tools/larder/offsite/restore/store_rules.h"
 
@@ -21,5 +20,3 @@ bool store_settings_apply_secrets(const struct store_settings *settings) MUST_CH
 
 /* Prints settings that were saved in the clear, as commands for the user to check. */
 void store_settings_show_unverified(const struct backup_settings *saved);
-
-#endif

@@ -1,6 +1,5 @@
 /* Counts and names what happens to the objects of a restore. Any thread may count and name. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_SUMMARY_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_SUMMARY_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -55,5 +54,3 @@ void summary_fail(struct summary *summary, const struct key_lines *lines, const 
 bool summary_print(const struct summary *summary) MUST_CHECK;
 /* Ends a dry run instead, which has noted only the faults that it foresees. */
 bool summary_end_dry_run(const struct summary *summary) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Sends the requests of a restore that concern one object. Each thread has its own uploader. */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_UPLOADER_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_UPLOADER_H
+#pragma once
 
 #include "tools/larder/offsite/restore/header_match.h"
 #include "tools/larder/offsite/restore/key_plan.h"
@@ -43,5 +42,3 @@ enum header_match uploader_compare_headers(struct uploader *uploader,
  * cannot supply the object. */
 enum attempt uploader_hash_object(struct uploader *uploader, const struct key *key,
                                   char md5[MD5_HEX + 1]) MUST_CHECK;
-
-#endif

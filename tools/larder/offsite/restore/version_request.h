@@ -3,8 +3,7 @@
  * are untrusted, so it passes on only headers that are stored with an object, and builds all others
  * itself.
  */
-#ifndef LARDER_TOOLS_OFFSITE_RESTORE_VERSION_REQUEST_H
-#define LARDER_TOOLS_OFFSITE_RESTORE_VERSION_REQUEST_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/protocol/reports/version_report.h"
@@ -48,5 +47,3 @@ void version_request_free(struct version_request *request);
 bool version_is_client_header(const char *name) MUST_CHECK;
 /* Returns the time that clients saw. `lines` are the version's decoded headers. */
 uint64_t version_client_time_ms(const struct version_entry *version, const char *lines);
-
-#endif

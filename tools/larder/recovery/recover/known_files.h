@@ -4,8 +4,7 @@
  * history. The proof compares the volume's owners (common/format/owner.h) with the lineage of each
  * shard (master/api/lineage_route.c).
  */
-#ifndef LARDER_TOOLS_KNOWN_FILES_H
-#define LARDER_TOOLS_KNOWN_FILES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -30,5 +29,3 @@ struct known_files_span known_files_find(struct client *client, const char *volu
 
 /* Returns whether a master wrote the file within the span. */
 bool known_files_include(struct known_files_span span, const struct scan_file *file);
-
-#endif

@@ -1,6 +1,5 @@
 /* Finds out which of the store's disks work, and which of those are on this machine. */
-#ifndef LARDER_TOOLS_LIVE_DISKS_H
-#define LARDER_TOOLS_LIVE_DISKS_H
+#pragma once
 
 #include <sys/stat.h>
 
@@ -35,5 +34,3 @@ void live_disks_free(struct live_disks *disks);
 
 /* Returns how many bytes of objects the disk can accept now. */
 uint64_t live_disk_space(const struct live_disk *disk);
-
-#endif

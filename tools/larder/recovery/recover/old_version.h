@@ -1,6 +1,5 @@
 /* Verifies the files of a version that only old disks have, and derives its record from them. */
-#ifndef LARDER_TOOLS_OLD_VERSION_H
-#define LARDER_TOOLS_OLD_VERSION_H
+#pragma once
 
 #include "common/protocol/revival.h"
 #include "tools/larder/recovery/recover/live_disks.h"
@@ -10,5 +9,3 @@
  * of this machine. Returns why that object cannot be brought back, or NULL. */
 const char *old_version_describe(struct revival_part *part, const struct scan_group *group,
                                  const struct live_disks *live) MUST_CHECK;
-
-#endif

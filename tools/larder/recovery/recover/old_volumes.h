@@ -1,6 +1,5 @@
 /* Finds the old volumes in the directories that the user has named, and refuses the wrong ones. */
-#ifndef LARDER_TOOLS_OLD_VOLUMES_H
-#define LARDER_TOOLS_OLD_VOLUMES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -24,5 +23,3 @@ bool old_volumes_contain(const struct old_volumes *old, const char *path);
 /* Appends the volumes that are not inside another, separated by commas. A verdict may name only
  * these, because nothing else in the user's directories is examined. */
 void old_volumes_name(const struct old_volumes *old, struct buf *out);
-
-#endif

@@ -1,6 +1,5 @@
 /* Brings the files of one unreadable version from the old volumes back into the store. */
-#ifndef LARDER_TOOLS_RECOVER_FILES_H
-#define LARDER_TOOLS_RECOVER_FILES_H
+#pragma once
 
 #include <stdatomic.h>
 
@@ -20,5 +19,3 @@ struct file_recovery {
  * struct file_recovery. Several threads may call this at once, each with its own client. */
 void recover_files_of_version(void *arg, struct client *client, const struct key *home,
                               const struct findings *findings);
-
-#endif

@@ -2,8 +2,7 @@
  * Gives the index the records of the unknown objects that the user wants back; see
  * common/protocol/revival.h. recover_files.h then copies their files, as for any other lost object.
  */
-#ifndef LARDER_TOOLS_RECOVER_RECORDS_H
-#define LARDER_TOOLS_RECOVER_RECORDS_H
+#pragma once
 
 #include "tools/larder/recovery/recover/recover_files.h"
 
@@ -24,5 +23,3 @@ struct recover_records_choice {
 enum status recover_records_run(const struct file_recovery *recovery, struct client *client,
                                 struct recover_records_choice *choice,
                                 const struct scan *unknown) MUST_CHECK;
-
-#endif

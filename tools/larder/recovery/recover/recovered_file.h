@@ -5,8 +5,7 @@
  *
  * The functions that return an int return 0 or an errno.
  */
-#ifndef LARDER_TOOLS_RECOVERED_FILE_H
-#define LARDER_TOOLS_RECOVERED_FILE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ int recovered_file_link(struct recovered_file *file) MUST_CHECK;
 int recovered_file_withdraw(struct recovered_file *file) MUST_CHECK;
 /* Frees everything, and resets the struct to RECOVERED_FILE_INIT. */
 void recovered_file_close(struct recovered_file *file);
-
-#endif

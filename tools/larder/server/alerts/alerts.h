@@ -6,8 +6,7 @@
  * leader's machine sends. If the store has no leader, every machine does. The other machines
  * also send the latest message if the status shows that a machine cannot deliver.
  */
-#ifndef LARDER_TOOLS_ALERTS_H
-#define LARDER_TOOLS_ALERTS_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -18,5 +17,3 @@ struct alerts;
 void alerts_update(struct alerts **alerts, struct machine *machine);
 /* Stops the thread. It accepts NULL. */
 void alerts_free(struct alerts *alerts);
-
-#endif

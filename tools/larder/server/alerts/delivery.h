@@ -5,8 +5,7 @@
  * On failure, the functions append the reason to `why`. It may quote the server's response, but
  * never contains a secret of the URL.
  */
-#ifndef LARDER_TOOLS_ALERTS_DELIVERY_H
-#define LARDER_TOOLS_ALERTS_DELIVERY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -38,5 +37,3 @@ bool delivery_check_url(const char *url, bool allows_mail, struct buf *why) MUST
  * NULL, is asked to stop. */
 enum delivery_result delivery_send(const char *url, const struct message *message,
                                    struct thread *caller, struct buf *why) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Makes a text safe for the place where it is shown. Each function appends to `out`. */
-#ifndef LARDER_TOOLS_ALERTS_ESCAPING_H
-#define LARDER_TOOLS_ALERTS_ESCAPING_H
+#pragma once
 
 struct buf;
 
@@ -11,5 +10,3 @@ void escape_mail_subject(struct buf *out, const char *text);
 /* Appends the start of a response's first line in printable ASCII, or nothing for HTML or XML. Any
  * part of `url` that could be a secret is replaced by asterisks. */
 void escape_response(struct buf *out, const char *response, const char *url);
-
-#endif

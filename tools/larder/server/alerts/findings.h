@@ -1,6 +1,5 @@
 /* Turns what `larder status` would show into the problems of rule.h, and into a message's text. */
-#ifndef LARDER_TOOLS_ALERTS_FINDINGS_H
-#define LARDER_TOOLS_ALERTS_FINDINGS_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "tools/larder/server/alerts/rule.h"
@@ -20,5 +19,3 @@ void alert_findings_collect(struct alert_findings *findings, const struct store_
 /* Appends the message that the machine `host` sends. Its first line is a summary. */
 void alert_findings_describe(const struct alert_findings *findings, enum alert_event event,
                              const char *host, struct buf *out);
-
-#endif

@@ -7,8 +7,7 @@
  *
  * Only one thread at a time may call these functions.
  */
-#ifndef LARDER_TOOLS_ALERTS_HISTORY_FILE_H
-#define LARDER_TOOLS_ALERTS_HISTORY_FILE_H
+#pragma once
 
 #include "tools/larder/server/alerts/rule.h"
 
@@ -23,5 +22,3 @@ void history_file_load(struct history_file *file, struct alert_history *history)
 void history_file_save(struct history_file *file, const struct alert_history *history);
 /* Waits a few seconds at most for the last save, and frees `file`. It accepts NULL. */
 void history_file_close(struct history_file *file);
-
-#endif

@@ -14,8 +14,7 @@
  *    reported. The first condition has its own clock, because a harmless warning may last forever.
  *    The heartbeat resumes only when a complete check finds the store well.
  */
-#ifndef LARDER_TOOLS_ALERTS_RULE_H
-#define LARDER_TOOLS_ALERTS_RULE_H
+#pragma once
 
 #include "common/protocol/problems.h"
 
@@ -80,5 +79,3 @@ bool alert_rule_allows_heartbeat(const struct alert_history *history) MUST_CHECK
  * accepts NULL. */
 void alert_history_write(const struct alert_history *history, struct buf *out);
 void alert_history_read(struct alert_history *history, const struct json *json);
-
-#endif

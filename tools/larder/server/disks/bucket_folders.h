@@ -2,8 +2,7 @@
  * A *bucket folder* is an empty folder in a directory of a new store. It becomes a bucket, because
  * scripts for MinIO create their buckets with mkdir before the server starts.
  */
-#ifndef LARDER_TOOLS_BUCKET_FOLDERS_H
-#define LARDER_TOOLS_BUCKET_FOLDERS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ bool bucket_folders_is_one(const char *path, const char *name) MUST_CHECK;
 bool bucket_folders_list(const char *path, struct buf *names) MUST_CHECK;
 /* Removes those of the named folders that exist and are empty. `names` is as above. */
 void bucket_folders_remove(int dir_fd, const char *names);
-
-#endif

@@ -3,8 +3,7 @@
  * for a lost one. A known disk that is empty or absent may merely be unmounted, so it is left
  * alone. The machine runs without such a *missing* disk, unless it holds a sole master's index.
  */
-#ifndef LARDER_TOOLS_DIRECTORIES_H
-#define LARDER_TOOLS_DIRECTORIES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -42,5 +41,3 @@ const struct disk *directories_first_missing(const struct membership *members);
 /* Returns the disk that holds DIR/security: the one with the index, or else the first in use. If
  * that is missing (role_missing_home()), the first in use stands in, with its DIR/security-copy. */
 const struct disk *directories_home(const struct machine *machine);
-
-#endif

@@ -5,8 +5,7 @@
  *
  * Any other disk that fails is closed without a restart, and counts as missing from then on.
  */
-#ifndef LARDER_TOOLS_DISK_WATCH_H
-#define LARDER_TOOLS_DISK_WATCH_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -26,5 +25,3 @@ struct disk_watch {
 bool disk_watch_check(struct disk_watch *watch, struct machine *machine,
                       bool has_failing_process) MUST_CHECK;
 void disk_watch_free(struct disk_watch *watch);
-
-#endif

@@ -2,8 +2,7 @@
  * Refuses to give up a disk that still works if objects would be lost with it. --forget gives up a
  * disk, and so does --replace with another path. A disk that is gone has nothing left to protect.
  */
-#ifndef LARDER_TOOLS_GIVING_UP_H
-#define LARDER_TOOLS_GIVING_UP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -22,5 +21,3 @@ bool giving_up_check(struct machine *machine) MUST_CHECK;
  * `larder remove-volume --lost` can save only the objects that the new index has. Call it before
  * this machine's volume servers start, because a replacement has the address of the lost volume. */
 void giving_up_find_running(struct machine *machine);
-
-#endif

@@ -12,8 +12,7 @@
  *
  * Both functions do nothing if `machine->old_index` is "". They print their errors.
  */
-#ifndef LARDER_TOOLS_INDEX_MOVE_H
-#define LARDER_TOOLS_INDEX_MOVE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@
 /* If the old index cannot be read, this clears `machine->old_index` and returns true. */
 bool index_move_copy(struct machine *machine) MUST_CHECK;
 bool index_move_finish(struct machine *machine) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * checks that they all belong to one machine of one store. It changes nothing on disk, except
  * that it deletes void requests (job_request.h).
  */
-#ifndef LARDER_TOOLS_INSPECTION_H
-#define LARDER_TOOLS_INSPECTION_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -46,5 +45,3 @@ bool inspection_ignores(const char *name) MUST_CHECK;
 int inspection_open(const char *path) MUST_CHECK;
 /* Returns whether one of the paths that the user typed in `list` is the absolute path `path`. */
 bool inspection_is_listed(const struct option_list *list, const char *path) MUST_CHECK;
-
-#endif

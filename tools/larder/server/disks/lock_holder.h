@@ -1,6 +1,5 @@
 /* Finds the process that has locked a file or a directory. */
-#ifndef LARDER_TOOLS_LOCK_HOLDER_H
-#define LARDER_TOOLS_LOCK_HOLDER_H
+#pragma once
 
 #include <sys/types.h>
 
@@ -9,5 +8,3 @@
 /* Returns the process that holds an exclusive flock() on the open file `fd`. Returns 0 if the
  * kernel does not show it, for example because it runs in another container. */
 pid_t lock_holder_find(int fd) MUST_CHECK;
-
-#endif

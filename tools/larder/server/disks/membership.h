@@ -4,8 +4,7 @@
  * tell which others are missing. The format is described in larder-files(5),
  * 'Membership record and token'.
  */
-#ifndef LARDER_TOOLS_MEMBERSHIP_H
-#define LARDER_TOOLS_MEMBERSHIP_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -159,5 +158,3 @@ void member_volumes_format(const struct member_volumes *list, struct buf *out);
 /* Finds a volume by its name or, failing that, by its address. Returns NULL if there is none. */
 struct member_volume *member_volumes_find(const struct member_volumes *list, const char *text);
 void member_volumes_free(struct member_volumes *list);
-
-#endif

@@ -1,6 +1,5 @@
 /* Notices that a directory's disk is not mounted, by comparing /etc/fstab with the mount table. */
-#ifndef LARDER_TOOLS_MOUNTS_H
-#define LARDER_TOOLS_MOUNTS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -11,5 +10,3 @@
  * were, and copies that mount point. `path` is absolute and has no symbolic links. It need not
  * exist. The result is false if either table cannot be read. */
 bool mounts_find_missing(const char *path, char point[DISK_PATH_SIZE]) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Keeps a store out of /tmp and /var/tmp if systemd deletes those at every stop (PrivateTmp=). */
-#ifndef LARDER_TOOLS_PRIVATE_TMP_H
-#define LARDER_TOOLS_PRIVATE_TMP_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -15,5 +14,3 @@ bool private_tmp_check(const struct membership *members) MUST_CHECK;
 /* These print that error and that warning. */
 void private_tmp_refuse(const char *path);
 void private_tmp_warn(const char *path);
-
-#endif

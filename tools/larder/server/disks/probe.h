@@ -3,8 +3,7 @@
  * in a child process, so that a disk that hangs cannot hang `larder server`. It leaves nothing on
  * the disk, and does not try to write unless the directory has a record.
  */
-#ifndef LARDER_TOOLS_PROBE_H
-#define LARDER_TOOLS_PROBE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -31,5 +30,3 @@ void probe_await(struct probe *probe);
 void probe_cancel(struct probe *probe);
 /* Returns whether the result blames the disk, and not the path or its permissions. */
 bool probe_is_disk_failure(int error) MUST_CHECK;
-
-#endif

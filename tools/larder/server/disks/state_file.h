@@ -3,8 +3,7 @@
  * it, a start on which all disks are missing looks like the first one. Only its existence counts;
  * the text is for people.
  */
-#ifndef LARDER_TOOLS_STATE_FILE_H
-#define LARDER_TOOLS_STATE_FILE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ bool state_file_is_lost(const struct machine *machine) MUST_CHECK;
 /* Creates the file, except in a setup for an existing store. A failure is printed, but does not
  * keep the store from running. */
 void state_file_create(const struct machine *machine);
-
-#endif

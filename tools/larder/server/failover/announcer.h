@@ -6,8 +6,7 @@
  *
  * The requests run on a thread of their own, so that a machine that is offline delays nothing.
  */
-#ifndef LARDER_TOOLS_ANNOUNCER_H
-#define LARDER_TOOLS_ANNOUNCER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ struct announcer;
 void announcer_update(struct announcer **announcer, const struct membership *members,
                       bool is_quiet);
 void announcer_free(struct announcer *announcer); /* Accepts NULL. */
-
-#endif

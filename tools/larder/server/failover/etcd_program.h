@@ -1,6 +1,5 @@
 /* Finds etcd on this machine, and builds its certificates and its command line. */
-#ifndef LARDER_TOOLS_ETCD_PROGRAM_H
-#define LARDER_TOOLS_ETCD_PROGRAM_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ bool etcd_program_lacks_space(const struct machine *machine) MUST_CHECK;
 bool etcd_program_certify(struct machine *machine) MUST_CHECK;
 /* Builds the command line for the seat in the record. */
 void etcd_program_command(const struct machine *machine, struct child *child);
-
-#endif

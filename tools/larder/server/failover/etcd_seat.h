@@ -5,8 +5,7 @@
  * member that has lost its data or changed its address comes back as a new one. The old member is
  * removed before the new one is added, so the quorum stays at two.
  */
-#ifndef LARDER_TOOLS_ETCD_SEAT_H
-#define LARDER_TOOLS_ETCD_SEAT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -25,5 +24,3 @@ bool etcd_seat_can_be_replaced(struct machine *machine) MUST_CHECK;
  * and advice, to `why`. */
 bool etcd_seat_all_healthy(struct machine *machine, const struct roster *roster,
                            struct buf *why) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* One round of the work that keeps a store highly available. machine.h gives an overview. */
-#ifndef LARDER_TOOLS_FAILOVER_H
-#define LARDER_TOOLS_FAILOVER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -39,5 +38,3 @@ bool failover_apply(struct failover *failover);
 /* Returns whether every master that serves clients has restarted with the roster's settings. The
  * machines of another release do not count. */
 bool failover_masters_have_settings(const struct failover *failover) MUST_CHECK;
-
-#endif

@@ -5,8 +5,7 @@
  * `index_is_copy`. Other modules may read those members, but only this one changes them, and it
  * asserts the table of transitions in index_state.c. No function here writes to disk.
  */
-#ifndef LARDER_TOOLS_INDEX_STATE_H
-#define LARDER_TOOLS_INDEX_STATE_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -48,5 +47,3 @@ void index_state_begin_copy(struct membership *members);
 void index_state_cancel_copy(struct membership *members);
 /* Replaces the record's roster with a newer one of this store, and updates `machine->absence`. */
 void index_state_follow_roster(struct machine *machine, struct roster *roster);
-
-#endif

@@ -3,8 +3,7 @@
  * (larder-design(7), 'Failover'). Only the machine with the sole master or with the leader decides.
  * It puts its decisions into the roster, and every machine then acts on them (services.h).
  */
-#ifndef LARDER_TOOLS_PLANNER_H
-#define LARDER_TOOLS_PLANNER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -36,5 +35,3 @@ bool planner_expects_cluster(const struct membership *members) MUST_CHECK;
 /* Returns whether the store has none of the machine's volumes any more. */
 bool planner_is_gone(const struct membership *members,
                      const struct roster_machine *machine) MUST_CHECK;
-
-#endif

@@ -11,8 +11,7 @@
  * A volume is *superseded* if the store has put another one at its address. With --machines, that
  * happens when a machine starts without its disk, and the volume is then set aside too.
  */
-#ifndef LARDER_TOOLS_RETURNING_H
-#define LARDER_TOOLS_RETURNING_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -58,5 +57,3 @@ void returning_check_superseded(struct returning *returning, bool has_foreign);
  * member. Does nothing if no leader of this store responds. The master and etcd must not be
  * running. */
 void returning_check_divergence(struct machine *machine);
-
-#endif

@@ -2,8 +2,7 @@
  * Says what this machine does for the store, and where the store's masters are. Both follow from
  * the roster in the membership record. A store has no roster until it has a cluster secret.
  */
-#ifndef LARDER_TOOLS_ROLE_H
-#define LARDER_TOOLS_ROLE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -34,5 +33,3 @@ void role_choose_master(struct machine *machine, bool has_failed);
 /* Appends the addresses of all masters, this machine's first. They are separated by commas, and
  * each is preceded by `scheme`. */
 void role_list_masters(const struct machine *machine, const char *scheme, struct buf *out);
-
-#endif

@@ -2,8 +2,7 @@
  * Keeps this machine's copy of the roster (common/format/roster.h) up to date, and changes the
  * roster. Of two rosters, the newer one always wins, wherever it comes from.
  */
-#ifndef LARDER_TOOLS_ROSTER_CLIENT_H
-#define LARDER_TOOLS_ROSTER_CLIENT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -36,5 +35,3 @@ bool roster_client_change(struct machine *machine, struct roster *next) MUST_CHE
  * roster from `by_operator` outranks any that cut-off machines may have agreed on meanwhile. It
  * writes nothing, and roster_client_refresh() later stores the roster in the index. */
 bool roster_client_make_sole(struct machine *machine, bool by_operator) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Finds the volumes that were set aside on this machine's disks as DIR/volume.old-TIME. The roster
  * lists them, so that `larder status` can name them on any machine. */
-#ifndef LARDER_TOOLS_SET_ASIDE_H
-#define LARDER_TOOLS_SET_ASIDE_H
+#pragma once
 
 #include <stdint.h>
 
@@ -15,5 +14,3 @@ struct set_aside {
 
 /* Updates `patterns`. It reads the disks only after a change, so that they may sleep. */
 void set_aside_update(struct set_aside *found, const struct membership *members);
-
-#endif

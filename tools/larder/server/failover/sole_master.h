@@ -1,7 +1,6 @@
 /* Implements --sole-master, with which a store continues from one machine after it has lost its
  * quorum for good, and checks the index of a sole master that may come from a snapshot. */
-#ifndef LARDER_TOOLS_SOLE_MASTER_H
-#define LARDER_TOOLS_SOLE_MASTER_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -27,5 +26,3 @@ bool sole_master_lower_minimum(const struct disk *home, unsigned minimum) MUST_C
 void sole_master_load_minimum(struct machine *machine);
 /* Ends the lowering if that is due. `usable` is the number of volumes that are up. */
 void sole_master_restore_minimum(struct machine *machine, size_t usable);
-
-#endif

@@ -3,8 +3,7 @@
  * port. It responds to every request with 503 and the header HEADER_NO_STORE. It runs on a thread
  * of its own, because the machine's requests to the others block.
  */
-#ifndef LARDER_TOOLS_EMPTY_REPLY_H
-#define LARDER_TOOLS_EMPTY_REPLY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tl
                                       const char *value) MUST_CHECK;
 /* Closes the port. Accepts NULL. */
 void empty_reply_stop(struct empty_reply *reply);
-
-#endif

@@ -12,8 +12,7 @@
  * A peer that does not respond may have a store, so silence never leads to a new one. The response
  * proves that this peer has the same secret and the same list, so only one machine can be first.
  */
-#ifndef LARDER_TOOLS_FOUNDING_H
-#define LARDER_TOOLS_FOUNDING_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -41,5 +40,3 @@ bool founding_fetch_token(struct machine *machine) MUST_CHECK;
 void founding_warn(const struct machine *machine);
 /* Replaces `machine->token` with just the cluster secret in --secret, and its derived CA. */
 bool founding_derive_secrets(struct machine *machine) MUST_CHECK;
-
-#endif

@@ -3,8 +3,7 @@
  * that has joined where the master has moved, and it brings back a machine that has lost all its
  * disks.
  */
-#ifndef LARDER_TOOLS_JOIN_H
-#define LARDER_TOOLS_JOIN_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -21,5 +20,3 @@ bool join_check_releases(struct machine *machine) MUST_CHECK;
  * it only for a machine that is joining for the first time. It waits up to 30 seconds for
  * the master. */
 bool join_contact_master(struct machine *machine) MUST_CHECK;
-
-#endif

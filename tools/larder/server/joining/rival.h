@@ -3,8 +3,7 @@
  * addresses. Machines create one if they all start without their disks. Masters, etcd and volume
  * servers accept any peer that has the secret, so the two stores must not run at the same time.
  */
-#ifndef LARDER_TOOLS_RIVAL_H
-#define LARDER_TOOLS_RIVAL_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -17,5 +16,3 @@ bool rival_is_running(struct machine *machine) MUST_CHECK;
 /* Prints an error, and waits without a deadline until the rival has stopped or a master of this
  * store responds. No process may be running. Returns false if processes_wait() does. */
 bool rival_await_end(struct machine *machine, struct processes *processes) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Finds the token that an earlier start has stored, and does without it if it is lost. */
-#ifndef LARDER_TOOLS_STORED_TOKEN_H
-#define LARDER_TOOLS_STORED_TOKEN_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -18,5 +17,3 @@ bool stored_token_is_lost(const struct machine *machine) MUST_CHECK;
 /* Derives lost secrets from the file in --secret, and puts them into `machine->token`. It fails if
  * that would change the CA without the operator's request. */
 bool stored_token_derive(struct machine *machine) MUST_CHECK;
-
-#endif

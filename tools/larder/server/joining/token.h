@@ -2,8 +2,7 @@
  * The join token, a file with everything that another machine needs in order to add its disks to
  * the store. It contains the cluster secret, so it grants full access.
  */
-#ifndef LARDER_TOOLS_TOKEN_H
-#define LARDER_TOOLS_TOKEN_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -44,5 +43,3 @@ bool token_is_revoked(const struct token *token, const struct revocations *list)
 bool token_file_is_revoked(const char *path, const struct revocations *list) MUST_CHECK;
 void token_format(const struct token *token, struct buf *out);
 void token_free(struct token *token); /* Leaves a zeroed struct. */
-
-#endif

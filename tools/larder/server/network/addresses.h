@@ -1,6 +1,5 @@
 /* Chooses where the servers listen, and the address at which others reach them. */
-#ifndef LARDER_TOOLS_ADDRESSES_H
-#define LARDER_TOOLS_ADDRESSES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -23,5 +22,3 @@ unsigned addresses_split(const char *address, char host[NETWORK_HOST_SIZE]);
 bool addresses_is_local(const struct membership *members, const struct member_volume *volume);
 /* Returns whether the store has a volume that is neither on this machine nor lost. */
 bool addresses_has_other_volumes(const struct membership *members);
-
-#endif

@@ -2,8 +2,7 @@
  * Makes a machine advertise the name that it has in --machines. A machine that has lost its disks
  * has only that name by which the store can recognize it.
  */
-#ifndef LARDER_TOOLS_LISTED_NAME_H
-#define LARDER_TOOLS_LISTED_NAME_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
@@ -14,5 +13,3 @@ const struct peer *listed_name_require(struct machine *machine) MUST_CHECK;
 /* Gives the listed name to a machine that has a record or a token. Call it after join_load_token().
  * If the machine is not listed, or would not work with that name, it prints a warning instead. */
 void listed_name_follow(struct machine *machine);
-
-#endif

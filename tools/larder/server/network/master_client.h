@@ -6,8 +6,7 @@
  * The response of a master with an old release (api/old_release.h) counts as none. The first such
  * response prints the upgrade step, and sets `machine->has_met_old_release`.
  */
-#ifndef LARDER_TOOLS_MASTER_CLIENT_H
-#define LARDER_TOOLS_MASTER_CLIENT_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -50,5 +49,3 @@ bool master_client_is_idle(struct machine *machine) MUST_CHECK;
 bool master_client_post(struct machine *machine, const char *path, const char *text) MUST_CHECK;
 /* Returns the reason why the last request failed. It is valid until the next call. */
 const char *master_client_why(const struct machine *machine);
-
-#endif

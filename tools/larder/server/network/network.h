@@ -2,8 +2,7 @@
  * Answers questions about this machine's addresses and ports. A `host` is a host name, or an IP
  * address without brackets. The functions may block while a name is resolved.
  */
-#ifndef LARDER_TOOLS_NETWORK_H
-#define LARDER_TOOLS_NETWORK_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -55,5 +54,3 @@ bool network_address_towards(const char *peer, char host[NETWORK_HOST_SIZE]) MUS
 void network_host_name(char host[NETWORK_HOST_SIZE]);
 /* Appends the machine's names and addresses, each after a comma. */
 void network_add_own_hosts(struct buf *out);
-
-#endif

@@ -2,8 +2,7 @@
  * Chooses the host that this machine advertises, and follows changes of its addresses. The machine
  * uses the address that the store knows whenever it has that address.
  */
-#ifndef LARDER_TOOLS_OWN_ADDRESS_H
-#define LARDER_TOOLS_OWN_ADDRESS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ bool own_address_choose(const struct machine *machine, char host[NETWORK_HOST_SI
 bool own_address_has_changed(const struct machine *machine) MUST_CHECK;
 /* Prints advice to standard output if the store has yet to accept the machine's new address. */
 void own_address_advise(const struct machine *machine);
-
-#endif

@@ -1,6 +1,5 @@
 /* The *peers* are the machines in --machines, including this one. */
-#ifndef LARDER_TOOLS_PEERS_H
-#define LARDER_TOOLS_PEERS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -30,5 +29,3 @@ bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned 
  * Returns NULL if it is not listed. It may block while names are resolved. */
 const struct peer *peers_find_self(const struct peers *peers, unsigned port, const char *advertise,
                                    const char *listen) MUST_CHECK;
-
-#endif

@@ -1,7 +1,6 @@
 /* Decides whether this machine declares its disks as encrypted, and refuses a start that needs such
  * a declaration but lacks it (larder-encryption(7)). */
-#ifndef LARDER_TOOLS_ENCRYPTED_DISKS_H
-#define LARDER_TOOLS_ENCRYPTED_DISKS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ bool encrypted_disks_check_variables(const struct machine *machine) MUST_CHECK;
 /* Checks that the store would accept the disks that this start adds or replaces. The master may not
  * be running yet, so this relies on the record's `needs_encryption`. */
 bool encrypted_disks_check_new(const struct machine *machine) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Lists the options that the operator has given, as text, with the place where each was set. */
-#ifndef LARDER_TOOLS_GIVEN_H
-#define LARDER_TOOLS_GIVEN_H
+#pragma once
 
 #include <stdint.h>
 
@@ -35,5 +34,3 @@ void given_free(struct given *list);
 /* Returns a number that changes with the file's settings, or 0 if it is not a readable regular
  * file. Comments, blank lines and `forget`, which acts only once, do not count. */
 uint64_t given_file_version(const char *file);
-
-#endif

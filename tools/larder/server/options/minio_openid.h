@@ -9,8 +9,7 @@
  * - Without `minio_openid_full`, they can set up only one provider, with HTTPS and a claim. They
  *   then accept only tokens that were issued to the client, and leave the redirect URI alone.
  */
-#ifndef LARDER_TOOLS_MINIO_OPENID_H
-#define LARDER_TOOLS_MINIO_OPENID_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "tools/larder/server/options/minio_providers.h"
@@ -33,5 +32,3 @@ bool minio_openid_apply(struct machine *machine) MUST_CHECK;
 /* Tells the operator what the variables that apply have set up. */
 void minio_openid_report(const struct machine *machine);
 void minio_openid_free(struct minio_openid *openid);
-
-#endif

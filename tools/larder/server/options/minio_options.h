@@ -6,8 +6,7 @@
  * allows. They therefore apply only if the record has had `minio_options` since the store's
  * creation.
  */
-#ifndef LARDER_TOOLS_MINIO_OPTIONS_H
-#define LARDER_TOOLS_MINIO_OPTIONS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -18,5 +17,3 @@ struct machine;
 /* Call this after own_files_read() and root_key_choose(). It warns about whatever it does not
  * apply, and fails only if memory runs out. */
 bool minio_options_apply(struct machine *machine) MUST_CHECK;
-
-#endif

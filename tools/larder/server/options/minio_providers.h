@@ -3,8 +3,7 @@
  * issuer and a client. A provider is identified by the suffix of its variables, such as "_WORK" or
  * "". See minio_openid.h for their effect.
  */
-#ifndef LARDER_TOOLS_MINIO_PROVIDERS_H
-#define LARDER_TOOLS_MINIO_PROVIDERS_H
+#pragma once
 
 #include "common/access/oidc_extra.h"
 
@@ -32,5 +31,3 @@ void minio_providers_free(struct minio_providers *providers);
 /* Returns a provider's value for a setting such as "CLIENT_ID", or NULL. */
 char *minio_providers_get(const struct minio_providers *providers, const char *suffix,
                           const char *setting);
-
-#endif

@@ -1,7 +1,6 @@
 /* Reads the servers' own files (settings/table.h), which --master-config and --volume-config
  * name. */
-#ifndef LARDER_TOOLS_OWN_FILES_H
-#define LARDER_TOOLS_OWN_FILES_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -9,5 +8,3 @@
  * cannot be read, or for a mistake in a line that `larder server` acts on itself. It leaves other
  * mistakes to the servers. */
 bool own_files_read(struct machine *machine) MUST_CHECK;
-
-#endif

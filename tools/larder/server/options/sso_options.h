@@ -6,8 +6,7 @@
  * permission on to the others. Leaving an option out withdraws what it granted, but leaving all of
  * them out lets MinIO's variables apply. An empty --oidc-issuer always turns single sign-on off.
  */
-#ifndef LARDER_TOOLS_SSO_OPTIONS_H
-#define LARDER_TOOLS_SSO_OPTIONS_H
+#pragma once
 
 #include "common/access/oidc_options.h"
 
@@ -32,5 +31,3 @@ bool sso_options_check_lines(const struct buf *text, const char *path) MUST_CHEC
 bool sso_options_prepare(const struct machine *machine) MUST_CHECK;
 /* Appends the value that `machine->sso` has for an option, if that is neither empty nor off. */
 void sso_options_format(const struct machine *machine, const char *name, struct buf *value);
-
-#endif

@@ -1,6 +1,5 @@
 /* Keeps words that were meant for an option from becoming new disks in the working directory. */
-#ifndef LARDER_TOOLS_STRAY_WORDS_H
-#define LARDER_TOOLS_STRAY_WORDS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -19,5 +18,3 @@ bool stray_words_find(int argc, char **argv, struct stray_word *stray) MUST_CHEC
  * also refuses a directory with an unexpanded tilde or variable. */
 bool stray_words_check(const struct stray_word *stray,
                        const struct server_options *options) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * The environment variables that `larder server` reads. They are taken out of the environment, so
  * that no child process inherits a secret key.
  */
-#ifndef LARDER_TOOLS_VARIABLES_H
-#define LARDER_TOOLS_VARIABLES_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -42,5 +41,3 @@ void variables_free(struct server_options *options);
 
 /* Parses "on", "off" and their synonyms. Returns OPTION_UNSET for NULL and for any other value. */
 enum option_switch variables_switch(const char *value) MUST_CHECK;
-
-#endif

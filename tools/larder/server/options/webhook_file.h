@@ -3,8 +3,7 @@
  * DIR/minio-webhooks, which each start writes from the MINIO_NOTIFY_WEBHOOK_ variables. URLs and
  * tokens are secret, so they appear in no message, argument or child's environment.
  */
-#ifndef LARDER_TOOLS_WEBHOOK_FILE_H
-#define LARDER_TOOLS_WEBHOOK_FILE_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -20,5 +19,3 @@ bool webhook_file_choose(struct server_options *options) MUST_CHECK;
 bool webhook_file_check(const char *path) MUST_CHECK;
 /* Writes or deletes DIR/minio-webhooks, and sets `machine->webhooks`. */
 bool webhook_file_prepare(struct machine *machine) MUST_CHECK;
-
-#endif

@@ -2,8 +2,7 @@
  * Runs the job of `larder offsite` on a machine that has no units for it, such as a container. The
  * job's files are in a folder beside the store's secrets, and client.conf names that folder.
  */
-#ifndef LARDER_TOOLS_BACKUP_JOB_H
-#define LARDER_TOOLS_BACKUP_JOB_H
+#pragma once
 
 #include <time.h>
 
@@ -23,5 +22,3 @@ void backup_job_follow_secrets(const struct machine *machine);
 /* Keeps `larder offsite run` running while the folder has a configuration. Call it regularly. */
 void backup_job_keep(struct backup_job *job, const struct machine *machine,
                      struct processes *processes);
-
-#endif

@@ -2,8 +2,7 @@
  * A child process of a `larder` command. By default, its standard output and standard error go to a
  * pipe, and child_poll() copies them line by line to the parent's standard error, after a label.
  */
-#ifndef LARDER_TOOLS_CHILD_H
-#define LARDER_TOOLS_CHILD_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -59,5 +58,3 @@ bool child_was_killed(const struct child *child) MUST_CHECK;
  * call. */
 const char *child_describe_exit(const struct child *child);
 void child_free(struct child *child);
-
-#endif

@@ -3,8 +3,7 @@
  * servers, the console, etcd, the backup and a job. A process that exits is started again, after a
  * delay that grows if it keeps failing. child.h handles a single run.
  */
-#ifndef LARDER_TOOLS_PROCESSES_H
-#define LARDER_TOOLS_PROCESSES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -68,5 +67,3 @@ void processes_restart(struct process *process);
 /* Waits up to `ms` milliseconds for output, a signal or an exit, and handles it. Returns false if a
  * stop was requested, a process has failed, or the home directory is covered. */
 bool processes_wait(struct processes *processes, unsigned ms) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Builds the command lines of the programs that `larder server` runs. */
-#ifndef LARDER_TOOLS_PROGRAMS_H
-#define LARDER_TOOLS_PROGRAMS_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/processes/child.h"
@@ -19,5 +18,3 @@ void programs_rebalance(const struct machine *machine, struct child *child);
 /* Returns how many of the directories in use are on the same file system as `disk`, including
  * itself. */
 unsigned programs_sharing_count(const struct machine *machine, const struct disk *disk);
-
-#endif

@@ -3,8 +3,7 @@
  * role and seat in the roster. Every step is recorded before it takes effect, so a start after a
  * crash continues where the last run ended.
  */
-#ifndef LARDER_TOOLS_SERVICES_H
-#define LARDER_TOOLS_SERVICES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -34,5 +33,3 @@ bool services_apply(struct services *services);
 /* Ends a cluster that dissolves: this machine's master goes on alone. */
 void services_go_alone(struct services *services);
 void services_free(struct services *services);
-
-#endif

@@ -3,8 +3,7 @@
  * /dev/shm, so no data disk can delay a connection. Its name is random, so no other user can create
  * it first, and no other store shares it.
  */
-#ifndef LARDER_TOOLS_SOCKET_DIR_H
-#define LARDER_TOOLS_SOCKET_DIR_H
+#pragma once
 
 struct socket_dir {
     char path[40]; /* "" if there is no directory. The servers then use TCP. */
@@ -15,5 +14,3 @@ struct socket_dir {
  * directories that killed supervisors have left. Prints a message if /dev/shm is unusable. */
 void socket_dir_create(struct socket_dir *dir);
 void socket_dir_remove(struct socket_dir *dir);
-
-#endif

@@ -3,8 +3,7 @@
  * the mirror in DIR/security, or the operator's own, which is only imported. In an open store,
  * these functions do nothing.
  */
-#ifndef LARDER_TOOLS_ACCESS_KEYS_H
-#define LARDER_TOOLS_ACCESS_KEYS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -46,5 +45,3 @@ void access_keys_sync(struct machine *machine);
  * the machine's file cannot undo the change. On failure, it only appends the reason to `why`. */
 bool access_keys_merge(struct machine *machine, struct buf *accounts, struct buf *why) MUST_CHECK;
 void access_keys_free(struct access_keys *keys);
-
-#endif

@@ -2,8 +2,7 @@
  * Creates and examines TLS certificates with OpenSSL. All certificates and keys are PEM text, and
  * the functions read and write no files.
  */
-#ifndef LARDER_TOOLS_CERTIFICATES_H
-#define LARDER_TOOLS_CERTIFICATES_H
+#pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -53,5 +52,3 @@ bool certificates_first_name(const struct buf *pem, char *name, size_t size) MUS
 /* Appends all certificates in `pem`, without any private key that it may contain. Returns false if
  * there is no certificate. */
 bool certificates_extract(const struct buf *pem, struct buf *out) MUST_CHECK;
-
-#endif

@@ -1,10 +1,7 @@
 /* Writes DIR/client.conf, which tells `larder --store DIR` how to reach the store. */
-#ifndef LARDER_TOOLS_CLIENT_CONF_H
-#define LARDER_TOOLS_CLIENT_CONF_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
 /* Writes the file to every directory in use. A failure is printed, but is not fatal. */
 void client_conf_write(const struct machine *machine);
-
-#endif

@@ -4,8 +4,7 @@
  * The password is the secret key that the root access key has in the store. The copy therefore
  * follows a rotation, wherever that was made, and a revoked password does not open it.
  */
-#ifndef LARDER_TOOLS_COPY_KEEPER_H
-#define LARDER_TOOLS_COPY_KEEPER_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -43,5 +42,3 @@ void copy_keeper_begin(struct machine *machine);
 /* Writes the copy again if the secrets or the password have changed. Call it every second or so. */
 void copy_keeper_refresh(struct machine *machine);
 void copy_keeper_free(struct copy_keeper *keeper);
-
-#endif

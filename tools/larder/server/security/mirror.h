@@ -6,8 +6,7 @@
  * the operator may edit. The operator's own file of --credentials is only imported, and never
  * written.
  */
-#ifndef LARDER_TOOLS_MIRROR_H
-#define LARDER_TOOLS_MIRROR_H
+#pragma once
 
 #include "common/access/accounts/account_merge.h"
 #include "common/base/buf.h"
@@ -40,5 +39,3 @@ bool mirror_merge(struct mirror *mirror, struct buf *stored) MUST_CHECK;
  * mirror. */
 bool mirror_exchange(struct mirror *mirror) MUST_CHECK;
 void mirror_free(struct mirror *mirror);
-
-#endif

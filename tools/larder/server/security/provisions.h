@@ -5,8 +5,7 @@
  * master reports that it is not ready. The file lists the buckets, so those of --setup-only are
  * created by the next start.
  */
-#ifndef LARDER_TOOLS_PROVISIONS_H
-#define LARDER_TOOLS_PROVISIONS_H
+#pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -40,5 +39,3 @@ void provisions_add_options(const struct machine *machine, struct child *child);
 /* Does some of the pending work, if the store accepts writes. Call it at every check. */
 void provisions_apply(struct machine *machine);
 void provisions_free(struct machine *machine);
-
-#endif

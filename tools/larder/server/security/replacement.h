@@ -1,6 +1,5 @@
 /* Replaces the CA after a leak, and keeps the revoked secrets out of use (revocations.h). */
-#ifndef LARDER_TOOLS_REPLACEMENT_H
-#define LARDER_TOOLS_REPLACEMENT_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -12,5 +11,3 @@ bool replacement_delete_revoked(const struct machine *machine) MUST_CHECK;
 /* If the cluster secret in `machine->token` asks for it, this puts the derived CA into that token,
  * and revokes what `last`, the token of the last start, had. It writes nothing. */
 bool replacement_apply(struct machine *machine, const struct token *last) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * starts with such a secret *revokes* its former secret and CA. The record and the token list their
  * fingerprints, and no token, disk or backup that still has them is used again.
  */
-#ifndef LARDER_TOOLS_REVOCATIONS_H
-#define LARDER_TOOLS_REVOCATIONS_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -53,5 +52,3 @@ void revocations_merge(struct revocations *list, const struct revocations *other
 /* These two handle the optional member "revoked" of a JSON object. */
 bool revocations_read(struct revocations *list, const struct json *object) MUST_CHECK;
 void revocations_format(const struct revocations *list, struct buf *out);
-
-#endif

@@ -13,8 +13,7 @@
  *
  * No message contains the name, because it often equals the secret key.
  */
-#ifndef LARDER_TOOLS_ROOT_KEY_H
-#define LARDER_TOOLS_ROOT_KEY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -60,5 +59,3 @@ bool root_key_find(const struct buf *accounts, const char *name, struct buf *use
                    struct buf *secret) MUST_CHECK;
 /* Appends the password in a file, as --root-password-file reads it, or prints why it cannot. */
 bool root_key_read_password(const char *path, struct buf *password) MUST_CHECK;
-
-#endif

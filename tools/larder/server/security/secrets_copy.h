@@ -8,8 +8,7 @@
  *
  * The disks need not be open. These functions print nothing, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_SECRETS_COPY_H
-#define LARDER_TOOLS_SECRETS_COPY_H
+#pragma once
 
 #include "tools/larder/server/joining/token.h"
 
@@ -49,5 +48,3 @@ bool secrets_copy_write(const struct disk *disk, const char *name,
 /* Opens any of the machine's copies that has its latest cluster secret, into a zeroed struct. */
 bool secrets_copy_open(const struct membership *members, const char *password,
                        struct secrets_copy *copy) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * the two differ, a start copies the files, saves the record, and only then deletes the old files.
  * After a crash, the next start repeats these steps.
  */
-#ifndef LARDER_TOOLS_SECRETS_DIR_H
-#define LARDER_TOOLS_SECRETS_DIR_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -32,5 +31,3 @@ bool secrets_dir_move(struct machine *machine) MUST_CHECK;
 /* Saves the record, and deletes the secrets elsewhere. Call it after the token has been written. */
 void secrets_dir_finish(struct machine *machine);
 void secrets_dir_close(struct machine *machine);
-
-#endif

@@ -5,8 +5,7 @@
  * is missing, the machine uses the copies where they are, and issues its certificate next to them.
  * With --secrets-dir, the files are in that directory instead (secrets_dir.h).
  */
-#ifndef LARDER_TOOLS_SECURITY_H
-#define LARDER_TOOLS_SECURITY_H
+#pragma once
 
 #include <stdbool.h>
 
@@ -44,5 +43,3 @@ bool security_is_requested(const struct machine *machine) MUST_CHECK;
 /* Returns whether larder issues the machine's certificate. */
 bool security_issues_certificates(const struct membership *members) MUST_CHECK;
 void security_free(struct machine *machine);
-
-#endif

@@ -3,8 +3,7 @@
  * before any server stops for it, and before the store shares it. Functions that return false have
  * printed an error.
  */
-#ifndef LARDER_TOOLS_SETTINGS_CHECK_H
-#define LARDER_TOOLS_SETTINGS_CHECK_H
+#pragma once
 
 #include "common/base/attr.h"
 #include "common/format/erasure/fragment.h"
@@ -18,5 +17,3 @@ bool check_minimum(const char *minimum, unsigned replicas) MUST_CHECK;
 /* Returns the usual spelling of an erasure code, which is `text`. Returns NULL if `typed` is NULL
  * or malformed. */
 const char *check_spell_code(const char *typed, char text[CODE_TEXT]);
-
-#endif

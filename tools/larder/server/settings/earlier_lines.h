@@ -1,6 +1,5 @@
 /* Completes a membership record of release 1.7.0 or earlier, which lacks the machine's lines. */
-#ifndef LARDER_TOOLS_SETTINGS_EARLIER_LINES_H
-#define LARDER_TOOLS_SETTINGS_EARLIER_LINES_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -8,5 +7,3 @@
  * `lines`, which are this start's, were edited since. Returns false if memory runs out. */
 bool earlier_lines_recall(struct machine *machine,
                           const char *const lines[SHARED_SETTINGS]) MUST_CHECK;
-
-#endif

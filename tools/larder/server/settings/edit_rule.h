@@ -14,8 +14,7 @@
  * 4. A command keeps the time at which it ran, however late or often the server reads it. It
  *    replaces its machine's pending edit of a line, because nobody knows when that was written.
  */
-#ifndef LARDER_TOOLS_SETTINGS_EDIT_RULE_H
-#define LARDER_TOOLS_SETTINGS_EDIT_RULE_H
+#pragma once
 
 #include "common/format/roster.h"
 
@@ -50,5 +49,3 @@ struct edit_verdict {
 uint64_t edit_rule_date(uint64_t now_ms, uint64_t latest_ms);
 /* Applies the rule. The result's strings are those of `facts`. */
 struct edit_verdict edit_rule_decide(const struct edit_facts *facts);
-
-#endif

@@ -3,8 +3,7 @@
  * roster. `larder config set` therefore encrypts them with the cluster secret, and they stay
  * encrypted in its request, in the record and in the roster. No line can give them.
  */
-#ifndef LARDER_TOOLS_SETTINGS_ENCRYPTED_H
-#define LARDER_TOOLS_SETTINGS_ENCRYPTED_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -15,5 +14,3 @@ bool encrypted_setting_read(const char *encrypted, struct buf *value) MUST_CHECK
 /* Encrypts the values again if the cluster secret has changed. Call it before the master starts,
  * because the previous secret is forgotten soon afterwards. */
 void encrypted_settings_follow_secret(struct machine *machine);
-
-#endif

@@ -1,6 +1,5 @@
 /* Keeps the report of the settings (report.h) current. */
-#ifndef LARDER_TOOLS_IN_FORCE_H
-#define LARDER_TOOLS_IN_FORCE_H
+#pragma once
 
 struct buf;
 struct machine;
@@ -11,5 +10,3 @@ struct machine;
 void in_force_report(struct machine *machine);
 /* Reads the report of the last run from one of the disks. `text` stays empty if there is none. */
 void in_force_read_last(const struct machine *machine, struct buf *text);
-
-#endif

@@ -3,8 +3,7 @@
  * `larder config` and `larder status` read it. The format is described in
  * larder-files(5), 'Report of the settings'.
  */
-#ifndef LARDER_TOOLS_SETTINGS_REPORT_H
-#define LARDER_TOOLS_SETTINGS_REPORT_H
+#pragma once
 
 #include <stdint.h>
 
@@ -74,5 +73,3 @@ void settings_report_mark_running(int home);
 bool settings_report_is_running(const struct settings_report *report) MUST_CHECK;
 /* Returns why the supervisor would not carry out a request for this setting, or "". */
 const char *settings_report_find_obstacle(const struct settings_report *report, const char *name);
-
-#endif

@@ -7,8 +7,7 @@
  *    request for a stopped server waits, and applies from the beginning of the next start.
  * 3. It deletes that file when the roster, its own master and the report have the edits.
  */
-#ifndef LARDER_TOOLS_SETTINGS_REQUEST_H
-#define LARDER_TOOLS_SETTINGS_REQUEST_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 
@@ -33,5 +32,3 @@ void request_delete_strays(const struct machine *machine);
 void request_take(struct machine *machine);
 /* Carries out step 3. Call it after in_force_report(), if the master has its present options. */
 void request_finish(const struct machine *machine);
-
-#endif

@@ -5,8 +5,7 @@
  * and the latest edit of each setting, and says which machines have a line with that value. A value
  * reaches all masters at once, so it must have passed check.h first.
  */
-#ifndef LARDER_TOOLS_SETTINGS_SHARED_H
-#define LARDER_TOOLS_SETTINGS_SHARED_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/settings/edit_rule.h"
@@ -35,5 +34,3 @@ void shared_follow(struct machine *machine);
 bool shared_propose(const struct membership *members, struct roster *next) MUST_CHECK;
 /* Notes that the roster has received what shared_propose() put into it. */
 void shared_note_published(struct membership *members);
-
-#endif

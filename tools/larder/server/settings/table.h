@@ -5,8 +5,7 @@
  * A new setting needs one row. If the disks remember it, add it to `enum setting` and its names
  * too (membership.h), or if the store does, to `enum roster_option` and its names (roster.h).
  */
-#ifndef LARDER_TOOLS_SETTINGS_TABLE_H
-#define LARDER_TOOLS_SETTINGS_TABLE_H
+#pragma once
 
 #include "common/base/buf.h"
 #include "common/base/options/options.h"
@@ -125,5 +124,3 @@ struct settings_parser {
  * `parser->program` even after a failure. */
 enum options_result settings_parse(struct settings_parser *parser, struct server_options *options,
                                    int argc, char **argv, int *rest) MUST_CHECK;
-
-#endif

@@ -6,8 +6,7 @@
  * The machine then starts again as if it had been given the default. It deletes the request when
  * the record has the change, so a start after a crash continues the job.
  */
-#ifndef LARDER_TOOLS_UNSET_H
-#define LARDER_TOOLS_UNSET_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/settings/table.h"
@@ -28,5 +27,3 @@ void unset_begin(struct machine *machine);
 void unset_finish(struct machine *machine);
 /* Deletes the request of a start that was refused. Returns true if there was one. */
 bool unset_cancel(struct machine *machine) MUST_CHECK;
-
-#endif

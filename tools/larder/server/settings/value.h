@@ -9,8 +9,7 @@
  * 3. A few settings have a rule of their own, such as a default that depends on the machine.
  * 4. If the recipient gets no argument, a line in its own file applies.
  */
-#ifndef LARDER_TOOLS_SETTINGS_VALUE_H
-#define LARDER_TOOLS_SETTINGS_VALUE_H
+#pragma once
 
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/settings/report.h"
@@ -42,5 +41,3 @@ bool setting_is_on(const struct machine *machine, const char *name) MUST_CHECK;
 const char *setting_choice(const struct machine *machine, const char *name);
 /* Returns the value that a master on this machine has or would have, or NULL for the default. */
 const char *setting_shared_value(const struct machine *machine, enum roster_option option);
-
-#endif

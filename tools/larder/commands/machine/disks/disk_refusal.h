@@ -3,8 +3,7 @@
  * aside. To *set a volume aside* is to rename DIR/volume to DIR/volume.old-TIME, as the service
  * does by itself if it has been outranked (server/failover/returning.h).
  */
-#ifndef LARDER_TOOLS_DISK_REFUSAL_H
-#define LARDER_TOOLS_DISK_REFUSAL_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -31,5 +30,3 @@ bool disk_refusal_needs_operator(const struct job *job, struct buf *why);
 size_t disk_refusal_count_set_aside(const char *path);
 /* Sets the directory's volume aside. The service must be stopped. It prints any error. */
 bool disk_refusal_set_aside(const char *path) MUST_CHECK;
-
-#endif

@@ -1,6 +1,5 @@
 /* Waits while the store fills this machine's new disks, even if another machine is absent. */
-#ifndef LARDER_TOOLS_REFILL_H
-#define LARDER_TOOLS_REFILL_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -9,5 +8,3 @@
 bool refill_await(struct job *job) MUST_CHECK;
 /* Says which replicas the store still lacks after refill_await(), if any. */
 void refill_say_rest(const struct job *job);
-
-#endif

@@ -4,8 +4,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_VOLUME_SWAP_H
-#define LARDER_TOOLS_VOLUME_SWAP_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -28,5 +27,3 @@ bool volume_swap_start(struct job *job) MUST_CHECK;
 /* Waits until the disks are filled, checks the volumes that were set aside, and prints the verdict.
  * If this machine replaces another, it gives up the old volumes that no disk has replaced. */
 bool volume_swap_finish(struct job *job) MUST_CHECK;
-
-#endif

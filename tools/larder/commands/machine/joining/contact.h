@@ -4,8 +4,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_CONTACT_H
-#define LARDER_TOOLS_CONTACT_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 
@@ -28,5 +27,3 @@ bool contact_recall_token(const struct job *job, struct buf *token) MUST_CHECK;
 /* Finds the masters, examines the store (store_steps.h), and sets the other members. */
 bool contact_identify(struct contact *contact, struct job *job) MUST_CHECK;
 void contact_close(struct contact *contact);
-
-#endif

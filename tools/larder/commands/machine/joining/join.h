@@ -5,8 +5,7 @@
  *
  * Functions that return false have printed an error, unless their comment says otherwise.
  */
-#ifndef LARDER_TOOLS_MACHINE_JOIN_H
-#define LARDER_TOOLS_MACHINE_JOIN_H
+#pragma once
 
 #include "tools/larder/commands/machine/job.h"
 #include "tools/larder/commands/machine/joining/contact.h"
@@ -35,5 +34,3 @@ bool join_is_set_up(const struct job *job, const struct token *token) MUST_CHECK
  * starts the service again. */
 bool join_set_up(struct job *job, const struct contact *contact,
                  const struct buf *token) MUST_CHECK;
-
-#endif
