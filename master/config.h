@@ -1,8 +1,6 @@
 /* Holds the master's options, which are documented in larder-master(8). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/access/oidc_options.h"
 #include "common/base/attr.h"
 #include "common/base/options/options.h"

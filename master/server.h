@@ -1,7 +1,6 @@
 /* Starts and stops the master as a whole. Call these functions on the main thread. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Atomic counters for /admin/metrics. The scrub also reads them, and slows down while requests are

@@ -34,7 +34,7 @@ enum { LIFETIME_S = 15 * 60, SECRET_MIN = 16, PROOF_SIZE = 20 + 1 + SHA256_HEX +
 
 static bool is_set, has_previous, follows_leak;
 static struct cluster_secret own, previous;
-_Static_assert(sizeof own.key == SHA256_SIZE, "a secret's key is a SHA-256 digest");
+static_assert(sizeof own.key == SHA256_SIZE, "a secret's key is a SHA-256 digest");
 
 static const char *const ticket_kinds[] = {[TICKET_FOR_VOLUME] = "volume",
                                            [TICKET_FOR_MASTER] = "master"};

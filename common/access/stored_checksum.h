@@ -20,8 +20,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/access/checksum.h"
 
 struct buf;

@@ -1,7 +1,6 @@
 /* Inflates a stream, and reads and writes gzip files, with zlib. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * json_writer.h. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,10 +8,10 @@
 
 enum { LINES = 32, QUIET_MS = 10000 };
 
-static _Thread_local struct {
+static thread_local struct {
     uint64_t hash, until_ms;
 } lines[LINES];
-static _Thread_local size_t oldest;
+static thread_local size_t oldest;
 
 bool log_is_repeat(const char *subject, const char *failure)
 {

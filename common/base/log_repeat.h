@@ -1,8 +1,6 @@
 /* Keeps a failure that happens again and again from flooding the log. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Returns true if this thread has logged the same `failure` for the same `subject` within the last

@@ -91,7 +91,7 @@ static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
  * therefore checks first that descriptors are available. If another thread uses them up after the
  * check, libevent's fatal error handler jumps back to try_base(), and the partly built base is
  * leaked. */
-static _Thread_local jmp_buf *fatal_jump;
+static thread_local jmp_buf *fatal_jump;
 
 static void on_fatal(int err UNUSED)
 {

@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #ifdef LARDER_PLANTED
 #include <stdlib.h>
 #include <string.h>

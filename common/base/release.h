@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 #define RELEASE_PREVIOUS "1.8.0"

@@ -5,7 +5,6 @@
 #include "common/base/status.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 static const struct {

@@ -2,7 +2,6 @@
  * only to derive other keys; see larder-files(5), 'Encrypted objects'. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

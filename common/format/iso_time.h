@@ -1,7 +1,6 @@
 /* Reads and writes times in the form of ISO 8601 that S3 uses, such as 2030-01-31T12:00:00.000Z. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -1,7 +1,6 @@
 /* Parses a point in time, as people write it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -13,7 +13,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/un.h>
 
 #include "common/base/attr.h"

@@ -2,7 +2,6 @@
 #include "common/http/tls_expiry.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <time.h>
 
 #include "common/base/log.h"

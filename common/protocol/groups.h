@@ -1,7 +1,6 @@
 /* The messages about groups of users; see larder-api-details(7), 'Groups'. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

@@ -1,7 +1,6 @@
 /* The response to GET ROUTE_VOLUME_KEYS, which counts the keys that depend on a volume. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct buf;

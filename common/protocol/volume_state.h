@@ -1,8 +1,6 @@
 /* The states of a volume and of its disks, and what each state allows. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Each entry has the form X(state, name in messages, traits). Each trait has a function below. The
  * states up to VOLUME_FOREIGN are ordered from best to worst. */
 #define VOLUME_STATE_LIST(X)                                                                       \

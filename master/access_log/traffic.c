@@ -16,7 +16,7 @@
 #include "master/access_log/access_log.h"
 
 enum { MINUTE_MS = 60000, RING = 64, SLOTS = 2048, NAME_BYTES = 128, TEXT_MAX = 512 };
-_Static_assert(RING > (int)TRAFFIC_MINUTES && SLOTS > (int)TRAFFIC_NAMES, "both need spare places");
+static_assert(RING > (int)TRAFFIC_MINUTES && SLOTS > (int)TRAFFIC_NAMES, "both need spare places");
 
 /*
  * The figures of one access key or bucket. The ring has its recent minutes, each at the index

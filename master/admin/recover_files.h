@@ -1,8 +1,6 @@
 /* Prepares a record for files from an old disk; see common/protocol/arrival.h. */
 #pragma once
 
-#include <stdbool.h>
-
 struct http_request;
 struct key;
 struct worker;

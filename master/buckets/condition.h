@@ -1,7 +1,6 @@
 /* The conditions in a bucket policy's statements (larder-policies(7)). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

@@ -1,7 +1,6 @@
 /* Converts the spellings of a copy's source to the form of a request's path. */
 #include "master/buckets/copy_source.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

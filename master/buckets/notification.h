@@ -1,7 +1,6 @@
 /* A bucket's rules for event notifications (larder-notifications(7)). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/format/webhook_targets.h"

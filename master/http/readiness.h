@@ -1,8 +1,6 @@
 /* Responds to the readiness probes of both ports; see larder-metrics(7), 'Health probes'. */
 #pragma once
 
-#include <stdbool.h>
-
 struct http_request;
 struct master;
 

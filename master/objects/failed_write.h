@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "master/objects/edit.h"
 
 #define NO_TOMBSTONE                                                                               \

@@ -33,7 +33,7 @@ static const struct algorithm {
 enum { ALGORITHMS = sizeof algorithms / sizeof *algorithms };
 
 /* libjose's function that verifies a signature, once load_library() has found it. */
-static __typeof__(&jose_jws_ver) verify;
+static typeof(&jose_jws_ver) verify;
 static jose_cfg_t *quiet; /* Without this configuration, libjose prints its errors. */
 
 static void ignore_error(void *arg UNUSED, const char *file UNUSED, int line UNUSED,
@@ -42,7 +42,7 @@ static void ignore_error(void *arg UNUSED, const char *file UNUSED, int line UNU
 }
 
 /* Looks up a function of the library, with the type that its header declares. */
-#define FIND(library, name) ((__typeof__(&(name)))dlsym(library, #name))
+#define FIND(library, name) ((typeof(&(name)))dlsym(library, #name))
 
 static bool load_library(void)
 {

@@ -1,8 +1,6 @@
 /* Verifies the signature of a token (RFC 7515) with libjose. Any thread may verify. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

@@ -2,8 +2,6 @@
  * index. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/status.h"
 

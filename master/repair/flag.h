@@ -1,7 +1,6 @@
 /* Records in the index that a key needs repair, so that the janitor will process it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/status.h"

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 enum { LARGE_UPLOAD_MIN = 1024 * 1024 };

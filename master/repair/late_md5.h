@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/record.h"

@@ -1,7 +1,6 @@
 /* This module copies an object from a replica location that has it to locations that lack it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

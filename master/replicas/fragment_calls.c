@@ -44,8 +44,8 @@ enum {
     OWN_HEADERS_MAX = 6,
     WHY_SIZE = 1024
 };
-_Static_assert(OWN_HEADERS_MAX + STORED_LINES_MAX <= VOLUME_REQUEST_HEADERS,
-               "no header may be dropped");
+static_assert(OWN_HEADERS_MAX + STORED_LINES_MAX <= VOLUME_REQUEST_HEADERS,
+              "no header may be dropped");
 
 static const struct {
     const char *method, *verb;

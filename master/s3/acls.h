@@ -1,8 +1,6 @@
 /* The S3 requests and headers for the ACLs of buckets and objects (larder-policies(7)). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/access/checksum.h"
 #include "common/base/hashes/md5.h"
 

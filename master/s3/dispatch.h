@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/http/http_head.h"
 #include "master/buckets/action.h"
 

@@ -1,7 +1,6 @@
 /* Reads, verifies and parses the XML body of an S3 request. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct s3;

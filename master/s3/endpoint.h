@@ -1,8 +1,6 @@
 /* The HTTP handlers of the S3 endpoint. larder-s3(7) describes its behavior. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct http_request;

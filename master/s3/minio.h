@@ -1,8 +1,6 @@
 /* Recognizes requests for MinIO's own features, so that their refusal can name a replacement. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 #define MINIO_BUCKET     "/minio/"

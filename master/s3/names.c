@@ -24,7 +24,7 @@ enum {
     KIND = sizeof KEY_INTERNAL - 1
 };
 
-_Static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_CAPACITY, "a part has a key");
+static_assert(KIND + 1 + OBJECT_MAX + UPLOAD_TAIL + PART_TAIL <= KEY_CAPACITY, "a part has a key");
 
 void names_bucket_marker(struct key *to, const struct key *key)
 {

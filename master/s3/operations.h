@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "master/buckets/action.h"
 #include "master/objects/edit.h"
 

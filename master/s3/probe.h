@@ -1,8 +1,6 @@
 /* Recognizes and responds to health probes on the S3 port. They need no credentials. */
 #pragma once
 
-#include <stdbool.h>
-
 struct s3;
 
 enum s3_probe_need { PROBE_RUNNING, PROBE_SERVES_READS, PROBE_ACCEPTS_WRITES };

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 struct volume;
 
 /* Returns true if placement puts objects directly below this disk's directory. */

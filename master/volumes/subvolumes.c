@@ -8,7 +8,6 @@
  */
 #include "master/volumes/subvolumes.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -1,8 +1,6 @@
 /* Posts one event to a target. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/http/client/http_client.h"
 
 struct buf;

@@ -1,8 +1,6 @@
 /* Delivers the events of one target. All functions run on the sender's event loop. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "master/webhooks/webhooks.h"
 
 struct queue;

@@ -2,8 +2,6 @@
  * sends anything. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct sender;

@@ -6,7 +6,6 @@
  * If the database is missing, it is created with KEYS keys. Prints {"operations":N,"seconds":S}.
  */
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,5 +4,5 @@
 /* Begins the definition of a function that the linker puts in the place of `name`. The compiler
  * checks that both have the same type. */
 #define FAKE(type, name, ...)                                                                      \
-    __typeof__(name) __wrap_##name;                                                                \
+    typeof(name) __wrap_##name;                                                                    \
     type __wrap_##name(__VA_ARGS__)

@@ -5,8 +5,7 @@
 
 /* Points `row` at each element of an array in turn. */
 #define FOR_EACH(row, rows)                                                                        \
-    for (__typeof__ (&(rows)[0])(row) = (rows); (row) < (rows) + sizeof(rows) / sizeof *(rows);    \
-         (row)++)
+    for (typeof (&(rows)[0])(row) = (rows); (row) < (rows) + sizeof(rows) / sizeof *(rows); (row)++)
 
 /* The number of rows, for a loop test that runs each row with a fresh fixture. */
 #define ROW_COUNT(rows) ((int)(sizeof(rows) / sizeof *(rows)))

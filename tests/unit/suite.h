@@ -16,7 +16,7 @@
  * test, the location that check prints for a crash or a timeout is therefore approximate. */
 static inline void suite_mark_point(const char *file, int line)
 {
-    static _Thread_local unsigned passed;
+    static thread_local unsigned passed;
     if (++passed < 256 || passed % 256 == 0)
         _mark_point(file, line);
 }

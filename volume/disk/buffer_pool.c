@@ -10,7 +10,6 @@
 #include "volume/disk/buffer_pool.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

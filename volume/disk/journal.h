@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Returns true if the file system of `fd` is XFS, or ext4 with a journal. */

@@ -43,7 +43,7 @@ static enum read_result result_of_error(int err)
 /* Returns 0 or an errno. An empty file counts as missing. */
 static int read_uncached(int dir_fd, const char *path, bool is_direct)
 {
-    _Alignas(BLOCK) char block[BLOCK];
+    alignas(BLOCK) char block[BLOCK];
     int fd = openat(dir_fd, path, O_RDONLY | O_CLOEXEC | (is_direct ? O_DIRECT : 0));
     if (fd < 0)
         return errno;

@@ -10,7 +10,6 @@
  */
 #include "volume/masters/register.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

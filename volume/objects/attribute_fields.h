@@ -1,8 +1,6 @@
 /* Parses an object's MD5, size and creation time, from the compact attribute or separate ones. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/format/objects/compact_attribute.h"
 #include "volume/objects/store.h"
 

@@ -575,7 +575,7 @@ static enum status remove_file(const struct store_op *op, struct deletion *d)
  * client has seen deleted could reappear after a power failure. */
 void store_delete_many(const struct store_op *const *ops, enum status *results, unsigned count)
 {
-    _Static_assert((int)STORE_DELETE_MANY <= (int)PARENTS_BATCH, "a group must fit in one call");
+    static_assert((int)STORE_DELETE_MANY <= (int)PARENTS_BATCH, "a group must fit in one call");
     struct deletion list[STORE_DELETE_MANY];
     struct parents *opened[STORE_DELETE_MANY];
     unsigned n = 0;

@@ -105,8 +105,8 @@ static bool add_device(struct health_check *health, dev_t device)
  * this machine, until the next boot. A master uses the ID to find out what volumes share. */
 static uint64_t device_id(uint64_t device)
 {
-    static _Thread_local char text[36];
-    static _Thread_local ssize_t len;
+    static thread_local char text[36];
+    static thread_local ssize_t len;
     if (len <= 0) {
         int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
         if (fd >= 0) {

@@ -72,7 +72,7 @@ static void delete_object(void *arg)
  * for the disk. */
 static void delete_objects(void *const *requests, unsigned count, struct disk_queue *queue)
 {
-    _Static_assert((int)DISK_QUEUE_BATCH <= (int)STORE_DELETE_MANY, "a batch must fit in one call");
+    static_assert((int)DISK_QUEUE_BATCH <= (int)STORE_DELETE_MANY, "a batch must fit in one call");
     const struct store_op *ops[DISK_QUEUE_BATCH] = {0};
     enum status results[DISK_QUEUE_BATCH];
     disk_queue_yield(queue);

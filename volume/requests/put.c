@@ -499,7 +499,7 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
     struct writing_item list[DISK_QUEUE_BATCH];
     struct put *items[DISK_QUEUE_BATCH];
     unsigned n = 0;
-    _Static_assert((int)DISK_QUEUE_BATCH <= (int)WRITING_MANY, "a group must fit in one call");
+    static_assert((int)DISK_QUEUE_BATCH <= (int)WRITING_MANY, "a group must fit in one call");
 
     for (unsigned i = 0; i < count; i++) {
         struct put *put = puts[i];

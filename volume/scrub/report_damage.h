@@ -1,7 +1,6 @@
 /* Reports a corrupt replica to a master with POST /admin/damaged, so that the master repairs it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* These functions compute how fast the scrub reads a disk. They do no I/O and never sleep. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -1,7 +1,6 @@
 /* The parts of an account's line (credentials.h), and their forms as a line and as JSON. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/access/accounts/account_details.h"

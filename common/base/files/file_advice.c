@@ -66,7 +66,7 @@ static bool explain_hidden(const char *path, const struct stat *info, struct buf
 
 const char *file_advice_unreadable(const char *path, int err)
 {
-    static _Thread_local char text[768];
+    static thread_local char text[768];
     char visible[PATH_MAX];
     struct stat info = {0};
     SCOPED_BUF out = BUF_INIT;

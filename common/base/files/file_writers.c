@@ -12,7 +12,6 @@
 #include <linux/magic.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdalign.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,8 +1,6 @@
 /* Keeps a server's data out of the temporary directories that systemd gives a service. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Returns whether the path, which need not exist, is in the /tmp or /var/tmp that PrivateTmp= has

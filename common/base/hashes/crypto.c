@@ -34,7 +34,7 @@ struct contexts {
     EVP_MAC_CTX *hmac[KINDS];
 };
 
-static _Thread_local struct contexts contexts;
+static thread_local struct contexts contexts;
 static pthread_key_t contexts_key; /* Its destructor frees the contexts when a thread exits. */
 static bool has_contexts_key;
 

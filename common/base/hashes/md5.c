@@ -6,7 +6,6 @@
 #include <openssl/provider.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -64,7 +64,7 @@ enum { CODE_CONFIG = 1000, CODE_HELP, CODE_VERSION, CODE_NEGATED = 2000, CODE_OP
 /* A password may contain '@' and '/', so everything up to the last '@' is hidden. */
 const char *options_redact(const char *text)
 {
-    static _Thread_local char shown[512];
+    static thread_local char shown[512];
     size_t name = *text == '-' ? strcspn(text, "=:@") : 0;
     const char *at = strrchr(text, '@');
     const char *scheme = strstr(text, "://");

@@ -5,8 +5,8 @@
 
 #include "common/base/text.h"
 
-_Static_assert(CODE_DATA_MIN == 2 && CODE_DATA_MAX == 8 && CODE_PARITY_MAX == 4,
-               "the messages name these limits");
+static_assert(CODE_DATA_MIN == 2 && CODE_DATA_MAX == 8 && CODE_PARITY_MAX == 4,
+              "the messages name these limits");
 
 static const char *skip_spaces(const char *text)
 {

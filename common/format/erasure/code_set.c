@@ -1,7 +1,7 @@
 /* Converts the bits of a set of erasure codes back to codes. */
 #include "common/format/erasure/code_set.h"
 
-_Static_assert((CODE_DATA_MAX - CODE_DATA_MIN + 1) * CODE_PARITY_MAX <= 32, "too many codes");
+static_assert((CODE_DATA_MAX - CODE_DATA_MIN + 1) * CODE_PARITY_MAX <= 32, "too many codes");
 
 bool code_set_take(code_set *set, struct code *code)
 {

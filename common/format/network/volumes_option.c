@@ -2,7 +2,6 @@
  * have no colon. */
 #include "common/format/network/volumes_option.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

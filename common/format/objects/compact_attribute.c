@@ -98,7 +98,7 @@ static unsigned pack_checksum(char *to, const char *headers)
 size_t compact_attribute_pack(char value[COMPACT_INODE_MAX], const char *text, const char *type,
                               const char *headers)
 {
-    _Static_assert(AT_CHECKSUM + CHECKSUM_BYTES_MAX <= (int)COMPACT_INODE_MAX, "any checksum fits");
+    static_assert(AT_CHECKSUM + CHECKSUM_BYTES_MAX <= (int)COMPACT_INODE_MAX, "any checksum fits");
     char copy[COMPACT_ATTRIBUTE_SIZE];
     unsigned algorithm = pack_checksum(value + AT_CHECKSUM, headers);
     size_t at_type = AT_CHECKSUM + algorithms[algorithm].bytes, type_len = strlen(type);

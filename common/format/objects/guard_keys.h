@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "common/format/index_keys.h"

@@ -6,7 +6,6 @@
  */
 #include "common/format/placement/shares.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -16,8 +16,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 struct http_call;
 
 enum {

@@ -13,7 +13,6 @@
 
 #include <netdb.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 enum { HTTP_NAMES_HOST = 256, HTTP_NAMES_ADDRESSES = 512 };

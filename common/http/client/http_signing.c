@@ -10,7 +10,7 @@
 #include "common/http/http_head.h"
 
 static struct http_signer *signers;
-static _Thread_local struct http_signing_override override;
+static thread_local struct http_signing_override override;
 
 void http_signing_add(struct http_signer *signer)
 {

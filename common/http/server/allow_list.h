@@ -12,8 +12,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/format/network/query.h"
 #include "common/http/http_head.h"
 

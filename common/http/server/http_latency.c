@@ -2,7 +2,6 @@
 #include "common/http/server/http_latency.h"
 
 #include <inttypes.h>
-#include <stdalign.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +19,7 @@
  * proportional to the request's duration.
  */
 static const unsigned bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 10000, 60000};
-_Static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one bound per bucket");
+static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one bound per bucket");
 
 static const char *const kind_names[HTTP_KINDS] = {
     [HTTP_KIND_GET] = "get",     [HTTP_KIND_HEAD] = "head",   [HTTP_KIND_LIST] = "list",

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include <stdalign.h>
 #include <stdatomic.h>
 
 #include "common/base/attr.h"

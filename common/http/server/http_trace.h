@@ -1,7 +1,6 @@
 /* What the server and a handler record about a request, for the server's `on_end` callback. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

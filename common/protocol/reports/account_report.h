@@ -1,7 +1,6 @@
 /* The response to GET ROUTE_ACCOUNT, which describes the account that has signed the request. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

@@ -82,10 +82,10 @@ enum {
                  RECORD_REPLICAS_MAX * sizeof(uint16_t) + UNIT
 };
 
-_Static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= RECORD_MAX &&
-                   sizeof(union draft) >= RECORD_MAX,
-               "the smallest shard and a draft must have space for any record");
-_Static_assert(RECORD_REPLICAS_MAX < 1 << 7, "entry.location_count has seven bits");
+static_assert(BYTES_MIN / SHARDS - BYTES_MIN / SHARDS / 8 >= RECORD_MAX &&
+                  sizeof(union draft) >= RECORD_MAX,
+              "the smallest shard and a draft must have space for any record");
+static_assert(RECORD_REPLICAS_MAX < 1 << 7, "entry.location_count has seven bits");
 
 struct shard {
     pthread_mutex_t lock; /* Protects all members except next_changing. */

@@ -1,7 +1,6 @@
 /* Decides whether the object or part that an edit stores fits into its bucket's quota. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

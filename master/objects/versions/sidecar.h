@@ -17,8 +17,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "master/objects/edit.h"
 
 #define SIDECAR_LOST "LOST"

@@ -2,8 +2,6 @@
  * takeover (returned.h). These functions do no I/O. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct record;

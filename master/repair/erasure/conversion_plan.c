@@ -11,7 +11,7 @@
 #include "master/volumes/placement/code_fit.h"
 #include "master/volumes/placement/spread.h"
 
-_Static_assert((int)FRAGMENTS_MAX <= (int)CONVERSION_FILES_MAX, "a plan must hold every code");
+static_assert((int)FRAGMENTS_MAX <= (int)CONVERSION_FILES_MAX, "a plan must hold every code");
 
 /* Sets the result, and returns false for the caller to pass on. */
 static bool refuse(struct conversion_result *result, enum conversion_outcome outcome,

@@ -2,8 +2,6 @@
  * declares that its disks are encrypted (--encrypted-disks). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct policy;

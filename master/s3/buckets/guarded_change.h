@@ -15,8 +15,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "master/objects/settings_change.h"
 
 struct s3;

@@ -1,7 +1,6 @@
 /* Finds the buckets that a request's account may see. ListBuckets itself is in operations.h. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

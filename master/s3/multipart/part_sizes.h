@@ -13,7 +13,6 @@
 #pragma once
 
 #include <inttypes.h>
-#include <stdbool.h>
 
 #include "common/base/attr.h"
 

@@ -2,8 +2,6 @@
  * (common/format/objects/properties.h). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

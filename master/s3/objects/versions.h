@@ -1,7 +1,6 @@
 /* What the S3 operations share in order to act on one version of an object (larder-s3(7)). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

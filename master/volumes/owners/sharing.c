@@ -23,7 +23,7 @@
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 
-_Static_assert((int)SHARDS_MAX <= (int)OWNER_SHARDS_MAX, "a list has room for every map");
+static_assert((int)SHARDS_MAX <= (int)OWNER_SHARDS_MAX, "a list has room for every map");
 
 void sharing_add_other(struct sharing *sharing, const char *line, bool active)
 {

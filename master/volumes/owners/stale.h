@@ -15,8 +15,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "master/volumes/volumes.h"
 

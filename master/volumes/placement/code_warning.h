@@ -1,8 +1,6 @@
 /* Warns if the code of --erasure lets objects survive fewer failures than their replicas do. */
 #pragma once
 
-#include <stdbool.h>
-
 struct master;
 
 enum { CODE_WARNING_SIZE = 256 };

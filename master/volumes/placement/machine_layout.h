@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 struct volumes;
 
 /* Draining volumes are left out, but those that are full or down are not. */

@@ -12,7 +12,6 @@
 #include <linux/fuse.h>
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -286,7 +285,7 @@ int main(int argc, char **argv)
     puts("ready");
     fflush(stdout);
 
-    static _Alignas(struct fuse_in_header) char request[LARGEST_REQUEST + 2 * BLOCK];
+    static alignas(struct fuse_in_header) char request[LARGEST_REQUEST + 2 * BLOCK];
     for (;;) {
         if (read(fuse, request, sizeof request) > 0)
             serve((const struct fuse_in_header *)request);

@@ -87,8 +87,8 @@ static inline void *fake_thread_main(void *arg)
     return NULL;
 }
 
-__typeof__(thread_spawn) __real_thread_spawn;
-__typeof__(thread_stop) __real_thread_stop;
+typeof(thread_spawn) __real_thread_spawn;
+typeof(thread_stop) __real_thread_stop;
 
 FAKE(bool, thread_spawn, struct thread *thread, void *(*run)(void *arg), void *arg)
 {

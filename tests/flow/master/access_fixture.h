@@ -379,7 +379,7 @@ static inline void serve_native(struct worker *worker UNUSED, struct http_reques
     conclude(ALLOWED, NULL);
 }
 
-__typeof__(permit_start_eager) __real_permit_start_eager;
+typeof(permit_start_eager) __real_permit_start_eager;
 FAKE(void, permit_start_eager, struct worker *worker, struct http_request *req,
      enum permission permission, const struct permit_next *next)
 {

@@ -176,7 +176,7 @@ FAKE(void, http_request_read_body, struct http_request *req UNUSED,
     sink->end(arg, ST_OK);
 }
 
-__typeof__(session_issue) __real_session_issue;
+typeof(session_issue) __real_session_issue;
 FAKE(enum status, session_issue, const struct account *parent, const char *description,
      const char *policy, struct session_key *key)
 {

@@ -159,7 +159,7 @@ static inline void put_etcd_data(void)
 
 /* The announcer runs in a thread of its own, which posts this for each request that it starts. */
 static sem_t has_announced;
-__typeof__(announcer_update) __real_announcer_update;
+typeof(announcer_update) __real_announcer_update;
 
 /* Records the start of each URL, which is as long as "http://a:3001". */
 FAKE(struct http_call *, http_call_start, struct http_client *client UNUSED,

@@ -86,7 +86,7 @@ static inline void faults_disarm(void)
 /* The threads that check the disks each second, and the scrub's threads, must not consume a failure
  * that is meant for a request. Each is recognized by a call that only it makes, before it uses a
  * disk. */
-static _Thread_local enum { SERVES, LOOKS, SCRUBS } thread_does;
+static thread_local enum { SERVES, LOOKS, SCRUBS } thread_does;
 static _Atomic bool scrub_fails; /* The tests of the scrub set this. */
 
 int setpriority(__priority_which_t which UNUSED, id_t who UNUSED, int prio UNUSED)

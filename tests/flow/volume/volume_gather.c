@@ -27,8 +27,8 @@ bool __wrap_peers_include(struct peers *peers UNUSED, const char *location UNUSE
 
 /* --- Allocations --- */
 
-static _Thread_local bool is_client; /* The test's own allocations never fail. */
-static atomic_long countdown;        /* The allocation that takes this to 0 fails. */
+static thread_local bool is_client; /* The test's own allocations never fail. */
+static atomic_long countdown;       /* The allocation that takes this to 0 fails. */
 
 static bool allocation_fails(void)
 {

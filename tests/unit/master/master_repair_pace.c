@@ -38,8 +38,7 @@ enum { SHARE = 20 }; /* The share in the tests that do not vary it. */
 /* Starts a simulation without clients. */
 static void create_world(unsigned share, double repair_rate)
 {
-    world =
-        (__typeof__(world)){.pace.share = share, .now = 1700000000000, .repair_rate = repair_rate};
+    world = (typeof(world)){.pace.share = share, .now = 1700000000000, .repair_rate = repair_rate};
 }
 
 static void tick(void)

@@ -77,7 +77,7 @@ TEST(only_the_request_for_a_replacement_leaves_a_disk_empty)
 /* Appends the names of the files that the watch has reported, each followed by a space. */
 static void read_names(int watch, struct buf *names)
 {
-    _Alignas(struct inotify_event) char events[4096];
+    alignas(struct inotify_event) char events[4096];
     ssize_t len = read(watch, events, sizeof events);
     for (ssize_t at = 0; at < len;) {
         const struct inotify_event *event = (const void *)(events + at);

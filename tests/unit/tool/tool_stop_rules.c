@@ -22,7 +22,7 @@ static struct chosen_volume chosen[] = {{.entry = &volumes[0]}, {.entry = &volum
 static const struct volume_choice machine_a = {chosen, 2};
 static char last_error[1024]; /* The last message that was printed. */
 
-__typeof__(output_error) __wrap_output_error PRINTF_LIKE(1, 2);
+typeof(output_error) __wrap_output_error PRINTF_LIKE(1, 2);
 void __wrap_output_error(const char *format, ...)
 {
     va_list args;

@@ -1,8 +1,6 @@
 /* Sends requests about the stored accounts to a master (larder-api(7), 'Access keys'). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/access/accounts/account_request.h"
 #include "common/base/attr.h"
 

@@ -1,8 +1,6 @@
 /* Has a store import an export of access keys (common/access/accounts/account_export.h). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

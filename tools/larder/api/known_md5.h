@@ -11,7 +11,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/stat.h>
 #include <time.h>
 

@@ -1,8 +1,6 @@
 /* Recognizes a master or volume server whose release is too early for this command (release.h). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct http_fetcher;

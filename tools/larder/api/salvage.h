@@ -1,8 +1,6 @@
 /* Writes what can still be read of an object that is beyond repair, for `larder get --salvage`. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct download;

@@ -1,7 +1,6 @@
 /* This module decides to which address an OpenID Connect issuer sends a browser back. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/buf.h"

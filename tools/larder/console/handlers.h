@@ -1,8 +1,6 @@
 /* This header declares the console's handlers, which routes.c calls. They are listed by file. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

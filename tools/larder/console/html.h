@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 struct buf;
 
 #define HTML_FORM_ID "form-id"

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/hashes/crypto.h"
 #include "tools/larder/console/store.h"
 

@@ -15,7 +15,7 @@ enum {
     RESPONSE_MS = 10 * 1000, /* A response that no browser has shown is repeated this long. */
     KEPT_BYTES_MAX = 16 << 20
 };
-_Static_assert(FORMS_MAX > (int)WEB_THREADS, "an entry that no request is using");
+static_assert(FORMS_MAX > (int)WEB_THREADS, "an entry that no request is using");
 
 struct sent_form {
     unsigned char digest[SHA256_SIZE];

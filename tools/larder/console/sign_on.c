@@ -57,7 +57,7 @@ struct flow_cookie {
     unsigned char secure; /* Only the button's request shows whether a proxy provides TLS. */
     unsigned char random[23];
 };
-_Static_assert(sizeof(struct flow_cookie) == SHA256_SIZE, "the size of a cookie");
+static_assert(sizeof(struct flow_cookie) == SHA256_SIZE, "the size of a cookie");
 
 struct flow {
     struct flow_cookie cookie;

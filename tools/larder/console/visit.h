@@ -31,10 +31,10 @@ struct console {
 
 /* These limits keep some threads free for pages. An upload needs two threads. */
 enum { STREAMS_MAX = 24, SIGN_INS_MAX = 4, SIGN_ONS_MAX = 8, OFFER_QUERIES_MAX = 2 };
-_Static_assert(2 * STREAMS_MAX + 2 * UPLOADS_MAX + SIGN_INS_MAX + SIGN_ONS_MAX + OFFER_QUERIES_MAX +
-                       SCANS_MAX + 16 <=
-                   WEB_THREADS,
-               "threads for pages");
+static_assert(2 * STREAMS_MAX + 2 * UPLOADS_MAX + SIGN_INS_MAX + SIGN_ONS_MAX + OFFER_QUERIES_MAX +
+                      SCANS_MAX + 16 <=
+                  WEB_THREADS,
+              "threads for pages");
 
 enum { ROUND_MS = 3000 }; /* One request deletes or restores objects for about this long. */
 

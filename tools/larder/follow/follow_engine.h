@@ -1,8 +1,6 @@
 /* Runs the copy of `larder follow`. */
 #pragma once
 
-#include <stdbool.h>
-
 /* The options of `larder follow`. */
 struct follow_options {
     char *master, *stamp; /* Either may be NULL. */

@@ -1,7 +1,6 @@
 /* Asks the master about the source of `larder follow`, for the facts that rclone cannot see. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,8 +1,6 @@
 /* Passes the CA certificates that this command trusts on to rclone. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Notes the directory of a store on this machine, which may hold TARGET. It may be empty. */

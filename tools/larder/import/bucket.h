@@ -1,8 +1,6 @@
 /* Imports one bucket: its settings, then its objects, and finally a comparison of the listings. */
 #pragma once
 
-#include <stdbool.h>
-
 struct import_job;
 
 /* `job` is that of the main thread. */

@@ -55,7 +55,7 @@ const struct minio_action minio_actions[] = {
 };
 
 const size_t minio_action_count = sizeof minio_actions / sizeof *minio_actions;
-_Static_assert(sizeof minio_actions <= 64 * sizeof *minio_actions, "a set of actions has 64 bits");
+static_assert(sizeof minio_actions <= 64 * sizeof *minio_actions, "a set of actions has 64 bits");
 
 const struct json *policy_item(const struct json *items, size_t i)
 {

@@ -1,7 +1,6 @@
 /* Reads the statements of a policy as MinIO does. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define TAG_KEY "ObjectTag/"

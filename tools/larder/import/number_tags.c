@@ -10,7 +10,7 @@
 
 enum { DIGITS = 2 * sizeof(uint64_t), NUMBERS_PER_TAG = TAG_VALUE_MAX / DIGITS };
 
-_Static_assert(NUMBER_LIST_MAX == NUMBERS_PER_TAG * TAGS_PER_OBJECT, "a full list fills the tags");
+static_assert(NUMBER_LIST_MAX == NUMBERS_PER_TAG * TAGS_PER_OBJECT, "a full list fills the tags");
 
 void number_tags_encode(char tags[NUMBER_TAGS_SIZE], const struct number_list *list)
 {

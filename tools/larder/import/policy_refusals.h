@@ -1,8 +1,6 @@
 /* Names the requests that a policy allows on MinIO, but may not allow after the import. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 

@@ -2,8 +2,6 @@
  * The result never allows a request that MinIO refuses. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 

@@ -1,8 +1,6 @@
 /* Copies a bucket's settings, and notes those that larder does not get. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "tools/larder/import/record.h"
 
 struct buf;

@@ -1,8 +1,6 @@
 /* Copies MinIO's users, groups, service accounts and policies into the store. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct client;

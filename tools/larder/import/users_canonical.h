@@ -1,8 +1,6 @@
 /* Compares policies by their content, since MinIO orders their lists differently in each export. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

@@ -1,7 +1,6 @@
 /* Reads the ZIP file of `mc admin cluster iam export`. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 
-_Static_assert((int)GROUPS_JOINED_MAX == (int)POLICIES_ATTACHED_MAX, "a name_set holds either");
+static_assert((int)GROUPS_JOINED_MAX == (int)POLICIES_ATTACHED_MAX, "a name_set holds either");
 
 static bool has(const struct name_set *set, const char *name)
 {

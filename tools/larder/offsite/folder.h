@@ -1,8 +1,6 @@
 /* Chooses the folder with the files of this machine's copy, which also decides who runs the job. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

@@ -1,8 +1,6 @@
 /* The command line of `larder offsite`, and its actions. Each action returns the exit status. */
 #pragma once
 
-#include <stdbool.h>
-
 /* A text is NULL unless it was given. */
 struct offsite_options {
     const char *argument; /* The TARGET of `setup`, the PATH of `restore`, or a copy's name. */

@@ -2,8 +2,6 @@
  * no I/O. */
 #pragma once
 
-#include <stdbool.h>
-
 enum target_marker {
     MARKER_NONE,
     MARKER_LOST, /* TARGET has a copy's lists, but no marker. */

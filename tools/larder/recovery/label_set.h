@@ -2,7 +2,6 @@
 #pragma once
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/format/erasure/fragment.h"

@@ -1,8 +1,6 @@
 /* Pairs the records of the index with the files that a scan found for the same version. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/status.h"
 #include "tools/larder/recovery/history.h"

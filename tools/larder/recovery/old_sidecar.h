@@ -2,8 +2,6 @@
  * client. */
 #pragma once
 
-#include <stdbool.h>
-
 struct buf;
 struct http_fetcher;
 struct inventory;

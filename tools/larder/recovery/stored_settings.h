@@ -2,8 +2,6 @@
  * may use a struct stored_settings. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/status.h"
 

@@ -7,7 +7,6 @@
  */
 #include "tools/larder/recovery/tombstones.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -16,8 +16,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct inventory;

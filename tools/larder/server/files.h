@@ -1,8 +1,6 @@
 /* Reads and writes the small files that `larder server` keeps in its directories. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/server/disks/membership.h"
 

@@ -30,7 +30,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "common/base/buf.h"

@@ -1,7 +1,6 @@
 /* The rules by which `larder disk` and `larder join` accept or refuse a change. They do no I/O. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "tools/larder/server/machine.h"
 
 enum disk_condition {

@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "tools/larder/service/disk_survey.h"
 #include "tools/larder/service/service.h"
 

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/options/options.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/service/service.h"

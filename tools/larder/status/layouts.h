@@ -1,8 +1,6 @@
 /* `larder status` has two layouts. */
 #pragma once
 
-#include <stdbool.h>
-
 struct store_status;
 struct volume_list;
 

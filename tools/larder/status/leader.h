@@ -1,8 +1,6 @@
 /* Completes a follower's status with what only the leader knows. */
 #pragma once
 
-#include <stdbool.h>
-
 struct buf;
 struct store_status;
 struct volume_list;

@@ -1,8 +1,6 @@
 /* Prints the parts of `larder status` that both layouts have. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

@@ -1,8 +1,6 @@
 /* Sets up the access key with which `larder` signs its requests. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

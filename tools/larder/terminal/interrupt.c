@@ -28,7 +28,7 @@ static void on_signal(int number UNUSED)
     errno = saved;
 }
 
-static _Thread_local bool is_shielded;
+static thread_local bool is_shielded;
 
 bool interrupt_shield(bool shields)
 {

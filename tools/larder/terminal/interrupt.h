@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 /* Starts catching the signals, so that they no longer terminate the process. */
 void interrupt_watch(void);
 

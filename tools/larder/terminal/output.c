@@ -10,7 +10,6 @@
 #include <errno.h>
 #include <pthread.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +23,7 @@
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static bool transient_shown; /* Whether a transient line is on the terminal. Protected by `lock`. */
 static output_observer *current_observer;
-static _Thread_local bool mutes_errors;
+static thread_local bool mutes_errors;
 
 void output_observe(output_observer *observer)
 {

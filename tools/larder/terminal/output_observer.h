@@ -2,8 +2,6 @@
  * errors of a step that may fail. */
 #pragma once
 
-#include <stdbool.h>
-
 /* These come from say(), output_note() and output_error(). Only a result has its newlines. */
 enum output_kind { OUTPUT_RESULT, OUTPUT_NOTE, OUTPUT_ERROR };
 

@@ -1,8 +1,6 @@
 /* Sets up the CLI's proxy, and provides advice for requests that fail because of a proxy. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/http/client/http_client.h"
 

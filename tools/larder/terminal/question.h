@@ -1,8 +1,6 @@
 /* Asks the user to confirm a change. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Returns whether standard input and standard error are both terminals. */

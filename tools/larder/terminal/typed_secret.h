@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Returns NULL, or why the secret could not be typed again. The text does not reveal the secret. */

@@ -10,7 +10,6 @@
 #include "tools/larder/terminal/workers.h"
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -1,5 +1,4 @@
 /* The CRCs and block hashes that use special instructions equal the portable ones. */
-#include <stdbool.h>
 #include <sys/param.h>
 #include <xxhash.h>
 

@@ -4,7 +4,6 @@
  * The warning begins 14 days before the end, but only in the last quarter of the certificate's
  * life. tls_expiry_announced() returns that end during the warning, and otherwise 0.
  */
-#include <stdbool.h>
 #include <time.h>
 
 #include "common/http/tls_expiry.h"

@@ -2,8 +2,6 @@
  * API's port. These functions print nothing. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/status.h"
 

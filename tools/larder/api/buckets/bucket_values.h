@@ -2,7 +2,6 @@
  * bucket_changes.h reads and stores them. These functions print nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -1,7 +1,6 @@
 /* Finds the public grants in the ACLs of a bucket's objects, and takes them out. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -2,8 +2,6 @@
  * their IDs. `policy` may be NULL. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/api/buckets/rule_text.h"
 

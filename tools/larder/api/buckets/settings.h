@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 

@@ -1,7 +1,6 @@
 /* A ranking keeps the items that come first in some order, out of any number of items. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

@@ -2,8 +2,6 @@
  * common/access/accounts/account_export.h. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

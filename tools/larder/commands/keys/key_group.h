@@ -1,8 +1,6 @@
 /* Implements `larder key group`, which adds, changes, shows, lists and removes groups. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct account_text;

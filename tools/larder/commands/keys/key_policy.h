@@ -1,8 +1,6 @@
 /* Implements `larder key policy`, which sets, shows, lists and removes named policies. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct buf;

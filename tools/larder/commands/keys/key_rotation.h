@@ -1,8 +1,6 @@
 /* Implements `larder key rotate-all`; see common/access/accounts/account_rotation.h. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 

@@ -20,8 +20,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "tools/larder/commands/maintenance/departure.h"
 #include "tools/larder/service/disk_rules.h"
 #include "tools/larder/service/disk_survey.h"

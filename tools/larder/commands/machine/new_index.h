@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/options/options.h"
 
 struct new_index_options {

@@ -1,8 +1,6 @@
 /* What other commands need to know about the store's secrets and their replacement. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct job;

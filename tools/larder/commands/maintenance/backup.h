@@ -1,8 +1,6 @@
 /* Lets the job that replaces the index of `larder server` read a file of `larder backup`. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* Restores the backup in `fd` to the new directory `db`, or only checks it if `db` is NULL. `file`

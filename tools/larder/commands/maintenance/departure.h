@@ -1,7 +1,6 @@
 /* Works out what it means for the store if volumes, or a whole machine, leave it. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -11,7 +11,6 @@
  * objects that are already in place.
  */
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>

@@ -14,7 +14,6 @@
  *
  * Without --db, machine/new_index.h makes `larder server` run these steps at its next start.
  */
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

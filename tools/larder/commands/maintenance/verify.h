@@ -1,7 +1,6 @@
 /* Lets other commands run the checks of `larder verify`. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/options/options.h"

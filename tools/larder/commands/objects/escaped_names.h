@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 /* The names that a command is about to delete, hide or move, as they were typed without --raw. */

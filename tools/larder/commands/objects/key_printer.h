@@ -1,7 +1,6 @@
 /* Prints the rows of `larder ls` and `larder find`, as lines or as one JSON document. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

@@ -8,7 +8,6 @@
  * By default, each key is printed percent-encoded on its own line, so that spaces and newlines in
  * keys cannot confuse a script.
  */
-#include <stdbool.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -3,7 +3,6 @@
  * for all keys under a prefix. The two commands differ only in the HTTP method and in their
  * messages.
  */
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>

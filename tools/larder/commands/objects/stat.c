@@ -5,7 +5,6 @@
  * as corrupt, or if its size or recorded MD5 is wrong. Fragments are treated like replicas.
  */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 /* Implements `larder watch`, which prints a line for each change to a key. */
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "common/base/buf.h"

@@ -11,7 +11,7 @@
 
 enum { CREATE_MS = 90 * 1000 };
 
-_Static_assert(KEY_CAPACITY + 1 >= FIELD_SIZE, "room for the filter");
+static_assert(KEY_CAPACITY + 1 >= FIELD_SIZE, "room for the filter");
 
 /* Parses the parameters of a folder's page. An invalid position or order is ignored, because only
  * an edited link can have one. */

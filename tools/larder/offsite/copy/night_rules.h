@@ -1,7 +1,6 @@
 /* Names the nights of a copy, and decides which to keep. It does no I/O. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* Creates the temporary files that keep a large copy's lists and names out of memory. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #include "common/base/attr.h"

@@ -1,8 +1,6 @@
 /* Finds the old volumes in the directories that the user has named, and refuses the wrong ones. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/buf.h"
 
 struct live_disks;

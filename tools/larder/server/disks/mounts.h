@@ -1,8 +1,6 @@
 /* Notices that a directory's disk is not mounted, by comparing /etc/fstab with the mount table. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/server/disks/membership.h"
 

@@ -1,8 +1,6 @@
 /* Keeps a store out of /tmp and /var/tmp if systemd deletes those at every stop (PrivateTmp=). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct membership;

@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include <stdbool.h>
-
 #include "tools/larder/server/disks/membership.h"
 
 enum { ANNOUNCE_EVERY_MS = 500 };

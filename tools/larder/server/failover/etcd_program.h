@@ -1,8 +1,6 @@
 /* Finds etcd on this machine, and builds its certificates and its command line. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/processes/child.h"

@@ -1,7 +1,6 @@
 /* One round of the work that keeps a store highly available. machine.h gives an overview. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/base/attr.h"

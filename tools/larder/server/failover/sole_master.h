@@ -2,8 +2,6 @@
  * quorum for good, and checks the index of a sole master that may come from a snapshot. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 

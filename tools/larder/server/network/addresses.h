@@ -1,8 +1,6 @@
 /* Chooses where the servers listen, and the address at which others reach them. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 

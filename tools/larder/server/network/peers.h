@@ -1,7 +1,6 @@
 /* The *peers* are the machines in --machines, including this one. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/base/attr.h"

@@ -2,8 +2,6 @@
  * a declaration but lacks it (larder-encryption(7)). */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 
 struct machine;

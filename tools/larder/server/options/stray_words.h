@@ -1,8 +1,6 @@
 /* Keeps words that were meant for an option from becoming new disks in the working directory. */
 #pragma once
 
-#include <stdbool.h>
-
 #include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
