@@ -462,7 +462,7 @@ static bool check_access_log(struct config *config)
 
 static bool check_oidc(struct config *config)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!oidc_options_check(&config->oidc, &why) || !oidc_extra_parse(&config->oidc, &why) ||
         !oidc_options_check_files(&config->oidc, &why))
         return usage_error(buf_text(&why));

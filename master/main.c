@@ -115,8 +115,8 @@ static void join_volumes(const struct config *config, struct buf *volumes)
  * Returns only on failure. */
 static int exec_rebuild(const struct config *config, const char *self)
 {
-    struct buf path = BUF_INIT;
-    struct buf volumes = BUF_INIT;
+    struct buf path = {};
+    struct buf volumes = {};
     char replicas[16];
     char subvolumes[16];
 
@@ -137,9 +137,9 @@ static int exec_rebuild(const struct config *config, const char *self)
  * child process. Returns the child's ID, or -1 on failure. */
 static pid_t fork_rebalance(const struct config *config, const char *self, unsigned port)
 {
-    SCOPED_BUF path = BUF_INIT;
-    SCOPED_BUF url = BUF_INIT;
-    SCOPED_BUF volumes = BUF_INIT;
+    SCOPED_BUF path = {};
+    SCOPED_BUF url = {};
+    SCOPED_BUF volumes = {};
     cli_path(self, &path);
     join_volumes(config, &volumes);
 
@@ -202,7 +202,7 @@ static int wait_for_exit(struct server *server, const sigset_t *signals, pid_t c
         }
 
         if (number == SIGHUP) {
-            SCOPED_BUF failures = BUF_INIT;
+            SCOPED_BUF failures = {};
             idle_note_work();
             log_reopen();
             server_reload(server, &failures);

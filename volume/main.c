@@ -76,7 +76,7 @@ static int wait_for_stop(const struct config *config, const sigset_t *wanted)
         if (number != SIGHUP)
             return number;
 
-        SCOPED_BUF failures = BUF_INIT;
+        SCOPED_BUF failures = {};
         log_reopen();
         const char *paths[] = {config->tls.cert, config->tls.key, config->tls.ca};
         if (file_watch_may_reload(paths, &failures))

@@ -161,7 +161,7 @@ enum status checksum_read_request(struct checksum_request *request, const struct
 {
     enum checksum_algorithm preferred = CHECKSUM_NONE;
     enum status st = ST_OK;
-    *request = (struct checksum_request){0};
+    *request = (struct checksum_request){};
 
     for (size_t i = 0; i < head->header_count && !st; i++) {
         const char *name = head->headers[i].name, *text = head->headers[i].value;

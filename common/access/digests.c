@@ -186,7 +186,7 @@ void digests_add(struct digests *digests, const void *data, size_t len)
 
 static enum status check_one(struct digests *digests, size_t algorithm)
 {
-    struct checksum_value sum = {0};
+    struct checksum_value sum = {};
     unsigned char bytes[SHA512_SIZE];
     char text[DIGEST_TEXT];
     const char *expected = digests->expected[algorithm], *actual = sum.base64;

@@ -81,7 +81,7 @@ static bool apply_word(struct oidc_options *extra, const char *word, struct buf 
 
 static bool read_item(struct oidc_options *extra, const char *item, struct buf *why)
 {
-    SCOPED_BUF word = BUF_INIT;
+    SCOPED_BUF word = {};
     if (!next_word(&item, &word, why))
         return false;
     if (!oidc_is_url(buf_text(&word)) || strchr(word.data, '?'))
@@ -105,7 +105,7 @@ static bool set_id(struct oidc_options *extra, struct buf *why)
 {
     unsigned char digest[SHA256_SIZE];
     char hex[SHA256_HEX + 1];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "%.*s\n%s", (int)oidc_issuer_length(extra->issuer), extra->issuer,
              extra->client_id ? extra->client_id : "");
     if (!buf_ok(&text) || !crypto_digest(CRYPTO_SHA256, text.data, text.len, digest))
@@ -160,7 +160,7 @@ static bool check(struct oidc_options *extra, struct buf *why)
 
 bool oidc_extra_parse(struct oidc_options *options, struct buf *why)
 {
-    SCOPED_BUF cause = BUF_INIT, url = BUF_INIT;
+    SCOPED_BUF cause = {}, url = {};
     const char *invalid = NULL;
     for (size_t i = 0; options->issuer && !invalid && i < options->extra_issuers.count; i++)
         if (!add_item(options, options->extra_issuers.items[i], &cause))

@@ -253,7 +253,7 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
                               struct buf *why)
 {
     const char *path = options->client_secret_file;
-    SCOPED_BUF content = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF content = {}, text = {};
     if (!path)
         return true;
 
@@ -290,7 +290,7 @@ bool oidc_options_read_secret(const struct oidc_options *options, struct buf *se
 bool oidc_options_check_files(const struct oidc_options *options, struct buf *why)
 {
     char fault[HTTP_TLS_WHY_SIZE];
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     if (!options->issuer)
         return true;
 

@@ -70,7 +70,7 @@ static void add_strict_json(struct buf *out, const char *text)
 /* Some base64 encoders break their output into lines, so white space is skipped. */
 static struct json *decode(struct check *c, const char *policy)
 {
-    SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT, strict = BUF_INIT;
+    SCOPED_BUF bytes = {}, text = {}, strict = {};
     struct json *json = NULL;
     char error[200];
 

@@ -85,7 +85,7 @@ static bool prove(const struct cluster_secret *secret, const struct subject *s,
     if (path_len < 0)
         return false;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "%s\n%" PRIu64 "\n%s\n%.*s\n", s->kind, s->until, s->method, (int)s->query_len,
              s->query);
     for (size_t i = 0; s->headers && i < s->headers->header_count; i++) {
@@ -351,7 +351,7 @@ bool secret_normalize(struct buf *out, const struct buf *raw)
 /* Derives the HMAC key from the contents of the file. Returns an error message, or NULL. */
 static const char *derive_key(const struct buf *raw, unsigned char derived[SHA256_SIZE])
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!secret_normalize(&text, raw))
         return status_text(ST_NO_MEMORY);
     if (text.len < SECRET_MIN)
@@ -370,7 +370,7 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
 static bool read_key(const char *option, const char *path, unsigned char derived[SHA256_SIZE],
                      char why[SECRET_WHY])
 {
-    SCOPED_BUF raw = BUF_INIT;
+    SCOPED_BUF raw = {};
     enum status st = durable_read(AT_FDCWD, path, &raw);
     const char *error = "it is larger than 1 MiB";
     if (st == ST_OK)

@@ -17,7 +17,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 bool signing_key_identify(const char *secret, const char *scope, struct signing_key_id *id)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add(&text, scope, strlen(scope) + 1);
     buf_adds(&text, secret);
     return buf_ok(&text) && crypto_digest(CRYPTO_SHA256, text.data, text.len, id->digest);
@@ -26,7 +26,7 @@ bool signing_key_identify(const char *secret, const char *scope, struct signing_
 /* The HMAC of each component of the scope is the key for the next one. */
 bool signing_key_derive(const char *secret, const char *scope, unsigned char key[SHA256_SIZE])
 {
-    SCOPED_BUF first = BUF_INIT;
+    SCOPED_BUF first = {};
     buf_adds(&first, "AWS4");
     buf_adds(&first, secret);
 

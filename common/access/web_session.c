@@ -113,7 +113,7 @@ static void add_issuer(struct buf *out, const char *url)
  * a web identity cannot be mistaken for one. */
 static void add_principal(struct buf *out, const struct oidc_options *issuer, const char *subject)
 {
-    unsigned char digest[SHA256_SIZE] = {0};
+    unsigned char digest[SHA256_SIZE] = {};
     char hex[SHA256_HEX + 1];
     buf_adds(out, "oidc");
     if (!has_main_url(issuer))
@@ -184,7 +184,7 @@ static void add_policies(struct buf *list, const struct oidc_options *issuer, co
 static bool make_salt(char salt[SHA256_HEX + 1], const struct oidc_options *issuer, bool is_admin)
 {
     unsigned char key[SECRET_DERIVED_SIZE], mac[SHA256_SIZE];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add(&text, issuer->issuer, oidc_issuer_length(issuer->issuer));
     buf_addf(&text, "\n%s\n%s", oidc_options_claim(issuer), is_admin ? issuer->admin : "");
 
@@ -217,7 +217,7 @@ static bool is_accepted(const struct oidc_options *issuer, const char *audience)
 struct account *web_session_open(struct credentials *credentials, const char *description)
 {
     char salt[SHA256_HEX + 1];
-    SCOPED_BUF words = BUF_INIT, principal = BUF_INIT, display_name = BUF_INIT, policies = BUF_INIT;
+    SCOPED_BUF words = {}, principal = {}, display_name = {}, policies = {};
     buf_adds(&words, description);
 
     /*
@@ -278,8 +278,8 @@ bool web_session_has_secret(struct credentials *credentials)
 bool web_session_replace_secret(struct account_table *table)
 {
     char random[IDENTITY_SIZE + 1];
-    SCOPED_ACCOUNT_TEXT entry = {0};
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT entry = {};
+    SCOPED_BUF line = {};
     if (durable_new_identity(random))
         return false;
 

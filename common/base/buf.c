@@ -150,5 +150,5 @@ bool buf_equal(const struct buf *a, const struct buf *b)
 void buf_free(struct buf *b)
 {
     free(b->data);
-    *b = (struct buf)BUF_INIT;
+    *b = (struct buf){};
 }

@@ -3,8 +3,8 @@
  * failure and ignores further appends. Code that builds a text therefore needs only one buf_ok()
  * check, at the end.
  *
- * The struct owns its memory. After copying the struct, use only one of the two copies. A buffer
- * has no lock, so only one thread at a time may use it.
+ * A zeroed struct is an empty buffer. The struct owns its memory. After copying the struct, use
+ * only one of the two copies. A buffer has no lock, so only one thread at a time may use it.
  */
 #pragma once
 
@@ -20,13 +20,7 @@ struct buf {
     bool failed; /* An append has failed, so the content is incomplete. */
 };
 
-/* A zeroed struct is also an empty buffer, so a buffer in a calloc'ed struct needs no
- * initializer. */
-/* clang-format off */
-#define BUF_INIT {NULL, 0, 0, false}
-/* clang-format on */
-
-/* Declares local buffers that are freed when their scope ends, as in `SCOPED_BUF url = BUF_INIT`.
+/* Declares local buffers that are freed when their scope ends, as in `SCOPED_BUF url = {}`.
  * Do not copy such a struct or keep its memory. */
 #define SCOPED_BUF __attribute__((cleanup(buf_free))) struct buf
 

@@ -174,7 +174,7 @@ struct loop *loop_new(void)
     loop->last = &loop->first;
     loop->later_last = &loop->later;
 
-    struct timespec step = {0};
+    struct timespec step = {};
     (void)clock_getres(CLOCK_MONOTONIC_COARSE, &step);
     loop->clock_step_ms = (unsigned)(step.tv_nsec / 1000000);
 
@@ -313,7 +313,7 @@ void loop_group_post(struct loop_group *group)
 {
     while (group->first) {
         struct loop_message *first = group->first, *last = first, *next;
-        struct loop_group others = {0};
+        struct loop_group others = {};
         for (struct loop_message *message = first->next; message; message = next) {
             next = message->next;
             if (message->loop == first->loop) {

@@ -133,7 +133,7 @@ static void fetch_done(void *arg, struct http_call *call, enum status st)
 static void attempt(struct fetch_state *state)
 {
     const struct checkpoint_fetch *spec = state->spec;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
 
     checkpoint_reader_drop_partial(spec->reader);
     buf_clear(&state->reason);

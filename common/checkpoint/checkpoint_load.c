@@ -247,7 +247,7 @@ const struct checkpoint_sink checkpoint_load_sink = {load_head, load_entry, NULL
 /* Records which backup the index was restored from. */
 static enum status mark_restored(struct checkpoint_load *load)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_begin(&text);
     json_put_uint(&text, "made", load->head.made_ms);
     json_put_uint(&text, "sequence", load->head.sequence);
@@ -327,7 +327,7 @@ static enum status sum_database(struct ldb *db, struct sum *sum)
 static enum status verify(struct checkpoint_load *load, struct buf *why)
 {
     const struct ldb_options options = {.buffer_bytes = BUFFER_BYTES};
-    struct sum sum = {0};
+    struct sum sum = {};
     char *error = NULL;
 
     enum status st = ldb_open(&load->db, load->path, &options, &error);

@@ -123,7 +123,7 @@ bool cipher_label_join(struct buf *lines, struct buf *index_lines,
                        const struct cipher_label *upload, const struct segment *segments,
                        size_t count)
 {
-    SCOPED_BUF sized = BUF_INIT, unsized = BUF_INIT;
+    SCOPED_BUF sized = {}, unsized = {};
     size_t before = lines->len;
     segments_add_layout(&sized, segments, count, true);
     if (upload->kind != CIPHER_UPLOAD || !add_joined(lines, STORED_ENCRYPTED, *upload, &sized))

@@ -45,7 +45,7 @@ static bool read_zone(const char *at, int64_t *seconds)
 
 bool iso_time_parse(const char *text, uint64_t *ms)
 {
-    struct tm tm = {0};
+    struct tm tm = {};
     int64_t fraction = 0, offset = 0;
 
     if (!read_field(&text, 4, "-", 9999, &tm.tm_year) ||
@@ -85,7 +85,7 @@ bool iso_time_parse(const char *text, uint64_t *ms)
  * times. */
 const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT])
 {
-    struct tm tm = {0};
+    struct tm tm = {};
     time_t when = (time_t)((ms < END_OF_YEAR_9999_MS ? ms : END_OF_YEAR_9999_MS) / 1000);
     (void)gmtime_r(&when, &tm);
 

@@ -156,7 +156,7 @@ bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf 
 static bool pass_fragment(struct mc_download *download, unsigned char mark)
 {
     const size_t header_size = 1 + MC_KEY_SIZE;
-    const char nonce[NONCE_SIZE] = {0};
+    const char nonce[NONCE_SIZE] = {};
     struct mc_key key = {.suite = MC_ARGON2_AES};
     struct stream stream;
     memcpy(key.bytes, download->bytes + 1, MC_KEY_SIZE);

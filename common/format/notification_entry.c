@@ -85,7 +85,7 @@ bool notification_entry_decode(struct notification_entry *entry, char *text)
 /* S3 encodes the name as a form does, with '+' for a space. */
 static void put_form_encoded(struct buf *out, const char *member, const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     for (; *name; name++) {
         if (*name == ' ' || *name == '/')
             buf_adds(&text, *name == ' ' ? "+" : "%2F");
@@ -108,7 +108,7 @@ static void capitalize_words(char *name)
 /* The names have MinIO's spelling: "content-type", but "X-Amz-Meta-Name". */
 static void put_metadata(struct buf *out, const char *headers)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     const char *name, *value, *type = META_TYPE_DEFAULT;
     buf_adds(&copy, headers);
 
@@ -183,7 +183,7 @@ static void put_request(struct buf *out, uint64_t time_ms, const char *sequencer
 
 static void put_bucket(struct buf *out, const char *name, size_t len)
 {
-    SCOPED_BUF arn = BUF_INIT;
+    SCOPED_BUF arn = {};
     buf_adds(&arn, "arn:aws:s3:::");
     buf_add(&arn, name, len);
 

@@ -59,7 +59,7 @@ static const char *parse_distance(const struct context *context, const char *tex
 /* Converts a time that was parsed as if it were in UTC, but is in local time. */
 static uint64_t from_local(uint64_t ms)
 {
-    struct tm tm = {0};
+    struct tm tm = {};
     time_t when = (time_t)(ms / 1000);
     (void)gmtime_r(&when, &tm);
     tm.tm_isdst = -1;

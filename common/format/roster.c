@@ -79,7 +79,7 @@ struct roster_machine *roster_find(const struct roster *roster, const char *id)
 void roster_digest_settings(const struct roster *roster, char digest[ROSTER_DIGEST_SIZE])
 {
     static_assert(ROSTER_DIGEST_SIZE == BLOCK_DIGEST_HEX + 1);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add_number(&text, roster->replicas);
     for (size_t i = 0; i < ROSTER_OPTIONS; i++)
         if (roster->options[i])
@@ -381,7 +381,7 @@ struct roster *roster_parse(const char *text, size_t len)
 
 struct roster *roster_copy(const struct roster *roster)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (roster)
         roster_format(roster, NULL, &text);
     return buf_ok(&text) ? roster_parse(buf_text(&text), text.len) : NULL;

@@ -75,7 +75,7 @@ static const char *take_time(const char **text, unsigned *minute_of_day)
 const char *wake_hours_parse(const char *text, struct wake_hours *hours)
 {
     unsigned start, end;
-    *hours = (struct wake_hours){0};
+    *hours = (struct wake_hours){};
     if (!text)
         return NULL;
 

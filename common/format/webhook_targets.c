@@ -69,7 +69,7 @@ static const char *read_url(char to[WEBHOOK_URL_MAX + 1], const char *url)
 const char *webhook_targets_add(struct webhook_targets *targets, const char *name, const char *url,
                                 const char *token)
 {
-    struct webhook_target target = {0};
+    struct webhook_target target = {};
     if (!webhook_name_parse(target.name, name, strlen(name)))
         return "a name must have 1 to 63 letters, digits, '_', '-' and '.'; " LINE_FORM;
     if (webhook_targets_find(targets, target.name))
@@ -128,7 +128,7 @@ static const char *parse_line(struct webhook_targets *targets, char *line)
 bool webhook_targets_parse(struct webhook_targets *targets, const char *text, size_t len,
                            struct buf *why)
 {
-    SCOPED_BUF decoded = BUF_INIT;
+    SCOPED_BUF decoded = {};
     const char *cause = NULL;
     size_t number = 0;
     targets->count = 0;
@@ -155,7 +155,7 @@ bool webhook_targets_parse(struct webhook_targets *targets, const char *text, si
 
 bool webhook_targets_read(struct webhook_targets *targets, const char *path, struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT, cause = BUF_INIT;
+    SCOPED_BUF text = {}, cause = {};
     enum status st = durable_read(AT_FDCWD, path, &text);
     if (st == ST_CORRUPT)
         buf_adds(&cause, "the file is larger than 1 MiB");

@@ -214,7 +214,7 @@ static bool close_node(void *arg, const char *name UNUSED, const char *text)
 enum status xml_parse(struct xml **root, const char *text, size_t len)
 {
     static const struct xml_events events = {open_node, close_node};
-    struct builder b = {0};
+    struct builder b = {};
     struct xml_stream *stream = xml_stream_new(&events, &b);
     *root = NULL;
     if (!stream)

@@ -386,7 +386,7 @@ static bool deliver_at_once(void *arg, const struct stream *stream, const char *
 static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece)
 {
     unsigned char *inputs[GATHER_SOURCES_MAX] = {NULL};
-    unsigned numbers[GATHER_SOURCES_MAX] = {0};
+    unsigned numbers[GATHER_SOURCES_MAX] = {};
     struct code code = gatherer->context.plan.manifest.code;
     size_t len = DECODE_MAX, count = 0;
 

@@ -13,7 +13,7 @@
 bool parity_prepare(struct parity *parity, struct code code, const unsigned *numbers,
                     unsigned wanted)
 {
-    unsigned char matrix[FRAGMENTS_MAX * CODE_DATA_MAX], weights[CODE_DATA_MAX] = {0};
+    unsigned char matrix[FRAGMENTS_MAX * CODE_DATA_MAX], weights[CODE_DATA_MAX] = {};
     unsigned char rows[CODE_DATA_MAX * CODE_DATA_MAX], inverse[CODE_DATA_MAX * CODE_DATA_MAX];
     size_t k = code.data;
     assert(k <= CODE_DATA_MAX && code.parity <= CODE_PARITY_MAX);

@@ -93,7 +93,7 @@ void slow_sources_note_response(struct slow_sources *slow, const char *address, 
 unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *plan,
                            uint64_t now_ms)
 {
-    uint64_t average_ms[GATHER_SOURCES_MAX] = {0};
+    uint64_t average_ms[GATHER_SOURCES_MAX] = {};
     unsigned candidates = 0, found = 0;
 
     (void)pthread_mutex_lock(&slow->lock);

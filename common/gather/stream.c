@@ -134,7 +134,7 @@ void stream_release(struct stream *stream)
     if (!stream->hold || keeps_hold(stream) || stream->release || !stream->call)
         return;
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st = add_path(stream, &path);
     url_put_uint(&path, RELEASE_PARAMETER, stream->hold);
     const struct http_call_spec spec = {.method = "GET",
@@ -356,7 +356,7 @@ static void source_ended(void *arg, struct http_call *call, enum status st)
 static bool request(struct stream *stream)
 {
     const struct stream_context *context = stream->context;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     char range[64];
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, stream->offset,
                    stream->offset + stream->expected - 1);

@@ -95,7 +95,7 @@ enum status vote_count(struct vote *vote, const struct gather_plan *plan,
                        const struct vote_inputs *inputs, unsigned char *out)
 {
     struct label label = {plan->manifest.code, (uint8_t)wanted_number(plan)};
-    struct ballots ballots = {0};
+    struct ballots ballots = {};
     unsigned choices = plan->vote - 1;
 
     unsigned char *space = malloc(inputs->count * inputs->len);

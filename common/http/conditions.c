@@ -33,7 +33,7 @@ bool date_parse(const char *text, time_t *when)
         "%a %b %e %H:%M:%S %Y",      /* asctime() */
     };
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
-        struct tm tm = {0}; /* strptime() sets only the members that the format names. */
+        struct tm tm = {}; /* strptime() sets only the members that the format names. */
         const char *end = strptime(text, forms[i], &tm);
         if (end && !*end) { /* Rejects text after the date, which strptime() allows. */
             *when = timegm(&tm);

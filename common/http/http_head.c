@@ -419,7 +419,7 @@ static enum status note_framing(struct http_head *head, struct framing *seen,
  * of headers that two servers could interpret differently. */
 static enum status check_framing(struct http_head *head)
 {
-    struct framing seen = {0};
+    struct framing seen = {};
     for (size_t i = 0; i < head->header_count; i++) {
         enum status st = note_framing(head, &seen, &head->headers[i]);
         if (st)

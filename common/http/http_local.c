@@ -50,7 +50,7 @@ static bool is_directory_private(void)
 
 int http_local_listen(const char *address, unsigned number)
 {
-    struct sockaddr_un name = {0};
+    struct sockaddr_un name = {};
     if (!is_directory_private())
         return -1;
 
@@ -75,7 +75,7 @@ int http_local_listen(const char *address, unsigned number)
 
 void http_local_unlink(int listener)
 {
-    struct sockaddr_un name = {0};
+    struct sockaddr_un name = {};
     socklen_t len = sizeof name;
     if (!getsockname(listener, (struct sockaddr *)&name, &len) && is_directory_private())
         (void)unlink(name.sun_path);

@@ -59,8 +59,8 @@ bool multipart_is_form(const char *content_type)
 
 bool multipart_begin(struct multipart *form, const char *content_type)
 {
-    SCOPED_BUF boundary = BUF_INIT;
-    *form = (struct multipart){0};
+    SCOPED_BUF boundary = {};
+    *form = (struct multipart){};
     if (!find_parameter(content_type, "boundary", &boundary) || !buf_ok(&boundary))
         return false;
     if (!boundary.len || boundary.len > MULTIPART_BOUNDARY_MAX || strpbrk(boundary.data, "\r\n"))
@@ -193,7 +193,7 @@ static bool find_first_delimiter(struct multipart *form, const char *body, size_
 enum multipart_result multipart_read_fields(struct multipart *form, const char *body, size_t len,
                                             size_t *file_at)
 {
-    struct part part = {0};
+    struct part part = {};
     enum multipart_result result = MULTIPART_MORE;
     if (len > MULTIPART_FIELDS_MAX)
         len = MULTIPART_FIELDS_MAX;
@@ -297,7 +297,7 @@ bool multipart_overflows(const struct multipart *form)
 
 enum multipart_result multipart_end(struct multipart *form)
 {
-    struct part part = {0};
+    struct part part = {};
     size_t len = multipart_overflows(form) ? MULTIPART_FIELDS_MAX : form->tail.len;
     if (!buf_ok(&form->tail))
         return MULTIPART_NO_MEMORY;

@@ -40,7 +40,7 @@ void group_list_add(struct buf *out, struct group_list *list)
 
 bool group_list_read(struct group_list *list, const struct json *json)
 {
-    *list = (struct group_list){0};
+    *list = (struct group_list){};
     struct wire wire = wire_reader(json, &list->memory);
     wire_groups(&wire, list);
     return !list->memory.failed;
@@ -92,7 +92,7 @@ const char *group_change_parse(struct group_change *change, const struct buf *bo
             "a member of the request is unknown, or has the wrong type; see larder-api(7)"};
 
     struct wire wire = change_request_open(body, memory);
-    *change = (struct group_change){0};
+    *change = (struct group_change){};
     wire_change(&wire, change);
     return change_request_check(&rules, memory);
 }

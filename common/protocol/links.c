@@ -70,7 +70,7 @@ const char *link_change_parse(struct link_change *change, const struct buf *body
             "a member of the request is unknown, or has the wrong type; see larder-api-details(7)"};
 
     struct wire wire = change_request_open(body, memory);
-    *change = (struct link_change){0};
+    *change = (struct link_change){};
     wire_change(&wire, change);
     return change_request_check(&rules, memory);
 }

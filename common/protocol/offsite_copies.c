@@ -134,7 +134,7 @@ void offsite_copies_write(struct offsite_copies *copies, struct buf *out)
 
 bool offsite_copies_read(struct offsite_copies *copies, const struct json *json)
 {
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct wire wire = wire_reader(json, &memory);
 
     copies->count = 0;

@@ -7,7 +7,7 @@
 
 static void put_encoded(struct buf *out, const char *name, const struct buf *text)
 {
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, buf_text(text), text->len);
     json_put_text(out, name, buf_text(&encoded));
     out->failed |= !buf_ok(text) || !buf_ok(&encoded);
@@ -16,7 +16,7 @@ static void put_encoded(struct buf *out, const char *name, const struct buf *tex
 static void write_part(struct buf *out, const char *name, const struct key *key,
                        const struct revival_part *part)
 {
-    SCOPED_BUF value = BUF_INIT, meta = BUF_INIT;
+    SCOPED_BUF value = {}, meta = {};
     if (!record_encode(&part->rec, key, &value))
         return;
     meta_encode(&meta, &part->meta, part->rec.generation, part->rec.md5);
@@ -47,7 +47,7 @@ static bool read_encoded(struct buf *out, const struct json *json, const char *n
 
 static bool read_part(struct revival_part *part, const struct json *json)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     if (json_is_absent(json))
         return true;
     if (!read_encoded(&value, json, "value") || !read_encoded(&part->text, json, "meta"))

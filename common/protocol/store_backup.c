@@ -90,8 +90,8 @@ void store_backup_write(struct buf *out, const struct store_backup *backup)
 
 struct store_backup store_backup_read(const struct json *json)
 {
-    struct store_backup backup = {0};
-    struct wire_memory memory = {0}; /* The message has no list, so nothing is allocated. */
+    struct store_backup backup = {};
+    struct wire_memory memory = {}; /* The message has no list, so nothing is allocated. */
     struct wire wire = wire_reader(json, &memory);
     wire_backup(&wire, &backup);
     return backup;
@@ -109,7 +109,7 @@ static void wire_content(struct wire *wire, struct backup_content *content)
 bool store_backup_encrypt(const struct backup_content *content, const char *password,
                           struct buf *encrypted)
 {
-    SCOPED_BUF text = BUF_INIT, message = BUF_INIT;
+    SCOPED_BUF text = {}, message = {};
     struct backup_content written = *content;
     buf_adds(&text, HEADING);
     struct wire wire = wire_writer(&text);
@@ -138,7 +138,7 @@ static bool decode(const char *encrypted, struct buf *message)
 bool store_backup_decrypt(const char *encrypted, const char *password,
                           struct backup_content *content, struct wire_memory *memory)
 {
-    SCOPED_BUF message = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF message = {}, text = {};
     if (!decode(encrypted, &message) || !password_decrypt(password, &message, &text))
         return false;
 

@@ -216,7 +216,7 @@ enum status volume_health_read(struct volume_health *health, struct json *json)
 void volume_health_free(struct volume_health *health)
 {
     wire_memory_free(&health->memory);
-    *health = (struct volume_health){0};
+    *health = (struct volume_health){};
 }
 
 const struct disk_health *volume_health_disk(const struct volume_health *health, const char *name)

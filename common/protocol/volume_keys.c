@@ -27,7 +27,7 @@ void volume_keys_write(struct buf *out, struct volume_keys count)
 
 struct volume_keys volume_keys_read(const struct json *json)
 {
-    struct wire_memory memory = {0}; /* It stays empty, because the message has no list. */
+    struct wire_memory memory = {}; /* It stays empty, because the message has no list. */
     struct wire wire = wire_reader(json, &memory);
     struct volume_keys count = {.is_known = json_int(json_member(json, "keys"), -1) >= 0};
     if (count.is_known)

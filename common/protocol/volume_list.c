@@ -175,7 +175,7 @@ bool volume_list_read(struct volume_list *list, struct json *json)
 void volume_list_free(struct volume_list *list)
 {
     wire_memory_free(&list->memory);
-    *list = (struct volume_list){0};
+    *list = (struct volume_list){};
 }
 
 /* --- Lookups --- */

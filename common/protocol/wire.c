@@ -43,7 +43,7 @@ void wire_memory_free(struct wire_memory *memory)
         free(block);
     }
     json_free(memory->json);
-    *memory = (struct wire_memory){0};
+    *memory = (struct wire_memory){};
 }
 
 /* --- Values --- */

@@ -161,7 +161,7 @@ static const char *copy_printable(struct wire_memory *memory, const char *text, 
 
 static const char *copy_encoded(struct wire_memory *memory, const char *name, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     key_encode(&text, name, len);
     memory->failed |= !buf_ok(&text);
     return wire_copy(memory, buf_text(&text));
@@ -299,7 +299,7 @@ void traffic_metrics(struct buf *out)
         {"larder_bucket_received_bytes_total", "Bytes that clients have uploaded to the bucket."},
         {"larder_bucket_sent_bytes_total", "Bytes that this master has sent from the bucket."}};
 
-    struct traffic_report report = {0};
+    struct traffic_report report = {};
     const struct traffic_rows *rows = &report.groups[TRAFFIC_BY_BUCKET];
     read_rows(&report, TRAFFIC_BY_BUCKET, 0);
 

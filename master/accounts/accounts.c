@@ -153,7 +153,7 @@ void accounts_name_slips(const struct master *master, enum account_slip kind, st
 static enum status load_file(struct master *master, bool is_reload, struct buf *why)
 {
     struct accounts *accounts = master->accounts;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     bool is_optional = master->config->credentials_role == SOURCE_MIRROR;
     enum status st =
         credentials_read(master->config->credentials, is_reload, is_optional, &text, why);
@@ -164,7 +164,7 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
         st = ST_BAD_REQUEST;
 
     if (!st && text.len) {
-        struct account_slips slips = {0};
+        struct account_slips slips = {};
         account_slips_find(&slips, &text);
         log_slips(&slips);
 
@@ -228,7 +228,7 @@ void accounts_free(struct master *master)
 /* Works like accounts_merge_file(), but the caller holds the lock. */
 static enum status merge_file(const struct master *master, struct account_table *table)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     return account_merge(table, &master->accounts->file, master->config->credentials_role, &why);
 }
 
@@ -268,7 +268,7 @@ bool accounts_encrypt(struct buf *out, uint64_t base, const struct buf *text)
 /* Returns NULL on success, and otherwise the reason for the failure. */
 static const char *decrypt_table(const char *document, struct stored_accounts *stored)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const char *encrypted = strchr(document, ' ') + 1;
     enum decrypted result = secret_decrypt(&text, PURPOSE, encrypted, strlen(encrypted));
     bool parsed = false;
@@ -343,7 +343,7 @@ static void suspend_builtin_policies(const struct account_table *table, struct b
 /* Logs a warning for the first entry that relies on a missing override (account_overrides.h). */
 static void report_lost_override(const struct account_table *table)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     const struct account_entry *entry = table->first;
     while (entry && account_overrides_check(table, entry->name, NULL, &why))
@@ -358,8 +358,8 @@ static void report_lost_override(const struct account_table *table)
 static bool compute(struct master *master)
 {
     struct accounts *accounts = master->accounts;
-    struct stored_accounts stored = {0};
-    SCOPED_BUF lines = BUF_INIT;
+    struct stored_accounts stored = {};
+    SCOPED_BUF lines = {};
 
     const char *why = accounts_read_stored(master, &stored);
     accounts->percent_full = account_space_percent(&stored.table, ACCOUNTS_TABLE_MAX);

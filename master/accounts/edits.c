@@ -23,7 +23,7 @@
 
 const char *accounts_read_all(const struct master *master, struct account_table *table)
 {
-    struct stored_accounts stored = {0};
+    struct stored_accounts stored = {};
     const char *why = accounts_read_stored(master, &stored);
     if (!why) {
         if (accounts_merge_file(master, &stored.table))
@@ -88,7 +88,7 @@ static enum status merge_one_group(const struct master *master, const struct gro
 static enum status apply(const struct master *master, struct account_table *table,
                          const struct account_request *request, struct buf *why)
 {
-    struct account_table others = {0};
+    struct account_table others = {};
     unsigned role = master->config->credentials_role;
     enum status st = ST_OK;
     if (role == SOURCE_SEPARATE)
@@ -133,7 +133,7 @@ static bool check_removal(const struct account_table *table, const char *entry, 
  * membership unnoticed, and with it the group's Deny. */
 static enum status check_new_member(const struct master *master, const char *name, struct buf *why)
 {
-    struct account_table file = {0};
+    struct account_table file = {};
     enum status st = ST_OK;
     if (master->config->credentials_role == SOURCE_IMPORT)
         st = accounts_merge_file(master, &file);
@@ -150,7 +150,7 @@ static enum status check_new_member(const struct master *master, const char *nam
 enum status accounts_apply_group(const struct master *master, struct account_table *table,
                                  const struct group_change *change, struct buf *why)
 {
-    struct account_table others = {0};
+    struct account_table others = {};
     bool is_mirror = master->config->credentials_role == SOURCE_MIRROR;
     enum status st;
     if (is_mirror && table->size_limit)
@@ -189,7 +189,7 @@ enum status accounts_apply_request(const struct master *master, struct account_t
         return st;
 
     struct account_request compact = *request;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     SCOPED_JSON *json = json_parse(document, strlen(document), NULL);
     json_add_value(&text, json);
     if (!json || !buf_ok(&text))
@@ -203,7 +203,7 @@ enum status accounts_apply_request(const struct master *master, struct account_t
 
 void accounts_remove_ended_links(const struct master *master, struct account_table *table)
 {
-    struct account_table others = {0};
+    struct account_table others = {};
     if (!account_space_of_links(table))
         return;
 
@@ -222,7 +222,7 @@ enum status accounts_apply_link(const struct master *master, struct account_tabl
         return links_revoke(table, change, why);
 
     /* The creator may be in a separate file, or among the mirror's unsaved edits. */
-    struct account_table others = {0};
+    struct account_table others = {};
     unsigned role = master->config->credentials_role;
     enum status st = ST_OK;
     if (role != SOURCE_IMPORT)

@@ -53,15 +53,15 @@ static void add_root_password(const struct account_table *all, struct buf *passw
     if (!entry)
         return;
 
-    SCOPED_ACCOUNT_TEXT root = {0};
+    SCOPED_ACCOUNT_TEXT root = {};
     password->failed |= account_request_find(all, entry->name, &root) != ST_OK;
     buf_adds(password, buf_text(&root.secret));
 }
 
 const char *accounts_export(const struct master *master, struct buf *out, struct buf *root_password)
 {
-    struct account_table all = {0};
-    SCOPED_BUF guards = BUF_INIT;
+    struct account_table all = {};
+    SCOPED_BUF guards = {};
 
     const char *why = read_store(master, &all, &guards);
     if (!why)
@@ -75,8 +75,8 @@ const char *accounts_export(const struct master *master, struct buf *out, struct
 
 bool accounts_lack_backup_password(const struct master *master)
 {
-    struct account_table all = {0};
-    SCOPED_BUF password = BUF_INIT;
+    struct account_table all = {};
+    SCOPED_BUF password = {};
     bool has_keys = !accounts_read_all(master, &all) && all.first;
     add_root_password(&all, &password);
     account_table_free(&all);
@@ -109,8 +109,8 @@ static enum status store_entries(const struct master *master, const struct accou
 enum status accounts_import(const struct master *master, struct account_table *table,
                             struct account_import *import, struct buf *why)
 {
-    struct account_table all = {0};
-    SCOPED_BUF guards = BUF_INIT;
+    struct account_table all = {};
+    SCOPED_BUF guards = {};
     enum status st = ST_LAGGING;
     account_import_clear(import);
 

@@ -181,7 +181,7 @@ static bool has_plain_names(const char *pattern)
  * differently from the others. This appends those words, or "" if any name may matter. */
 static void add_telling_words(struct buf *out, const struct account *const accounts[2])
 {
-    SCOPED_BUF patterns = BUF_INIT, word = BUF_INIT;
+    SCOPED_BUF patterns = {}, word = {};
     for (size_t side = 0; side < 2; side++)
         for (const struct account *at = accounts[side]; at; at = account_parent(at))
             for (size_t i = 0; account_policy(at, i); i++)
@@ -190,7 +190,7 @@ static void add_telling_words(struct buf *out, const struct account *const accou
     if (!memchr(buf_text(&patterns), *SOME_NAME, patterns.len))
         return;
 
-    struct text_set words = {0};
+    struct text_set words = {};
     for (const char *pattern = NULL; (pattern = strings_next(&patterns, pattern));) {
         if (strpbrk(pattern, "?$") || !has_plain_names(pattern))
             buf_addc(out, 0);
@@ -222,7 +222,7 @@ static void join_cohort(struct comparison *comparison, const char *name)
 {
     const struct subject subject = find_subject(comparison, name);
     const struct account *const accounts[] = {subject.before, subject.after};
-    SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
+    SCOPED_BUF before = {}, after = {};
     add_rules(&before, comparison->edited, &subject.reach, accounts[0], "#before");
     add_rules(&after, comparison->edited, &subject.reach, accounts[1], "#after");
     comparison->cohorts.failed |= !buf_ok(&before) || !buf_ok(&after);
@@ -249,7 +249,7 @@ static void join_cohort(struct comparison *comparison, const char *name)
 
 static void add_bucket(struct text_set *buckets, const char *pattern, size_t len)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     reach_add_sample(&name, pattern, len);
     if (strcmp(buf_text(&name), SAMPLE_TEXT) != 0)
         (void)set_add(buckets, &name);
@@ -259,7 +259,7 @@ static void add_bucket(struct text_set *buckets, const char *pattern, size_t len
 static void add_named_buckets(struct text_set *buckets, const struct account *account,
                               const char *claims)
 {
-    SCOPED_BUF patterns = BUF_INIT;
+    SCOPED_BUF patterns = {};
     reach_add_patterns(&patterns, account, claims);
     for (const char *at = NULL; (at = strings_next(&patterns, at));)
         add_bucket(buckets, at, strcspn(at, "/"));
@@ -292,7 +292,7 @@ static bool record_gain(struct comparison *comparison, const char *bucket,
     if (!has_any(gains))
         return false;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     for (enum bucket_use use = 0; use < USE_COUNT; use++)
         buf_add_number(&text, gains[use]);
     reach_add_label(&text, bucket);
@@ -335,7 +335,7 @@ static enum status compare_cohort(struct comparison *comparison, const char *mem
     const struct subject subject = find_subject(comparison, member);
     const struct account *before = subject.before, *after = subject.after;
 
-    struct text_set buckets = {0};
+    struct text_set buckets = {};
     add_named_buckets(&buckets, before, subject.reach.claims);
     add_named_buckets(&buckets, after, subject.reach.claims);
     if (strcmp(member, comparison->edited) == 0)
@@ -373,7 +373,7 @@ static enum status drop_limit_if_gained(struct comparison *comparison,
 static enum status check_limit(struct comparison *comparison, const char *name)
 {
     const struct subject subject = find_enabled_subject(comparison, name);
-    struct text_set before = {0}, after = {0};
+    struct text_set before = {}, after = {};
     add_named_buckets(&before, subject.before, subject.reach.claims);
     add_named_buckets(&after, subject.after, subject.reach.claims);
 
@@ -477,7 +477,7 @@ static void add_enabled_line(struct buf *lines, const struct account_table *tabl
         return;
     }
 
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     lines->failed |= account_request_find(table, entry->name, &account) != ST_OK;
     account_text_set(&account, DETAIL_STATUS, NULL);
     account_text_compose(lines, entry->name, &account, &account);
@@ -488,7 +488,7 @@ static void add_enabled_line(struct buf *lines, const struct account_table *tabl
 static bool snapshot_take(struct snapshot *snapshot, const struct account_table *table,
                           const struct buf *line)
 {
-    SCOPED_BUF actual = BUF_INIT, enabled = BUF_INIT;
+    SCOPED_BUF actual = {}, enabled = {};
     account_table_add_lines(table, false, &actual);
     buf_adds(&actual, buf_text(line));
     snapshot->actual = make_set(&actual);
@@ -520,7 +520,7 @@ static void add_future_user(struct buf *line, const struct account_table *table,
         account_table_line(table, FUTURE_USER))
         return;
 
-    SCOPED_ACCOUNT_TEXT user = {0};
+    SCOPED_ACCOUNT_TEXT user = {};
     buf_adds(&user.secret, "secret");
     account_text_set(&user, DETAIL_POLICIES, group ? "" : name);
     account_text_set(&user, DETAIL_GROUPS, group);
@@ -531,8 +531,8 @@ static void add_future_user(struct buf *line, const struct account_table *table,
 static enum status try_edit(struct comparison *comparison, struct account_table *table,
                             const struct account_request *request, const struct group_change *group)
 {
-    const struct account_table none = {0};
-    SCOPED_BUF future_user = BUF_INIT, why = BUF_INIT;
+    const struct account_table none = {};
+    SCOPED_BUF future_user = {}, why = {};
     add_future_user(&future_user, table, comparison->edited);
     if (!snapshot_take(&comparison->before, table, &future_user))
         return ST_NO_MEMORY;
@@ -551,10 +551,10 @@ enum status gains_find(struct reach reach, struct account_table *table,
                        const struct access_question *question, struct access_report *report)
 {
     static const struct bucket_settings versioned = {.versioning = VERSIONING_ENABLED};
-    struct account_request request = {0};
-    struct group_change group = {0};
-    struct wire_memory memory = {0};
-    SCOPED_BUF body = BUF_INIT;
+    struct account_request request = {};
+    struct group_change group = {};
+    struct wire_memory memory = {};
+    SCOPED_BUF body = {};
 
     bool is_group = *question->group_edit;
     buf_adds(&body, is_group ? question->group_edit : question->edit);

@@ -33,7 +33,7 @@ static bool is_link(const struct account_entry *entry)
  * that would start a wildcard or a variable become escapes such as ${*}. */
 static void write_policy(struct buf *out, const char *key, const char *version)
 {
-    SCOPED_BUF resource = BUF_INIT;
+    SCOPED_BUF resource = {};
     buf_adds(&resource, OBJECT_ARN);
     for (const char *at = key + 1; *at; at++)
         if (strchr("$*?", *at))
@@ -66,7 +66,7 @@ static void read_policy(const char *document, struct link *link, struct wire_mem
     const struct json *equals = json_member(json_member(statement, "Condition"), "StringEquals");
     const char *at = text_after_prefix(string_member(statement, "Resource"), OBJECT_ARN);
 
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     buf_addc(&key, '/');
     while (at && *at) {
         bool is_escape = *at == '$' && strnlen(at, strlen("${*}")) == strlen("${*}");
@@ -106,7 +106,7 @@ void links_list(const struct account_table *table, struct link_list *list)
 {
     list->links = wire_allocate(&list->memory, count_links(table) + 1, sizeof *list->links);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT account = {0};
+        SCOPED_ACCOUNT_TEXT account = {};
         if (!list->links || !is_link(entry))
             continue;
 
@@ -138,7 +138,7 @@ static enum status find_creator(const struct link_accounts *accounts, const char
 
 static bool is_admin(const struct link_accounts *accounts, const char *name)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     if (find_creator(accounts, name, &account) || !strcmp(name, ANONYMOUS))
         return false;
 
@@ -171,8 +171,8 @@ static const char *find_admin(const struct link_accounts *accounts)
 /* Returns ST_OK if the link still works, or ST_NOT_FOUND if it has ended. */
 static enum status check_link(const struct link_accounts *accounts, const char *entry)
 {
-    SCOPED_ACCOUNT_TEXT link = {0};
-    SCOPED_ACCOUNT_TEXT creator = {0};
+    SCOPED_ACCOUNT_TEXT link = {};
+    SCOPED_ACCOUNT_TEXT creator = {};
     enum status st = account_request_find(accounts->table, entry, &link);
     if (st)
         return st;
@@ -204,8 +204,8 @@ void links_remove_ended(const struct link_accounts *accounts)
 enum status links_revoke(struct account_table *table, const struct link_change *change,
                          struct buf *why)
 {
-    SCOPED_BUF entry = BUF_INIT;
-    SCOPED_ACCOUNT_TEXT link = {0};
+    SCOPED_BUF entry = {};
+    SCOPED_ACCOUNT_TEXT link = {};
     buf_addf(&entry, LINK_ENTRY "%s", change->name);
 
     enum status st = buf_ok(&entry) ? account_request_find(table, entry.data, &link) : ST_NO_MEMORY;
@@ -256,7 +256,7 @@ static enum status derive_account(const struct link_accounts *accounts, const ch
                                   uint64_t seconds, struct account_text *link, struct buf *why)
 {
     char time[ISO_TIME_TEXT];
-    SCOPED_ACCOUNT_TEXT creator = {0};
+    SCOPED_ACCOUNT_TEXT creator = {};
     if (!creator_name) {
         buf_adds(why, "a link belongs to an access key, but none has the admin permission. Add one "
                       "with 'larder key add NAME --permissions keys'");
@@ -285,8 +285,8 @@ static enum status derive_account(const struct link_accounts *accounts, const ch
 static enum status store_link(struct account_table *table, const char *entry,
                               const struct account_text *link, struct buf *why)
 {
-    SCOPED_BUF line = BUF_INIT;
-    account_text_compose(&line, entry, link, &(struct account_text){0});
+    SCOPED_BUF line = {};
+    account_text_compose(&line, entry, link, &(struct account_text){});
     if (!account_text_ok(link) || !buf_ok(&line))
         return ST_NO_MEMORY;
 
@@ -313,7 +313,7 @@ static enum status store_link(struct account_table *table, const char *entry,
 static enum status report_link(const char *entry, const struct account_text *link,
                                const struct link_change *change, struct link_list *added)
 {
-    SCOPED_BUF target = BUF_INIT;
+    SCOPED_BUF target = {};
     buf_adds(&target, change->path);
     if (*change->version)
         url_put_text(&target, "versionId", change->version);
@@ -339,7 +339,7 @@ enum status links_add(const struct link_accounts *accounts, const struct link_ch
         return ST_BAD_REQUEST;
     }
 
-    SCOPED_ACCOUNT_TEXT link = {0};
+    SCOPED_ACCOUNT_TEXT link = {};
     enum status st = derive_account(accounts, creator ? creator : find_admin(accounts),
                                     change->seconds, &link, why);
     if (!st)
@@ -347,7 +347,7 @@ enum status links_add(const struct link_accounts *accounts, const struct link_ch
     if (st)
         return st;
 
-    SCOPED_BUF entry = BUF_INIT, policy = BUF_INIT;
+    SCOPED_BUF entry = {}, policy = {};
     chosen_name[CHOSEN_NAME_LENGTH] = 0;
     buf_addf(&entry, LINK_ENTRY "%s", *change->name ? change->name : chosen_name);
     write_policy(&policy, key, change->version);

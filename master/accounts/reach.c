@@ -153,7 +153,7 @@ static void add_completions(struct buf *samples, const char *start, const char *
         return;
 
     bool names_object = strcspn(start + 1, "/") + 1 < len;
-    SCOPED_BUF head = BUF_INIT;
+    SCOPED_BUF head = {};
     buf_add(&head, pattern, shared);
     for (const char *rest = pattern + shared; *rest; rest += element_length(rest)) {
         /* A star can match both the end of `start` and the text that follows. */
@@ -178,7 +178,7 @@ static void add_completions(struct buf *samples, const char *start, const char *
 static void add_combinations(struct buf *samples, const char *key, size_t skipped,
                              const char *pattern)
 {
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     buf_add(&start, key, skipped);
     for (const char *at = key + skipped; *at; at++) {
         buf_addc(&start, *at);
@@ -194,7 +194,7 @@ static void add_combinations(struct buf *samples, const char *key, size_t skippe
 static enum status add_samples(struct buf *samples, const char *bucket, const struct buf *patterns)
 {
     enum { SAMPLES_BYTES_MAX = 16 << 20 };
-    SCOPED_BUF simple = BUF_INIT;
+    SCOPED_BUF simple = {};
     add_completions(&simple, bucket, "*");
     for (const char *at = NULL; (at = strings_next(patterns, at));)
         add_completions(&simple, bucket, at);
@@ -300,7 +300,7 @@ enum status reach_measure(const struct reach *reach, const char *bucket,
 {
     static const struct http_head head = {.path = "", .query = ""};
     struct access access = {.head = &head, .object = "", .settings = find_settings(reach, bucket)};
-    *result = (struct reach_result){0};
+    *result = (struct reach_result){};
     if (reach_state(reach, account) != STATE_WORKS)
         return ST_OK;
     if (reach_state(reach, before) != STATE_WORKS)
@@ -308,7 +308,7 @@ enum status reach_measure(const struct reach *reach, const char *bucket,
     if (access.settings->unknown)
         return ST_LAGGING;
 
-    SCOPED_BUF path = BUF_INIT, patterns = BUF_INIT, samples = BUF_INIT;
+    SCOPED_BUF path = {}, patterns = {}, samples = {};
     reach_add_patterns(&patterns, before, reach->claims);
     reach_add_patterns(&patterns, account, reach->claims);
     reach_add_patterns(&patterns, reach->anonymous, NULL);
@@ -318,7 +318,7 @@ enum status reach_measure(const struct reach *reach, const char *bucket,
     if (st)
         return st;
 
-    struct tally tallies[USE_COUNT] = {0};
+    struct tally tallies[USE_COUNT] = {};
     for (const char *key = NULL; (key = strings_next(&samples, key));) {
         if (loop_now_ms() >= reach->deadline_ms)
             return ST_TIMEOUT;

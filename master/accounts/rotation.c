@@ -18,7 +18,7 @@ enum status accounts_rotate(const struct master *master, struct account_table *t
         return ST_BAD_REQUEST;
     }
 
-    struct account_table others = {0};
+    struct account_table others = {};
     unsigned role = master->config->credentials_role;
     table->size_limit = 0; /* Merge the complete file, or its other lines would stay in force. */
     enum status st = accounts_merge_file(master, role == SOURCE_SEPARATE ? &others : table);
@@ -50,7 +50,7 @@ void accounts_add_unchanged(const struct master *master, const struct account_ta
         json_put_text(out, UNCHANGED_CREDENTIALS, config->credentials);
 
     /* A target without a token counts too, because its URL may contain one. */
-    SCOPED_BUF targets = BUF_INIT;
+    SCOPED_BUF targets = {};
     webhooks_list_names(master->webhooks, ", ", &targets);
     out->failed |= !buf_ok(&targets);
     if (targets.len)

@@ -56,7 +56,7 @@ static void describe_account(const struct inquiry *inquiry, struct access_report
         report->expires =
             wire_copy(&report->memory, account_text_time(account_expires_ms(account), time));
 
-    SCOPED_BUF permissions = BUF_INIT, prefixes = BUF_INIT;
+    SCOPED_BUF permissions = {}, prefixes = {};
     if (!account_detail(user, DETAIL_POLICIES)) {
         credentials_add_permissions(&permissions, account_permissions(account));
         credentials_add_prefixes(&prefixes, account);
@@ -70,7 +70,7 @@ static enum status add_row(const struct inquiry *inquiry, struct access_report *
                            const char *bucket)
 {
     struct bucket_uses *uses = &report->buckets[report->count++];
-    SCOPED_BUF label = BUF_INIT;
+    SCOPED_BUF label = {};
     reach_add_label(&label, bucket);
     uses->bucket = wire_copy(&report->memory, buf_text(&label));
 
@@ -84,7 +84,7 @@ static enum status add_row(const struct inquiry *inquiry, struct access_report *
 static enum status add_row_if_missing(const struct inquiry *inquiry, struct access_report *report,
                                       const char *pattern)
 {
-    SCOPED_BUF bucket = BUF_INIT, label = BUF_INIT;
+    SCOPED_BUF bucket = {}, label = {};
     reach_add_sample(&bucket, pattern, strcspn(pattern, "/"));
     reach_add_label(&label, buf_text(&bucket));
     if (!buf_ok(&bucket) || !buf_ok(&label))
@@ -99,7 +99,7 @@ static enum status add_row_if_missing(const struct inquiry *inquiry, struct acce
 static enum status describe_buckets(const struct inquiry *inquiry, struct access_report *report)
 {
     const struct access_question *question = &inquiry->question;
-    SCOPED_BUF patterns = BUF_INIT;
+    SCOPED_BUF patterns = {};
     reach_add_patterns(&patterns, inquiry->account, NULL);
 
     size_t rows = question->bucket_count + 1;
@@ -126,7 +126,7 @@ static enum status describe_buckets(const struct inquiry *inquiry, struct access
 static void examine(void *arg)
 {
     struct inquiry *inquiry = arg;
-    struct access_report report = {0};
+    struct access_report report = {};
     if (inquiry->account) {
         describe_account(inquiry, &report);
         inquiry->st = describe_buckets(inquiry, &report);

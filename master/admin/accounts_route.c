@@ -66,7 +66,7 @@ static bool check_privacy(struct http_request *req)
 
 static void respond(struct http_request *req, const struct buf *text)
 {
-    SCOPED_BUF encrypted = BUF_INIT;
+    SCOPED_BUF encrypted = {};
     http_reply_header(req, "Cache-Control", "no-store");
     if (!is_encrypted(req))
         http_text_reply(req, 200, HTTP_TEXT_JSON, text);
@@ -79,8 +79,8 @@ static void respond(struct http_request *req, const struct buf *text)
 /* Adds the members of an account, without its secret key, to an open JSON object. */
 static void add_account(struct buf *out, const char *name, const char *line)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF why = {};
     json_put_text(out, "access_key", name);
     out->failed |= !account_request_read_line(&account, line, &why);
     account_text_mark_permissions(&account);
@@ -91,7 +91,7 @@ static void add_account(struct buf *out, const char *name, const char *line)
  * reason to `why`, if it has none at all. */
 static bool add_check(struct buf *out, const struct account_text *policy, struct buf *why)
 {
-    SCOPED_BUF ignored = BUF_INIT;
+    SCOPED_BUF ignored = {};
     bool ok = accounts_check_policy(policy->details[DETAIL_DOCUMENT],
                                     policy->details[DETAIL_DIALECT], &ignored, why);
     if (ok && ignored.len)
@@ -101,8 +101,8 @@ static bool add_check(struct buf *out, const struct account_text *policy, struct
 
 static void add_policy(struct buf *out, const struct account_table *table, const char *entry)
 {
-    SCOPED_ACCOUNT_TEXT policy = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT policy = {};
+    SCOPED_BUF why = {};
     out->failed |= account_request_find(table, entry, &policy) != ST_OK;
 
     json_put_text(out, "policy", policy_entry_name(entry));
@@ -207,7 +207,7 @@ static void add_list(const struct master *master, struct account_table *table, s
 /* The response has the secret keys, so only the cluster secret may open it. */
 static void show_export(const struct master *master, struct http_request *req)
 {
-    SCOPED_BUF text = BUF_INIT, out = BUF_INIT;
+    SCOPED_BUF text = {}, out = {};
     if (!is_encrypted(req)) {
         http_reply_status(req, ST_DENIED,
                           "an export needs the cluster secret; use 'larder key export'");
@@ -241,9 +241,9 @@ static void add_expiry_of_creators(struct credentials *credentials, struct link_
 
 static void show_links(const struct master *master, struct http_request *req)
 {
-    struct stored_accounts stored = {0};
-    struct link_list list = {0};
-    SCOPED_BUF out = BUF_INIT;
+    struct stored_accounts stored = {};
+    struct link_list list = {};
+    SCOPED_BUF out = {};
 
     const char *why = accounts_read_stored(master, &stored);
     accounts_remove_ended_links(master, &stored.table);
@@ -275,8 +275,8 @@ void accounts_show(struct worker *worker, struct http_request *req)
         return;
     }
 
-    struct stored_accounts stored = {0};
-    SCOPED_BUF out = BUF_INIT;
+    struct stored_accounts stored = {};
+    SCOPED_BUF out = {};
     const char *why = accounts_read_stored(master, &stored);
 
     json_begin(&out);
@@ -358,7 +358,7 @@ static enum status apply_link(void *arg, struct account_table *table, struct buf
         return ST_LAGGING;
 
     wire_memory_free(&editing->added_link.memory);
-    editing->added_link = (struct link_list){0};
+    editing->added_link = (struct link_list){};
     return accounts_apply_link(editing->change.worker->master, table, &editing->link,
                                trace->by_secret ? NULL : trace->user, &editing->added_link, why);
 }
@@ -410,7 +410,7 @@ static void add_warning(const struct editing *editing, const char *line, struct 
     bool adds_user = request->action == ACCOUNT_ADD && !policy_entry_name(request->name.data) &&
                      !request->wanted.details[DETAIL_PARENT];
 
-    SCOPED_BUF warning = BUF_INIT;
+    SCOPED_BUF warning = {};
     if (of_root)
         buf_adds(&warning, of_root);
     else if (request->wanted.secret.len && account_line_is_root(line))
@@ -500,7 +500,7 @@ static void describe_link(struct editing *editing, struct buf *out)
 static void edited(void *arg, enum status st, const char *why, const struct account_table *table)
 {
     struct editing *editing = arg;
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     /* After a rotation, this makes the requests that are still waiting fail check_era(). */
     accounts_refresh(editing->change.worker->master);
 
@@ -531,7 +531,7 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
 static const char *parse(struct editing *editing, const struct buf *text)
 {
     struct http_request *req = editing->req;
-    SCOPED_BUF source = BUF_INIT;
+    SCOPED_BUF source = {};
 
     if (!is_encrypted(req))
         buf_add(&editing->body, buf_text(text), text->len);
@@ -582,7 +582,7 @@ static const char *parse(struct editing *editing, const struct buf *text)
 /* Responds to a request that only validates a policy, and stores nothing. */
 static void check_policy(struct editing *editing)
 {
-    SCOPED_BUF out = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF out = {}, why = {};
     json_begin(&out);
     bool ok = add_check(&out, &editing->request.wanted, &why);
     json_close_object(&out);
@@ -609,8 +609,8 @@ static void start_change(void *arg, enum status st, const char *why)
 static void try_link(struct editing *editing)
 {
     struct worker *worker = editing->change.worker;
-    struct stored_accounts stored = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct stored_accounts stored = {};
+    SCOPED_BUF why = {};
 
     const char *unavailable = accounts_read_stored(worker->master, &stored);
     accounts_remove_ended_links(worker->master, &stored.table);

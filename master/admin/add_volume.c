@@ -123,7 +123,7 @@ static void join_finish(struct join *join, enum status st, const char *format, .
 static void probe_done(void *arg, struct http_call *call, enum status st)
 {
     struct join *join = arg;
-    struct volume_report report = {0};
+    struct volume_report report = {};
     probe_read(&report, call, st);
     join->is_master = !st && probe_is_master(call);
 

@@ -112,7 +112,7 @@ void admin_ready(struct worker *worker, struct http_request *req)
  * show every volume as read-only. It therefore redirects the request to the first shard. */
 void admin_volumes(struct worker *worker, struct http_request *req)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct shard_view view;
     bool is_removed = shards_should_broadcast(worker, req) &&
                       shards_view(worker->master->shards, &view) && view.removed;
@@ -191,7 +191,7 @@ static void digest_read(void *arg)
 static void digest_reply(void *arg)
 {
     struct digest *digest = arg;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_begin(&text);
     json_put_uint(&text, "sequence", digest->sequence);
     json_put_uint(&text, "keys", digest->keys);

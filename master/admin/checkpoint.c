@@ -193,7 +193,7 @@ static enum status read_block(struct checkpoint *checkpoint)
         return ST_GONE;
 
     /* A copy, because add_entry() changes checkpoint->after during the scan. */
-    SCOPED_BUF after = BUF_INIT;
+    SCOPED_BUF after = {};
     buf_add(&after, checkpoint->after.data, checkpoint->after.len);
     enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
     if (!st)

@@ -128,8 +128,8 @@ static enum status stray_tombstone_drop(struct worker *worker, const struct key 
 static void findings_store(struct worker *worker, struct http_request *req, const struct key *key)
 {
     uint64_t generation = 0;
-    struct bad_replicas bad = {0};
-    SCOPED_BUF text = BUF_INIT;
+    struct bad_replicas bad = {};
+    SCOPED_BUF text = {};
     char fingerprint[MD5_HEX + 1];
     if (!input_number(req, "generation", &generation) ||
         !input_number(req, "missing", &bad.missing) || !input_number(req, "corrupt", &bad.corrupt))
@@ -144,7 +144,7 @@ static void findings_store(struct worker *worker, struct http_request *req, cons
 /* Handles the query with tombstone=LOCATION. */
 static void findings_drop(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    SCOPED_BUF location = BUF_INIT;
+    SCOPED_BUF location = {};
     enum status st = input_text(req, "tombstone", &location);
     if (!st)
         st = stray_tombstone_drop(worker, key, buf_text(&location), http_reply_outcome, req);
@@ -155,7 +155,7 @@ static void findings_drop(struct worker *worker, struct http_request *req, const
 
 static bool read_label(struct http_request *req, struct label *label)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     return !input_text(req, "label", &text) && label_parse(buf_text(&text), text.len, label);
 }
 
@@ -164,7 +164,7 @@ static void findings_remove(struct worker *worker, struct http_request *req, con
 {
     struct volumes *volumes = worker->master->volumes;
     struct replica_file file = {.naming = NAMING_LARDER};
-    SCOPED_BUF location = BUF_INIT;
+    SCOPED_BUF location = {};
     char name[VOLUME_NAME_MAX + 1];
     uint64_t written_ms = 0;
     enum status st = input_text(req, "extra", &location);
@@ -192,7 +192,7 @@ static void findings_remove(struct worker *worker, struct http_request *req, con
 
 bool findings_accept_key(struct worker *worker, struct http_request *req, struct key *key)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     enum status st = input_text(req, "key", &text);
     if (!st)
         st = key_from_bytes(key, buf_text(&text), text.len);

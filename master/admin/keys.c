@@ -75,7 +75,7 @@ static void add_manifests(struct buf *out, const struct record *rec)
 {
     json_open_array(out, "manifests");
     for (size_t i = 0; i < rec->manifest_count; i++) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         manifest_encode(&text, &rec->manifests[i]);
         json_put_text(out, NULL, buf_text(&text));
         out->failed |= !buf_ok(&text);
@@ -138,7 +138,7 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
         if (!(bits >> i & 1))
             continue;
 
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         char label[LABEL_TEXT];
         if (label_is_fragment(rec->labels[i]))
             buf_addf(&text, "%s@", label_text(rec->labels[i], label));
@@ -155,7 +155,7 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
  */
 static bool has_lost_label(struct index *index, const struct key *key, const struct record *rec)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     if (!rec->location_count || !index_has_encrypted(index))
         return false;
@@ -288,7 +288,7 @@ static enum status read_record(const struct master *master, const struct key *ke
 static enum status add_records(struct keys *keys, const struct master *master)
 {
     const char *end = buf_text(&keys->names) + keys->names.len;
-    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF json = {};
     enum status st = ST_OK;
     for (const char *name = buf_text(&keys->names); name < end && !st; name += strlen(name) + 1) {
         struct key key;
@@ -318,7 +318,7 @@ static enum status keys_read(void *arg)
 {
     struct keys *keys = arg;
     const struct master *master = keys->pager.merge.worker->master;
-    struct buf all = BUF_INIT;
+    struct buf all = {};
     enum status st;
     if (keys->only_work)
         st = index_scan_work(master->index, &keys->start, collect_work, keys);
@@ -404,7 +404,7 @@ static void keys_send(void *arg, enum status st, const char *why)
         merge_end_rows(&keys->text, &keys->next);
         http_text_reply(keys->req, 200, MERGE_ROWS, &keys->text);
     } else {
-        SCOPED_BUF page = BUF_INIT;
+        SCOPED_BUF page = {};
         json_begin(&page);
         json_put_key(&page, "next", buf_text(&keys->next), keys->next.len);
         json_open_array(&page, "records");
@@ -427,7 +427,7 @@ static void keys_send(void *arg, enum status st, const char *why)
 static void send_record(struct worker *worker, struct http_request *req, const struct key *key)
 {
     struct record rec;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = read_record(worker->master, key, &rec);
     if (route_if_gone(worker, req, key)) {
         record_free(&rec);

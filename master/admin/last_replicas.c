@@ -68,7 +68,7 @@ uint64_t last_replicas_existing(struct volumes *volumes, const struct record *re
 static bool may_have_block_checksums(const struct master *master, const struct key *key,
                                      const struct record *rec)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     return !index_get_meta(master->index, key, rec, &text, &meta) &&
            meta.stored_size > CHECKSUMS_ABOVE;

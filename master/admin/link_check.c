@@ -37,7 +37,7 @@ static void decided(void *arg, enum status st, const char *why)
         return;
     }
 
-    SCOPED_BUF refusal = BUF_INIT;
+    SCOPED_BUF refusal = {};
     buf_addf(&refusal,
              "the link would not work, because a policy refuses the access key '%s', limits "
              "s3:signatureAge, or refuses Signature Version 2, which lasting links use. Change the "
@@ -72,7 +72,7 @@ void link_check_eager(struct worker *worker, const struct http_request *req,
     }
 
     char key[KEY_CAPACITY];
-    struct version_id version = {0};
+    struct version_id version = {};
     long len = key_decode(key, sizeof key, link->target, path_len);
     if (len < 0 || (*link->version && !version_id_parse(&version, link->version))) {
         finish(check, ST_BAD_REQUEST, NULL);

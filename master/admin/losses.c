@@ -41,7 +41,7 @@ struct loss {
 
 static void log_loss(const struct loss *loss)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     key_encode(&key, loss->entry.key.bytes, loss->entry.key.len);
     log_event(LOG_WARN, "losses", "request=%s event=loss-acknowledged key=\"%s\"",
               http_request_id(loss->req), buf_text(&key));

@@ -54,7 +54,7 @@ static uint64_t now_seconds(void)
 
 enum status offsite_route_read(struct master *master, struct offsite_copies *copies)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     copies->count = 0;
 
     enum status st = index_get_offsite(master->index, &text);
@@ -102,7 +102,7 @@ static void finish(struct offsite_request *request, enum status st, const char *
     if (st) {
         http_reply_status(request->req, st, why);
     } else {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         offsite_copies_write(&request->copies, &text);
         http_text_reply(request->req, 200, HTTP_TEXT_JSON, &text);
     }
@@ -120,7 +120,7 @@ static void committed(void *request, enum status st)
 
 static void commit_list(struct offsite_request *request)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     offsite_copies_assess(&request->copies, now_seconds());
     offsite_copies_write(&request->copies, &text);
     if (!buf_ok(&text)) {
@@ -208,7 +208,7 @@ static void shards_responded(void *arg, const struct shard_responses *responses)
 static void ask_shards(struct offsite_request *request)
 {
     enum operation operation = request->operation;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
 
     buf_adds(&path, ROUTE_OFFSITE "?own");
     if (operation != LIST)
@@ -233,7 +233,7 @@ static void ask_shards(struct offsite_request *request)
 
 static bool parse_schedule(const struct http_request *req, enum offsite_schedule *schedule)
 {
-    SCOPED_BUF word = BUF_INIT;
+    SCOPED_BUF word = {};
     if (input_text(req, "schedule", &word))
         return false;
 
@@ -251,7 +251,7 @@ static const char *parse_change(struct offsite_request *request)
 {
     const struct http_request *req = request->req;
     struct offsite_copy *given = &request->given;
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
 
     if (input_text(req, "name", &name) || strlen(buf_text(&name)) != name.len ||
         !offsite_name_is_valid(buf_text(&name)))

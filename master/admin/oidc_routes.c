@@ -23,7 +23,7 @@ void oidc_show(struct worker *worker, struct http_request *req)
     const struct master *master = worker->master;
     const struct oidc_options *options = &master->config->oidc;
     struct discovery discovery;
-    SCOPED_BUF url = BUF_INIT, error = BUF_INIT, out = BUF_INIT;
+    SCOPED_BUF url = {}, error = {}, out = {};
     if (!master->issuer) {
         http_reply_status(req, ST_NOT_FOUND, "this master has no --oidc-issuer");
         return;
@@ -63,7 +63,7 @@ static void send_key(struct http_request *req, const struct exchange *exchange)
 {
     const struct session_key *key = &exchange->key, *tools = &exchange->tools_key;
     const char *display_name = account_display_name(exchange->identity);
-    SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT;
+    SCOPED_BUF text = {}, encrypted = {};
     struct wire wire = wire_writer(&text);
     wire_sign_on_key(
         &wire, &(struct sign_on_key){key->access_key,
@@ -114,7 +114,7 @@ static void code_read(struct worker *worker, struct http_request *req, enum stat
         return;
     }
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (secret_decrypt(&text, SIGN_ON_REQUEST, buf_text(body), body->len) != DECRYPTED) {
         http_reply_status(req, ST_DENIED, "the body is not encrypted with the cluster secret");
         return;

@@ -282,7 +282,7 @@ static void set_given_up(struct reconcile *reconcile, const char *volume, const 
 {
     struct master *master = reconcile->worker->master;
     struct registry_change *change = &reconcile->volume_change;
-    struct volume_facts facts = {0};
+    struct volume_facts facts = {};
     disks_read(&facts, json);
     memcpy(reconcile->given_up, facts.given_up, sizeof facts.given_up);
 
@@ -317,7 +317,7 @@ static void verified_committed(void *reconcile, enum status st)
 /* Handles the parameter "trusted" or "unverified". */
 static void set_verified(struct worker *worker, struct http_request *req)
 {
-    SCOPED_BUF volume = BUF_INIT;
+    SCOPED_BUF volume = {};
     struct reconcile *reconcile = reconcile_new(worker, req);
     if (!reconcile)
         return;
@@ -344,7 +344,7 @@ static void set_verified(struct worker *worker, struct http_request *req)
 static enum status update_meta(struct reconcile *reconcile, const struct key *key,
                                const struct record *rec, const char *encoded, bool reread)
 {
-    SCOPED_BUF old = BUF_INIT;
+    SCOPED_BUF old = {};
     struct meta meta;
     if (!reread &&
         (!encoded || !index_get_meta(reconcile->worker->master->index, key, rec, &old, &meta)))
@@ -369,7 +369,7 @@ static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
                              const struct record *rec)
 {
     struct index *index = reconcile->worker->master->index;
-    SCOPED_BUF text = BUF_INIT, headers = BUF_INIT;
+    SCOPED_BUF text = {}, headers = {};
     struct meta meta;
     struct key other;
 

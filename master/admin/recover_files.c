@@ -69,7 +69,7 @@ static void committed(void *arg, enum status st)
 static enum status add_intent(struct locked_record *entry, const struct arrival *arrival)
 {
     struct record *rec = &entry->rec;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     bool has_meta = !index_get_meta(entry->worker->master->index, &entry->key, rec, &text, &meta);
     enum status st = arrival_matches(arrival, rec, has_meta ? &meta : NULL) ? ST_OK : ST_CONDITION;
@@ -106,7 +106,7 @@ static void try_lock(void *arg)
 /* Parses the query. Returns false if it is invalid, or names no disk of the store. */
 static bool read_arrival(struct volumes *volumes, struct http_request *req, struct arrival *arrival)
 {
-    SCOPED_BUF location = BUF_INIT, code = BUF_INIT, md5 = BUF_INIT;
+    SCOPED_BUF location = {}, code = {}, md5 = {};
     char name[VOLUME_NAME_MAX + 1];
     if (input_text(req, "arrival", &location) || input_text(req, "code", &code) ||
         input_text(req, "md5", &md5))

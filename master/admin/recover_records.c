@@ -203,7 +203,7 @@ static void note_version(const struct job *job, const struct locked_record *slot
     if (!matches)
         return;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     struct object_lock lock;
     facts->version = rec;
@@ -265,7 +265,7 @@ static enum status gather_facts(const struct job *job, struct recover_records_fa
  * even if that sidecar has never left the store. */
 static void report_public_acl(const struct job *job, const struct recover_records_facts *facts)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const struct revival *revival = &job->revival;
     bool has_sidecar = facts->sidecar || revival->sidecar.rec.location_count;
     struct meta meta = has_sidecar ? revival->sidecar.meta : revival->version.meta;
@@ -280,7 +280,7 @@ static void report_public_acl(const struct job *job, const struct recover_record
         return;
     }
 
-    struct acl acl = {0};
+    struct acl acl = {};
     acl.text = stored_headers_find(meta.headers, PROPERTY_ACL, &acl.len);
     if (acl.text && acl_is_public(acl))
         http_reply_header(job->req, REVIVAL_PUBLIC, "yes");

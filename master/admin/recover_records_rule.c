@@ -65,7 +65,7 @@ static bool may_lift_retention(const struct revival_part *sidecar,
     if (!facts->has_lock || !facts->version || facts->sidecar)
         return false;
     if (!object_lock_read(&lock, sidecar->meta.headers))
-        lock = (struct object_lock){0};
+        lock = (struct object_lock){};
     return !facts->version_ms ||
            !retention_may_change(&facts->retention, &lock.retention, facts->now_ms, true);
 }

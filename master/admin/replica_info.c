@@ -59,7 +59,7 @@ static enum status add_description(struct buf *out, struct index *index, const s
                                    const struct record *rec, struct label label)
 {
     const char *md5 = record_file_md5(rec, label);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     enum status st = index_get_meta(index, key, rec, &text, &meta);
 
@@ -76,7 +76,7 @@ static void describe(const struct replica *replica)
     const struct master *master = replica->worker->master;
     const struct key *key = &replica->key;
     struct http_request *req = replica->req;
-    SCOPED_BUF text = BUF_INIT, manifest = BUF_INIT;
+    SCOPED_BUF text = {}, manifest = {};
     struct record rec;
     if (trust_miss(master) != ST_NOT_FOUND || !shards_has_history(master->shards, key)) {
         http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");

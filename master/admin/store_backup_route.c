@@ -47,7 +47,7 @@ static struct {
 /* Makes `last.encrypted` the encrypted form of the content. */
 static bool encrypt_content(const struct backup_content *content, const char *password)
 {
-    SCOPED_BUF input = BUF_INIT;
+    SCOPED_BUF input = {};
     buf_addf(&input, "%s\n%s\n%s", password, content->store, content->export);
     for (size_t i = 0; i < SHARED_SETTINGS; i++)
         buf_addf(&input, "\n%s", content->settings.values[i]);
@@ -95,7 +95,7 @@ static enum status write_response(struct saving *saving, const struct backup_set
  * it has no cluster secret. */
 static enum status read_roster(struct index *index, struct roster **roster)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = index_get_roster(index, &text);
     *roster = st ? NULL : roster_parse(buf_text(&text), text.len);
     if (st)
@@ -108,7 +108,7 @@ static void add_secrets(struct backup_settings *settings, const struct roster *r
                         struct wire_memory *memory)
 {
     for (enum roster_option i = ROSTER_OPTIONS; roster && i < ROSTER_VALUES; i++) {
-        SCOPED_BUF value = BUF_INIT;
+        SCOPED_BUF value = {};
         const char *encrypted = roster->options[i];
         if (encrypted && secret_decrypt(&value, ROSTER_SECRET_PURPOSE, encrypted,
                                         strlen(encrypted)) != DECRYPT_FAILED)
@@ -124,7 +124,7 @@ static void save(void *arg)
     if (saving->st)
         return;
 
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct backup_settings settings = store_backup_settings(roster, &memory);
     add_secrets(&settings, roster, &memory);
     saving->st = memory.failed ? ST_NO_MEMORY : write_response(saving, &settings);

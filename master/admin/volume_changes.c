@@ -175,7 +175,7 @@ static bool has_work_on(const struct record *rec, const char *volume)
 static void count_listed(struct volume_change *change, const char *name, size_t len)
 {
     struct index *index = change->worker->master->index;
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     struct key key;
     bool is_acknowledged = !key_from_bytes(&key, name, len) && index_may_be_suspect(index, &key) &&
                            !index_get_all(index, &key, &rec) && record_is_acknowledged_loss(&rec);
@@ -228,7 +228,7 @@ static void count_keys(void *arg)
     struct volume_change *change = arg;
     struct index_snapshot *snapshot = NULL;
     uint64_t sequence;
-    SCOPED_BUF after = BUF_INIT; /* The work entries are the last ones before the records. */
+    SCOPED_BUF after = {}; /* The work entries are the last ones before the records. */
 
     index_await_later(change->worker->master->index); /* An acknowledged DELETE is no work. */
     buf_adds(&after, change->count.has_work || *change->last.leaving ? INDEX_WORK : INDEX_LAST);
@@ -280,7 +280,7 @@ static void change_flushed(void *arg, enum status st)
 
 static void reply_count(struct volume_change *change)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     change->count.has_last = *change->last.leaving != 0;
     change->count.last_readable = change->last.readable;
     change->count.last_unreadable = change->last.unreadable;
@@ -374,7 +374,7 @@ static void count_on_shards(struct volume_change *change)
     unsigned unaware = change->action == ACTION_REMOVE ? shards_with_old_volumes(shards, true) : 0;
     char why[SHARDS_WHY];
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_VOLUME_KEYS "?own");
     if (change->count.has_work)
         url_put_flag(&path, "work");
@@ -652,7 +652,7 @@ static void change_recorded(void *arg, enum status st)
     bool gives_up = change->action == ACTION_REMOVE_LOST || change->action == ACTION_GIVE_UP_DISK;
     const char *obstacle = gives_up ? obstacle_to_repair(change) : NULL;
     const char *given_up = change->disk ? "the disk is given up" : "the volume is removed";
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (gives_up)
         health_of_lasting_codes(master, "its fragments cannot be restored", &health);
 

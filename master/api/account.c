@@ -43,7 +43,7 @@ static bool may(const struct access *sender, enum action action, const char *pre
 static struct prefix_permissions permissions_for(struct wire_memory *memory,
                                                  const struct access *sender, const char *prefix)
 {
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, prefix, strlen(prefix));
     memory->failed |= !buf_ok(&encoded);
 
@@ -59,7 +59,7 @@ static struct prefix_permissions permissions_for(struct wire_memory *memory,
  * `out`. */
 static void add_folders(struct buf *out, const struct access *sender)
 {
-    SCOPED_BUF folders = BUF_INIT;
+    SCOPED_BUF folders = {};
     for (const struct account *at = sender->account; at; at = account_parent(at))
         for (size_t i = 0; account_policy(at, i); i++)
             policy_add_folders(account_policy(at, i), account_principal(at), account_claims(at),
@@ -147,7 +147,7 @@ static const char *s3_public_url(char url[ADDRESS_URL_SIZE], const struct config
 static void describe(const struct master *master, struct http_request *req,
                      const struct account *account, const char *prefix)
 {
-    SCOPED_BUF out = BUF_INIT, prefixes = BUF_INIT;
+    SCOPED_BUF out = {}, prefixes = {};
     char url[ADDRESS_URL_SIZE];
     struct account *anonymous;
     bool named = account && !account_is_anonymous(account);
@@ -210,7 +210,7 @@ static void respond(struct inquiry *inquiry, void (*retry)(void *inquiry))
     const struct http_head *head = http_request_head(req);
     const struct signature_context context = {.now_ms = loop_wall_ms(),
                                               .basic = http_request_is_private(req)};
-    struct signer signer = {0};
+    struct signer signer = {};
     char prefix[KEY_CAPACITY + 1];
     long len = key_query(head->query, head->query_len, "prefix", prefix, sizeof prefix);
 

@@ -248,7 +248,7 @@ static bool send_slots(struct cluster *cluster, struct http_request *req)
 {
     const struct http_head *head = http_request_head(req);
     char list[READ_SLOTS_REQUEST_SIZE];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (key_query(head->query, head->query_len, HEAD_PARAMETER, list, sizeof list) <= 0 ||
         !read_index_describe_slots(cluster, list, &text))
         return false;

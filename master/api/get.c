@@ -153,7 +153,7 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
         return;
     }
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_adds(&url, fallback);
     key_encode(&url, key->bytes, key->len);
     redirect(req, ST_OK, &url);

@@ -35,7 +35,7 @@ enum { BROADCAST_MS = 4000 };
 /* Responds with `items` as the elements of the array "lineage", and frees `items`. */
 static void respond(struct http_request *req, struct buf *items)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "{\"lineage\":[%s]}\n", buf_text(items));
     text.failed |= !buf_ok(items);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
@@ -56,7 +56,7 @@ static void shards_responded(void *req, const struct shard_responses *responses)
         return;
     }
 
-    struct buf items = BUF_INIT;
+    struct buf items = {};
     for (size_t i = 0; i < responses->map->count; i++) {
         const struct json *item = json_item(json_member(responses->list[i].json, "lineage"), 0);
         if (!item) {
@@ -102,7 +102,7 @@ static void index_was_read(void *arg)
     if (reading->st) {
         http_reply_status(reading->req, reading->st, NULL);
     } else {
-        struct buf item = BUF_INIT;
+        struct buf item = {};
         unsigned shard = shards_self(reading->master->shards);
 
         json_begin(&item);

@@ -188,7 +188,7 @@ static void add_json(const struct list *list, struct buf *text)
 static void list_send(void *arg, enum status st, const char *why)
 {
     struct list *list = arg;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!st && list->started && !permit_still_holds(list->pager.merge.worker, list->req))
         st = ST_DENIED;
     if (!st && !list->rows)

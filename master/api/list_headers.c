@@ -58,7 +58,7 @@ struct lookup {
 
 static const char *encoded_copy(struct listing *listing, const char *bytes, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     key_encode(&text, bytes, len);
     listing->memory.failed |= !buf_ok(&text);
     return wire_copy(&listing->memory, buf_text(&text));
@@ -118,7 +118,7 @@ static void write_page(struct listing *listing, struct buf *text)
 static void send_page(void *arg, enum status st)
 {
     struct listing *listing = arg;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (st) {
         http_reply_status(listing->req, st,
                           st == ST_BUSY ? LATE_MD5_TIMEOUT : catalog_why(&listing->page));
@@ -192,7 +192,7 @@ static bool has_lost_headers(const struct stored *object)
 /* Returns the encoded headers, without the two lines that only the index has. */
 static const char *copy_headers(struct listing *listing, const char *lines)
 {
-    SCOPED_BUF kept = BUF_INIT;
+    SCOPED_BUF kept = {};
     for (const char *end; (end = strchr(lines, '\n')); lines = end + 1)
         if (!text_after_prefix(lines, IMPORT_STAMP ": ") &&
             !text_after_prefix(lines, INDEXED_LABEL ": "))

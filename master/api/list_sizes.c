@@ -66,7 +66,7 @@ static void add_object(struct buf *out, const struct catalog_entry *entry, bool 
 
 static void add_objects(struct buf *out, const struct list *list)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct name_hint hint;
     enum status st = input_text(list->req, "hint", &text);
     name_hint_init(&hint, st ? "" : buf_text(&text));
@@ -102,7 +102,7 @@ static void add_folders(struct buf *out, const struct catalog *page)
 static void send_page(void *arg, enum status st)
 {
     struct list *list = arg;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (st) {
         http_reply_status(list->req, st, catalog_why(&list->page));
     } else if (list->rows) {

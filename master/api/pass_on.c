@@ -198,7 +198,7 @@ static void start_forward(struct worker *worker, struct http_request *req, unsig
 
 static void refuse_anonymous(struct http_request *req, const char *address)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     buf_addf(&why, "this master cannot forward the upload to %s, because %s", address,
              secret_is_set() ? "a proxy has sent a malformed X-Forwarded-For. Correct the proxy"
                              : "it has no cluster secret. Start all masters with --secret FILE");

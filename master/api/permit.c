@@ -162,7 +162,7 @@ static struct version_id named_version(const struct http_request *req)
     struct version_id version;
     if (http_request_head(req)->query_len && input_version(req, "versionId", &version))
         return version;
-    return (struct version_id){0};
+    return (struct version_id){};
 }
 
 /* Returns whether the request is a PUT with a valid ?from=, and then sets `source` to that key. */

@@ -87,7 +87,7 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head)
      * values of a list are joined, and otherwise the first value counts. */
     for (size_t i = 0; i < STORED_HTTP && !st; i++) {
         const char *name = stored_headers[i];
-        SCOPED_BUF value = BUF_INIT;
+        SCOPED_BUF value = {};
         for (size_t j = 0; j < head->header_count; j++) {
             const struct http_header *header = &head->headers[j];
             if (strcasecmp(header->name, name) != 0 || !*header->value)

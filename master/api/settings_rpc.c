@@ -17,7 +17,7 @@
  * its code and message on. */
 static void changed(void *req, enum status st, const struct setting_error *error)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!st) {
         http_reply(req, 204, NULL, 0);
         return;

@@ -68,7 +68,7 @@ static struct acl stored_acl(const struct bucket_settings *settings)
 
 struct acl bucket_acl(const struct bucket_settings *settings)
 {
-    return bucket_acl_use(settings) == ACLS_OFF ? (struct acl){0} : stored_acl(settings);
+    return bucket_acl_use(settings) == ACLS_OFF ? (struct acl){} : stored_acl(settings);
 }
 
 static bool parse_acl(const char *bucket UNUSED, const char *text, size_t len, void **parsed UNUSED,
@@ -163,7 +163,7 @@ bool public_access_has(const struct bucket_settings *settings, enum public_acces
 static bool parse_public_access(const char *bucket UNUSED, const char *text, size_t len,
                                 void **parsed, struct setting_error *error)
 {
-    bool switches[PUBLIC_ACCESS_SWITCHES] = {0};
+    bool switches[PUBLIC_ACCESS_SWITCHES] = {};
     SCOPED_XML *root = NULL;
     enum status st = xml_parse(&root, text, len);
     bool valid = !st && !strcmp(root->name, "PublicAccessBlockConfiguration") &&

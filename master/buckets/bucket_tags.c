@@ -10,7 +10,7 @@ enum { TAGS_PER_BUCKET = 50 };
 static bool check_tags(const struct xml *root, struct setting_error *error)
 {
     const struct xml *set = xml_child(root, "TagSet");
-    SCOPED_BUF tags = BUF_INIT;
+    SCOPED_BUF tags = {};
     const char *refusal = NULL;
     bool valid = xml_has_shape(root, "TagSet/") && xml_has_shape(set, "Tag/*");
     if (valid && xml_count(set, "Tag") > TAGS_PER_BUCKET)

@@ -208,7 +208,7 @@ void notification_drop_repeats(struct buf *out, const char *text)
     /* The extra place holds the rule that is being compared. Beyond the limit, nothing is
      * dropped. */
     struct notification_rule kept[RULES_MAX + 1];
-    struct setting_error ignored = {0};
+    struct setting_error ignored = {};
     SCOPED_XML *root = NULL;
     size_t count = 0;
     if (xml_parse(&root, text, strlen(text)) == ST_NO_MEMORY)

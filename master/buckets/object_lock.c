@@ -99,7 +99,7 @@ enum status object_lock_add_default(const struct bucket_settings *settings, stru
         return ST_CLOCK_UNSET;
 
     time_t now = (time_t)(now_ms / 1000);
-    struct tm tm = {0};
+    struct tm tm = {};
     char text[RETENTION_TEXT];
     (void)gmtime_r(&now, &tm);
     tm.tm_year += period->years;

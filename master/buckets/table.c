@@ -35,7 +35,7 @@ bool bucket_settings_trusted(const struct master *master)
 void buckets_change_copy(struct index_change *change, const char *bucket, uint64_t generation,
                          const char *json)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     buf_addf(&copy, "%" PRIu64 " %s", generation, json);
     entry_add_op(&change->ops, INDEX_BUCKET, bucket, strlen(bucket), buf_text(&copy), copy.len);
     change->ops.failed |= !buf_ok(&copy);
@@ -155,7 +155,7 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
 static bool load_entry(const struct buckets *buckets, struct ldb *db, const char *name,
                        struct bucket_list *list)
 {
-    SCOPED_BUF copy = BUF_INIT, record = BUF_INIT;
+    SCOPED_BUF copy = {}, record = {};
     struct record_view view;
     uint64_t generation = 0;
 
@@ -234,8 +234,8 @@ static int compare_names(const void *a, const void *b)
 /* Reads the entries of all buckets, and the mark of a new shard. Returns NULL on failure. */
 static struct bucket_list *load_all(const struct buckets *buckets, struct ldb *db)
 {
-    struct names names = {0};
-    SCOPED_BUF mark = BUF_INIT;
+    struct names names = {};
+    SCOPED_BUF mark = {};
     enum status st = get(db, INDEX_BUCKET, "", &mark);
     bool ok = !st || st == ST_NOT_FOUND;
     if (ok)

@@ -263,7 +263,7 @@ static enum status post(struct etcd *etcd, const char *path, uint64_t timeout_ms
 {
     static const char *const headers[] = {"Content-Type: application/json", NULL};
     const char *endpoint = etcd->endpoints[etcd->current];
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_addf(&url, "%s/v3/%s", endpoint, path);
     const struct http_call_spec spec = {
         .method = "POST",

@@ -148,7 +148,7 @@ void follower_note_rollback(struct cluster *cluster, uint64_t head)
 static enum status publish(struct index *index, const struct oplog_keys *keys, struct etcd *etcd)
 {
     char id[IDENTITY_SIZE + 1];
-    SCOPED_BUF store = BUF_INIT;
+    SCOPED_BUF store = {};
     char head[24];
     bool blank = index_is_blank(index);
 
@@ -294,7 +294,7 @@ static enum status list_old_masters(const struct cluster *cluster, struct etcd *
  * of exiting, because the member key of a stopped master remains until its lease has expired. */
 static enum status check_releases(struct cluster *cluster, struct etcd *etcd)
 {
-    SCOPED_BUF addresses = BUF_INIT;
+    SCOPED_BUF addresses = {};
     enum status st = list_old_masters(cluster, etcd, &addresses);
     if (st)
         return st;
@@ -474,7 +474,7 @@ static void load_checkpoint(struct follower *follower, enum follower_state state
     struct index *index = cluster->master->index;
     struct sources sources;
     struct checkpoint_header head;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status st = find_sources(&sources, follower);
     if (!st && !sources.count) {
         await_source(follower);

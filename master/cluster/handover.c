@@ -59,7 +59,7 @@ static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED
 
 int handover_ask(struct http_fetcher *fetcher, const char *address, const char *path, unsigned ms)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, address, path);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&url),

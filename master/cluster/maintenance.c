@@ -38,7 +38,7 @@ enum {
 static void compact(struct cluster *cluster, struct etcd *etcd)
 {
     char digits[24];
-    SCOPED_BUF request = BUF_INIT;
+    SCOPED_BUF request = {};
     if (etcd_range(etcd, &(struct etcd_range){.key = cluster->keys.head}, REQUEST_MS))
         return;
 
@@ -76,7 +76,7 @@ static bool clear_alarms(struct etcd *etcd)
 {
     SCOPED_JSON *response = etcd_call(etcd, "maintenance/alarm", "{}", REQUEST_MS);
     const struct json *alarms = json_member(response, "alarms");
-    SCOPED_BUF request = BUF_INIT;
+    SCOPED_BUF request = {};
     bool cleared = response != NULL;
 
     for (size_t i = 0; cleared && i < json_count(alarms); i++) {

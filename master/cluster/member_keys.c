@@ -34,8 +34,8 @@ static bool publish_position(struct publisher *publisher)
     struct cluster *cluster = publisher->cluster;
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
-    struct buf status = BUF_INIT;
-    SCOPED_BUF value = BUF_INIT;
+    struct buf status = {};
+    SCOPED_BUF value = {};
     int64_t lease = election_lease(cluster);
     if (!lease)
         return false;

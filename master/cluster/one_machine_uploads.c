@@ -17,7 +17,7 @@
 #include "master/volumes/volumes_state.h"
 
 enum {
-    HOLDER_MAX = sizeof(struct volume_facts){0}.address,
+    HOLDER_MAX = sizeof(struct volume_facts){}.address,
     /* How long a warned master must have failed the probe before an upload is published. Kubernetes
      * takes up to 18 seconds to notice a failing probe, and a pod that it evicts at the last moment
      * runs for up to 15 more. The remaining time lets the leader notice that the pod's volumes have

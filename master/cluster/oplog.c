@@ -178,7 +178,7 @@ static enum status try_append(struct append *append, struct etcd *etcd)
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
                          const struct oplog_leadership *leadership, struct entry *entry)
 {
-    struct append append = {.keys = keys, .leadership = leadership, .bytes = BUF_INIT};
+    struct append append = {.keys = keys, .leadership = leadership, .bytes = {}};
     uint64_t unknown_since_ms = 0; /* when an attempt first had an unknown outcome, or 0 */
     enum status st = prepare(&append, entry);
     etcd_return_to_own(etcd);

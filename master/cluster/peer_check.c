@@ -317,7 +317,7 @@ static void send_request(struct peer *peer, bool is_full)
     if (is_full)
         headers[count] = "Connection: close";
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, peer->address, ROUTE_HEALTH);
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&url),

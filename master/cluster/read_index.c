@@ -270,7 +270,7 @@ static bool ask_leader(struct cluster *cluster, struct http_fetcher *fetcher, co
 static size_t ask_for_slots(struct cluster *cluster, const struct read_index_wait *list,
                             uint64_t needed[READ_SLOTS_ASKED])
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     uint64_t slots[READ_SLOTS_ASKED];
     size_t count = 0;
     for (; list && count < READ_SLOTS_ASKED; list = list->next)

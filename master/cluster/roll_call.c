@@ -50,7 +50,7 @@ void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *ou
 {
     const struct config *config = cluster->config;
     char settings[SETTINGS_MAX];
-    SCOPED_BUF options = BUF_INIT;
+    SCOPED_BUF options = {};
 
     /* List the options that must be the same on all masters. */
     config_settings(config, settings, sizeof settings);

@@ -166,7 +166,7 @@ void health_merge_shard(struct health *health, const struct status_problems *pro
             advice = "Check that the shard can reach these volumes (their --listen and --base)";
 
         /* Keep only this code, because the others would be taken to describe this master. */
-        struct health_label label = {0};
+        struct health_label label = {};
         if (problem->code == PROBLEM_CODE_EVENTS_HOLD_SHARD)
             label = (struct health_label){problem->code, problem->subject, problem->cause};
         health_add_labeled(health, label, effect, advice, "shard %u (%s): %s", shard, address,
@@ -401,7 +401,7 @@ static void check_cluster(struct master *master, struct health *health)
 
 static void report_corrupt_records(const char *path, uint64_t count, struct health *health)
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     buf_adds(&advice,
              "The master's log lists them; see larder-recovery(7). To replace the index, ");
     rebuild_advice_add(&advice, path);
@@ -927,7 +927,7 @@ static void check_volumes(struct master *master, struct health *health)
 
     /* The volumes that are held look read-only, but nothing is wrong with their disks. */
     if (held)
-        summary.volumes[VOLUME_READ_ONLY] = (struct group){0};
+        summary.volumes[VOLUME_READ_ONLY] = (struct group){};
     report_availability(&summary, replicas, master->config->min_replicas, health);
     health_of_draining(master, health);
     for (size_t i = 0; i < summary.note_count; i++)
@@ -1132,7 +1132,7 @@ static void check_slips(const struct master *master, struct health *health)
                              "Write either prefixes or '#+iam policies=LIST' in the line of"}};
 
     for (enum account_slip kind = 0; kind < SLIP_KINDS; kind++) {
-        SCOPED_BUF names = BUF_INIT, advice = BUF_INIT;
+        SCOPED_BUF names = {}, advice = {};
         accounts_name_slips(master, kind, &names);
         if (!names.len)
             continue;

@@ -66,7 +66,7 @@ static void add_volumes(struct expiring *expiring, struct volumes *volumes)
 void health_of_certificates(struct master *master, struct health *health)
 {
     char date[ISO_TIME_TEXT];
-    struct expiring expiring = {0};
+    struct expiring expiring = {};
     add_masters(&expiring, master);
     add_volumes(&expiring, master->volumes);
     if (expiring.unnamed)

@@ -40,7 +40,7 @@ static void name_undeclared(struct volumes *volumes, bool only_with_variable, st
  */
 void health_of_encryption(const struct master *master, struct health *health)
 {
-    SCOPED_BUF names = BUF_INIT, advice = BUF_INIT;
+    SCOPED_BUF names = {}, advice = {};
     const char *bucket = undeclared_find_bucket(master);
     name_undeclared(master->volumes, !bucket, &names);
     if (!names.len)

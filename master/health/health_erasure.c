@@ -43,7 +43,7 @@ void health_of_lasting_codes(const struct master *master, const char *consequenc
     for (struct code code; code_set_take(&codes, &code);) {
         struct zone_sizes all = code_fit_zones(master->volumes, FRAGMENT_MEMBERS);
         struct zone_sizes left = code_fit_zones(master->volumes, FRAGMENT_KEEPING);
-        SCOPED_BUF why = BUF_INIT, advice = BUF_INIT;
+        SCOPED_BUF why = {}, advice = {};
         if (!zone_sizes_lack(&left, &all, code, &why))
             continue;
 
@@ -90,7 +90,7 @@ static void check_zones(const struct master *master, struct health *health)
         if (zone_sizes_redundancy(&all, code) != 1)
             continue;
 
-        SCOPED_BUF advice = BUF_INIT;
+        SCOPED_BUF advice = {};
         char name[CODE_TEXT];
         buf_addf(&advice,
                  "Add disks or machines until %u fragments fit with at most %u on each "

@@ -12,7 +12,7 @@ enum { SECRET_GRACE_MS = 10000 };
 static void check_availability(const struct master *master, const struct oidc_options *options,
                                struct health *health)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (issuer_add_problem(issuer_find(master->issuer, options), &why))
         health_add(
             health, HEALTH_WARNING,

@@ -36,7 +36,7 @@ static void check_unverified(struct volumes *volumes, struct health *health)
 
 static void check_set_aside(const struct roster_machine *machine, struct health *health)
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     if (!machine->set_aside[0])
         return;
 

@@ -54,7 +54,7 @@ void health_of_wake_hours(struct master *master, struct health *health)
     struct wake_hours hours = audit_hours(master);
     if (!hours.minutes)
         return;
-    struct store_status status = {0};
+    struct store_status status = {};
     check_volumes(master->volumes, hours, health);
 
     if (master->janitor)

@@ -190,7 +190,7 @@ static bool check_privacy(struct forward *forward)
 
 static struct http_call *start_call(struct forward *forward)
 {
-    SCOPED_BUF url = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF url = {}, lines = {};
     forward->endpoint->describe(forward, &url, &lines);
 
     const char *const headers[] = {lines.data, NULL};

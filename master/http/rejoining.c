@@ -150,7 +150,7 @@ static const char *missing_part(const struct master *master)
 static void read_roster(void *arg)
 {
     struct rejoining *job = arg;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     job->roster_status = index_get_roster(job->timed.worker->master->index, &text);
     if (!job->roster_status)
         health_note_roster();
@@ -345,7 +345,7 @@ static void ask_next_peer(struct rejoining *job)
         return;
     }
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, peer.address, ROUTE_READY "?serving");
     const struct http_call_spec spec = {.method = "GET",
                                         .url = buf_text(&url),

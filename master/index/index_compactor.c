@@ -94,7 +94,7 @@ static int compare_keys(const void *a, const void *b)
 /* Sorts the samples, and drops duplicates and keys that exist. */
 static void keep_deleted(struct index *index, struct samples *samples)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     size_t kept = 0;
     qsort((void *)samples->keys, samples->count, sizeof *samples->keys, compare_keys);
     for (size_t i = 0; i < samples->count; i++) {
@@ -143,7 +143,7 @@ static bool is_mostly_deleted(struct ldb *db, const char *from, const char *to)
  * that is not needed, or not possible. */
 static bool urge_window(struct index *index, const char *prefix, char *const keys[WINDOW])
 {
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT, missing = BUF_INIT;
+    SCOPED_BUF from = {}, to = {}, missing = {};
     buf_addf(&from, "%s%s", prefix, keys[0]);
     buf_addf(&to, "%s%s", prefix, keys[WINDOW - 1]);
     if (!buf_ok(&from) || !buf_ok(&to) || !index_has_spare(index, SPARE_BYTES))

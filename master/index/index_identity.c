@@ -201,7 +201,7 @@ static enum status load_identity(struct index *index, struct buf *text)
 
 enum status index_load(struct index *index)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = load_identity(index, &text);
 
     index->recorded = load_number(index, INDEX_SEQUENCE, &text, &st);
@@ -272,7 +272,7 @@ bool index_epoch(struct index *index, struct epoch *epoch)
 enum status index_epoch_last(struct index *index, const char *id, uint64_t *last)
 {
     char key[EPOCH_KEY];
-    SCOPED_BUF number = BUF_INIT;
+    SCOPED_BUF number = {};
     enum status st = index_get_text(index, epoch_key(key, id), &number);
     *last = st ? 0 : strtoull(buf_text(&number), NULL, 10);
     return st;
@@ -314,7 +314,7 @@ enum status index_save_local(struct index *index, const char *prefix, const char
                              const char *value, bool sync)
 {
     char key[sizeof INDEX_DISKS + VOLUME_NAME_MAX];
-    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF stored = {};
     (void)snprintf(key, sizeof key, "%s%s", prefix, name);
 
     (void)pthread_mutex_lock(&index->lock);

@@ -168,7 +168,7 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
 
 enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
 {
-    struct index_change skip = {.ops = BUF_INIT};
+    struct index_change skip = {.ops = {}};
     uint64_t count = last - index->sequence;
     if (count <= UINT32_MAX)
         return index_commit_to_log(index, &skip, term, (uint32_t)count);
@@ -243,7 +243,7 @@ bool index_is_blank(struct index *index)
 /* The result is not cached, because a process needs it only once or twice. */
 bool index_follows_log(struct index *index)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     (void)pthread_mutex_lock(&index->write_lock);
     bool follows =
         index->db && ldb_get(index->db, INDEX_CLUSTER, strlen(INDEX_CLUSTER), &text) == ST_OK;

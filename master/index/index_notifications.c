@@ -31,7 +31,7 @@ bool index_notification_parse(const char *name, size_t len, char target[WEBHOOK_
 static void add_op(struct index_change *change, const char *target, uint64_t number,
                    const char *value, size_t len)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     index_notification_name(&name, target, number);
     entry_add_op(&change->ops, "", buf_text(&name), name.len, value, len);
     change->ops.failed |= !buf_ok(&name);

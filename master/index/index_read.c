@@ -44,7 +44,7 @@ static enum status report_if_corrupt(struct index *index, enum status st, const 
     if (st != ST_CORRUPT || !remember_corrupt(index, hash_bytes(0, key, len)))
         return st;
 
-    SCOPED_BUF text = BUF_INIT, remedy = BUF_INIT;
+    SCOPED_BUF text = {}, remedy = {};
     key_encode(&text, key, len);
     rebuild_advice_add(&remedy, index->path);
     log_event(
@@ -61,7 +61,7 @@ void index_note_corrupt_files(struct index *index)
     if (!remember_corrupt(index, 0))
         return;
 
-    SCOPED_BUF remedy = BUF_INIT;
+    SCOPED_BUF remedy = {};
     rebuild_advice_add(&remedy, index->path);
     log_event(LOG_ERROR, "index",
               "event=corrupt-files path=\"%s\" advice=\"To replace the index, %s\"", index->path,
@@ -101,7 +101,7 @@ static enum status read_entry(struct index *index, const char *prefix, const str
 
 bool index_load_entry(struct index *index, const char *prefix, const struct key *key)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     enum status st = read_entry(index, prefix, key, false, &value);
     return !st;
 }
@@ -120,7 +120,7 @@ static enum status get(struct index *index, const char *prefix, const struct key
 
 enum status index_get(struct index *index, const struct key *key, struct record *rec)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     record_init(rec);
     enum status st = get(index, "", key, false, &value);
     if (st)
@@ -132,8 +132,8 @@ enum status index_get(struct index *index, const struct key *key, struct record 
 
 enum status index_get_all(struct index *index, const struct key *key, struct record *rec)
 {
-    SCOPED_BUF value = BUF_INIT;
-    SCOPED_BUF work = BUF_INIT;
+    SCOPED_BUF value = {};
+    SCOPED_BUF work = {};
     record_init(rec);
 
     /* Get the term before reading the record. Otherwise, another master could lead and change the
@@ -278,7 +278,7 @@ enum status index_scan_work(struct index *index, const struct buf *start,
 {
     static const size_t skip = sizeof INDEX_WORK - 1;
     struct index_cursor cursor;
-    struct buf from = BUF_INIT;
+    struct buf from = {};
     enum status st = ST_OK;
 
     buf_adds(&from, INDEX_WORK);

@@ -66,7 +66,7 @@ bool index_may_be_suspect(const struct index *index, const struct key *key)
 void index_recheck_suspects(struct index *index)
 {
     size_t skip = strlen(INDEX_WORK);
-    uint64_t before = index->suspicions, words[INDEX_SUSPECT_WORDS] = {0};
+    uint64_t before = index->suspicions, words[INDEX_SUSPECT_WORDS] = {};
     struct index_cursor entry;
     bool found = false;
     if (before == index->suspicions_cleared)

@@ -92,7 +92,7 @@ static void apply_size(struct index *index, const struct staged_size *staged)
     const char *key = staged->entry + strlen(INDEX_META);
     size_t len = staged->len - strlen(INDEX_META);
     char bucket[KEY_BUCKET_MAX + 1];
-    SCOPED_BUF old = BUF_INIT;
+    SCOPED_BUF old = {};
     enum status st;
     if (!index->db)
         st = ST_IO;

@@ -172,7 +172,7 @@ void ledger_release(struct ledger *ledger, const char *bucket, struct reservatio
     if (entry && entry->added_ms == held->added_ms && entry->reserved >= held->bytes)
         entry->reserved -= held->bytes;
     unlock(ledger);
-    *held = (struct reservation){0};
+    *held = (struct reservation){};
 }
 
 void ledger_begin_count(struct ledger *ledger, const char *bucket)
@@ -180,7 +180,7 @@ void ledger_begin_count(struct ledger *ledger, const char *bucket)
     struct usage *entry = lock_entry(ledger, bucket);
     if (entry) {
         entry->state = USAGE_COUNTING;
-        entry->here = (struct usage_bytes){0};
+        entry->here = (struct usage_bytes){};
     }
     unlock(ledger);
 }

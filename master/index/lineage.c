@@ -31,7 +31,7 @@ void lineage_put_entry(struct index *index, const struct entry *entry)
 
 bool lineage_last_entry(struct index *index, struct entry_mark *mark)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     enum status st = index_get_text(index, INDEX_ENTRY, &value);
     const char *space = st ? NULL : strchr(buf_text(&value), ' ');
     return space && decimal_parse_bytes(value.data, (size_t)(space - value.data), &mark->first) &&
@@ -41,7 +41,7 @@ bool lineage_last_entry(struct index *index, struct entry_mark *mark)
 /* The sequence number is read first, so that it is not from a later epoch. */
 enum status lineage_read(struct index *index, struct lineage *lineage)
 {
-    SCOPED_BUF epoch = BUF_INIT, reconciled = BUF_INIT;
+    SCOPED_BUF epoch = {}, reconciled = {};
     (void)pthread_mutex_lock(&index->lock);
     lineage->sequence = index->options.log ? index->sequence : index->durable;
     (void)pthread_mutex_unlock(&index->lock);

@@ -10,7 +10,7 @@
  * `larder server` runs it. That keeps its membership record beside the index. */
 void rebuild_advice_add(struct buf *out, const char *path)
 {
-    SCOPED_BUF record = BUF_INIT;
+    SCOPED_BUF record = {};
     const char *slash = strrchr(path, '/');
     int parent_len = slash ? (int)(slash - path) : 0;
     buf_addf(&record, "%.*s/members.json", parent_len, path);

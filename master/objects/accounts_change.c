@@ -45,7 +45,7 @@ static void log_expired(struct accounts_change *change)
 static void finish(struct accounts_change *change, enum status st, const char *why)
 {
     struct account_table table = change->table;
-    change->table = (struct account_table){0};
+    change->table = (struct account_table){};
     if (!st)
         log_expired(change);
     buf_free(&change->expired);
@@ -109,7 +109,7 @@ static enum status read_table(const struct accounts_change *change, struct store
 static enum status store(struct accounts_change *change, uint64_t base, bool may_use_reserve,
                          struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT, document = BUF_INIT;
+    SCOPED_BUF text = {}, document = {};
     size_t of_links = account_space_of_links(&change->table);
     change->table.size_limit = may_use_reserve && is_over_limit(&change->table)
                                    ? ACCOUNTS_WITH_RESERVE_MAX
@@ -134,8 +134,8 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
 static void attempt(void *arg)
 {
     struct accounts_change *change = arg;
-    struct stored_accounts stored = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct stored_accounts stored = {};
+    SCOPED_BUF why = {};
     enum status st = read_table(change, &stored, &why);
     account_table_free(&change->table);
     change->table = stored.table;
@@ -209,7 +209,7 @@ static void tick(void *arg)
 {
     struct reencryption *reencryption = arg;
     const struct master *master = reencryption->change.worker->master;
-    struct stored_accounts stored = {0};
+    struct stored_accounts stored = {};
     bool is_needed = false;
     if (master_may_write(master) && !idle_may_skip(&reencryption->checked_ms)) {
         const char *unavailable = accounts_read_stored(master, &stored);

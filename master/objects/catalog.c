@@ -56,7 +56,7 @@ enum { ROW_MAX = 96 + MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     for (const struct catalog_entry *entry = page->entries; entry < page->entries + page->count;
          entry++) {
         char text[ROW_MAX] = "", kept[24] = "";

@@ -103,7 +103,7 @@ static void range_begin(struct scan *scan, struct range *range, const char *pref
                         const struct buf *start, size_t expected)
 {
     struct buf *text = &scan->scratch;
-    SCOPED_BUF from = BUF_INIT;
+    SCOPED_BUF from = {};
     size_t skip = strlen(INDEX_META);
     buf_adds(&from, range->prefix);
     buf_add(&from, start ? buf_text(start) : "", start ? start->len : 0);

@@ -208,7 +208,7 @@ static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
  * releases its key meanwhile. */
 static void edit_check_quota(struct edit *edit)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status st = quota_admit(edit, &why);
     bool waits = false;
     if (st == ST_BUSY)
@@ -426,7 +426,7 @@ static enum status send_heads(struct edit *edit)
 static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
 {
     const struct record *rec = subject_record(edit);
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct meta meta;
     char etag[META_ETAG];
     if (!tags || is_any(tags))
@@ -449,7 +449,7 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
 static enum status check_unmodified(struct edit *edit)
 {
     const struct conditions conditions = {.if_unmodified_since = edit->op.unmodified};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     uint64_t offset, length;
     if (!edit->op.unmodified)
@@ -469,7 +469,7 @@ static enum status check_unmodified(struct edit *edit)
 /* Returns ST_OK if the index shows that the object has this size. */
 static enum status check_size(struct edit *edit, uint64_t size)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     enum status st = index_get_meta(edit->worker->master->index, subject_key(edit),
                                     subject_record(edit), &text, &meta);

@@ -29,11 +29,11 @@ struct ended_links_job {
 /* Returns when the next access key of the file expires, or 0 if memory runs out. */
 static uint64_t find_next_expiry_ms(const struct master *master, uint64_t now_ms)
 {
-    struct account_table file = {0};
+    struct account_table file = {};
     uint64_t next_ms = accounts_merge_file(master, &file) ? 0 : EXPIRES_NEVER;
 
     for (const struct account_entry *entry = file.first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT account = {0};
+        SCOPED_ACCOUNT_TEXT account = {};
         if (account_request_find(&file, entry->name, &account) == ST_NO_MEMORY)
             next_ms = 0;
         else if (account.expires_ms > now_ms && account.expires_ms < next_ms)
@@ -47,7 +47,7 @@ static uint64_t find_next_expiry_ms(const struct master *master, uint64_t now_ms
 /* Returns ST_OK if a stored link has ended, ST_NOT_FOUND if none has, and otherwise ST_LAGGING. */
 static enum status find_ended_link(const struct master *master)
 {
-    struct stored_accounts stored = {0};
+    struct stored_accounts stored = {};
     const char *unavailable = accounts_read_stored(master, &stored);
     size_t old_space = account_space_of_links(&stored.table);
     accounts_remove_ended_links(master, &stored.table);

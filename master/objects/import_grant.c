@@ -50,7 +50,7 @@ static void add_time(const struct master *master, uint64_t modified_ms, struct b
 static void add_parts(const struct import_claim *claim, struct buf *lines)
 {
     char id[IDENTITY_SIZE + 1];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!*claim->etag || durable_new_identity(id))
         return;
 

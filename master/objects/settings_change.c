@@ -358,7 +358,7 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
 
 static enum status pass_on(struct changing *changing, unsigned shard)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     enum status st = ST_NO_MEMORY;
     buf_adds(&url, ROUTE_SETTINGS);
     key_encode(&url, changing->bucket, strlen(changing->bucket));
@@ -414,7 +414,7 @@ static void route(struct changing *changing)
     char why[SHARDS_WHY];
     enum status st = ST_SHARD_UNAVAILABLE;
 
-    changing->error = (struct setting_error){0};
+    changing->error = (struct setting_error){};
     changing->only_advances = false;
     buf_clear(&changing->value);
 

@@ -52,7 +52,7 @@ static enum status adopt(struct settings_refill *refill)
 {
     const struct bucket_settings *known =
         buckets_find(refill->timed.worker->master->buckets, refill->bucket, strlen(refill->bucket));
-    SCOPED_BUF copy = BUF_INIT, line = BUF_INIT;
+    SCOPED_BUF copy = {}, line = {};
     const char *json = buf_text(&refill->json);
     uint64_t generation, number = settings_number(json, refill->json.len);
     if (!number)

@@ -173,7 +173,7 @@ static void ignore(void *arg UNUSED, struct http_call *call UNUSED, enum status 
 
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st;
     const struct http_call_spec spec = {.method = "POST",
                                         .url = write_path(&path, key),
@@ -217,7 +217,7 @@ static void remote_edit_done(void *arg, enum status st, const char *text)
 static enum status send_edit(struct shard_edit *edit)
 {
     const struct edit_operation *op = &edit->op;
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     char id[VERSION_ID_TEXT];
 
     if (op->version.kind)

@@ -225,7 +225,7 @@ struct object_file stored_next_file(struct worker *worker, const struct stored *
 struct http_call *stored_call(struct worker *worker, const struct stored *object,
                               struct object_file file, const struct http_call_spec *spec)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct http_call *call = NULL;
     if (!name_path(&path, &object->key, object->rec.generation, object->rec.naming, file.label))
         call = volume_request(worker, file.location, buf_text(&path), spec);
@@ -382,7 +382,7 @@ static void save_meta(struct lookup *lookup)
     struct master *master = lookup->worker->master;
     const struct stored *object = lookup->object;
     struct locked_record *entry = &lookup->entry;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     struct key buffer;
 
@@ -437,7 +437,7 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
 
     bool unverified = http_call_header(call, HEADER_UNVERIFIED);
     bool has_attributes = !unverified && (md5 || http_call_header(call, HEADER_DIGEST));
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     http_call_each_header(call, stored_headers_collect, &lines);
     if (!lines.len && http_call_header(call, HEADER_LOST_LABEL))
         buf_adds(&lines, LOST_LABEL_LINE);

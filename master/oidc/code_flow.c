@@ -20,7 +20,7 @@ static void add_field(struct buf *form, const char *name, const char *value)
  * are percent-encoded first. */
 static void add_basic(struct buf *header, const char *client_id, const char *secret)
 {
-    SCOPED_BUF pair = BUF_INIT;
+    SCOPED_BUF pair = {};
     key_encode(&pair, client_id, strlen(client_id));
     buf_addc(&pair, ':');
     key_encode(&pair, secret, strlen(secret));
@@ -36,7 +36,7 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
 {
     const struct master *master = exchange->worker->master;
     const struct oidc_options *options = &master->config->oidc;
-    SCOPED_BUF secret = BUF_INIT, form = BUF_INIT, header = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF secret = {}, form = {}, header = {}, why = {};
     if (!oidc_options_read_secret(options, &secret, &exchange->why))
         return NULL;
 
@@ -74,7 +74,7 @@ static struct json *request_userinfo(struct exchange *exchange, const char *url,
     exchange->tokens = NULL;
 
     const char *access_token = string_member(tokens, "access_token");
-    SCOPED_BUF header = BUF_INIT;
+    SCOPED_BUF header = {};
     buf_addf(&header, "Authorization: Bearer %s", access_token);
     bool is_valid_bearer = *access_token &&
                            text_is_one_of("Bearer", string_member(tokens, "token_type")) &&
@@ -90,7 +90,7 @@ static struct json *request_userinfo(struct exchange *exchange, const char *url,
 
 static enum exchange_result read_userinfo(struct exchange *exchange, const char *url)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     exchange->userinfo = request_userinfo(exchange, url, &why);
     if (exchange->userinfo)
         return EXCHANGE_OK;
@@ -103,7 +103,7 @@ static enum exchange_result read_userinfo(struct exchange *exchange, const char 
 void code_flow_read_profile(struct exchange *exchange)
 {
     struct discovery discovery;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (issuer_discovery(exchange->worker->master->issuer, &discovery) && *discovery.userinfo_url)
         exchange->profile = request_userinfo(exchange, discovery.userinfo_url, &why);
 

@@ -64,7 +64,7 @@ void discovery_add_authorization_url(struct buf *url, const struct discovery *di
                                      const struct oidc_options *options)
 {
     const char *claim = oidc_options_claim(options);
-    SCOPED_BUF scopes = BUF_INIT;
+    SCOPED_BUF scopes = {};
 
     /* Without --oidc-scopes, request the usual scopes, and the one with the claim's name if the
      * issuer offers it. */

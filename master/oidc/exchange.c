@@ -31,7 +31,7 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
 {
     const char *claim = oidc_options_claim(exchange->options);
     bool blames_token = result == EXCHANGE_INVALID || result == EXCHANGE_EXPIRED;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
 
     if (blames_token)
         buf_adds(&text, "The token is not valid: ");
@@ -162,7 +162,7 @@ static void verify(void *arg)
     } else if (result == JWS_INVALID) {
         fail(exchange, EXCHANGE_INVALID, "its signature does not match the issuer's key");
     } else {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         buf_adds(&why, "the issuer's keys cannot be read: ");
         if (issuer_add_problem(issuer, &why))
             fail(exchange, EXCHANGE_NO_ISSUER, buf_text(&why));

@@ -56,7 +56,7 @@ static void claim_policy(struct claimed *claimed, const struct exchange *exchang
 static void claim_policies(struct claimed *claimed, const struct exchange *exchange,
                            const struct json *claim)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     bool splits = options_list_has(&exchange->options->policies, OIDC_ANY_POLICY);
 
     for (size_t i = 0; i < (json_is_list(claim) ? json_count(claim) : 1); i++) {
@@ -162,7 +162,7 @@ static const char *name_in(const struct exchange *exchange, const struct json *c
 static void add_claims(struct buf *description, const struct exchange *exchange,
                        const struct account *identity, struct web_description parts)
 {
-    SCOPED_BUF claims = BUF_INIT;
+    SCOPED_BUF claims = {};
     size_t spare = session_spare_bytes(description->data, exchange->policy);
     session_claims_write(&claims, identity, exchange->parsed.claims,
                          exchange->userinfo ? exchange->userinfo : exchange->profile,
@@ -178,7 +178,7 @@ static void add_claims(struct buf *description, const struct exchange *exchange,
 static void clear_key(struct session_key *key)
 {
     buf_free(&key->token);
-    *key = (struct session_key){0};
+    *key = (struct session_key){};
 }
 
 /* Replaces `*identity`, and fills in the empty `key` unless the identity gets nothing. Returns
@@ -193,7 +193,7 @@ static enum status issue(struct exchange *exchange, enum web_kind kind, const ch
                                           .audience = exchange->audience,
                                           .name = exchange->name,
                                           .policies = policies};
-    SCOPED_BUF description = BUF_INIT;
+    SCOPED_BUF description = {};
     web_session_describe(&description, &parts);
     if (!buf_ok(&description))
         return ST_NO_MEMORY;
@@ -279,7 +279,7 @@ enum exchange_result grant_keys(struct exchange *exchange)
     const struct json *claim = claims_find(exchange->userinfo ? exchange->userinfo : claims,
                                            oidc_options_claim(exchange->options));
     const char *incomplete = credentials_why_incomplete(exchange->worker->master->credentials);
-    struct claimed claimed = {0};
+    struct claimed claimed = {};
 
     clear_key(&exchange->key);
     clear_key(&exchange->tools_key);

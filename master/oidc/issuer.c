@@ -57,7 +57,7 @@ void issuer_clean_text(struct buf *text)
  * returned. */
 static struct json *fetch(struct issuer *issuer, struct discovery *discovery, struct buf *why)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     discovery_add_url(&url, issuer->options);
     SCOPED_JSON *document = issuer_client_call(
         &issuer->key_client, &(struct issuer_request){.url = buf_text(&url)}, why);
@@ -82,7 +82,7 @@ static void run_refresh(void *arg)
 {
     struct issuer *issuer = ((struct issuer_wait *)arg)->issuer;
     struct discovery discovery;
-    struct buf problem = BUF_INIT;
+    struct buf problem = {};
     if (issuer->tried_ms && clock_boot_ms() < issuer->tried_ms + PAUSE_MS)
         return;
 

@@ -40,7 +40,7 @@ static unsigned fitness(struct issuer *first, const struct oidc_options *options
                         const struct token *token, const char *role)
 {
     char arn[ROLE_ARN_SIZE];
-    SCOPED_BUF unused = BUF_INIT;
+    SCOPED_BUF unused = {};
     bool has_role =
         options->role_policies.count && role_is_of_client(role, options->client_id, arn);
 

@@ -84,7 +84,7 @@ struct json *issuer_client_call(struct issuer_client *client, struct issuer_requ
     const char *const headers[] = {"Content-Type: application/x-www-form-urlencoded",
                                    "Accept: application/json, */*", "User-Agent: larder",
                                    request->authorization, NULL};
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
 
     /* Each request gets a new connection, because a code must not be lost on an idle connection
      * that the issuer is just closing. A GET skips the first header. */

@@ -116,7 +116,7 @@ bool jws_has_usable_key(const struct json *key_set)
 static bool is_signed_by(const struct jws *jws, const struct json *key)
 {
     static const char *const public_members[] = {"kty", "n", "e", "crv", "x", "y"};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     json_begin(&text);
     json_open_object(&text, "jws");

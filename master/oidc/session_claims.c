@@ -57,7 +57,7 @@ static const char *text_of(const struct json *value)
  * because the last ones may not fit. */
 static void add_groups(struct buf *values, const struct account *identity, const struct json *list)
 {
-    SCOPED_BUF others = BUF_INIT;
+    SCOPED_BUF others = {};
     for (size_t i = 0; i < json_count(list); i++) {
         const char *group = text_of(json_item(list, i));
         buf_add(names_group(identity, group) ? values : &others, group, strlen(group) + 1);
@@ -74,7 +74,7 @@ void session_claims_write(struct buf *text, const struct account *identity,
         if (!uses(identity, claim))
             continue;
 
-        SCOPED_BUF values = BUF_INIT;
+        SCOPED_BUF values = {};
         const struct json *value = json_member(token, claim_names[claim]);
         if (json_is_absent(value) &&
             !strcmp(string_member(userinfo, "sub"), string_member(token, "sub")))

@@ -31,7 +31,7 @@ static bool is_base64url(const char *part)
 
 static struct json *decode_object(const char *part)
 {
-    SCOPED_BUF padded = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF padded = {}, text = {};
 
     /* Convert base64url to padded base64. */
     for (const char *at = part; *at; at++) {
@@ -109,7 +109,7 @@ void token_free(struct token *token)
     json_free(token->header);
     json_free(token->claims);
     buf_free(&token->text);
-    *token = (struct token){0};
+    *token = (struct token){};
 }
 
 /* --- Checks --- */
@@ -238,7 +238,7 @@ const char *token_check_claims(const struct token *token, const struct oidc_opti
 const struct json *claims_find(const struct json *claims, const char *name)
 {
     const struct json *found = json_member(claims, name);
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (!found) {
         buf_adds(&path, name);
         found = path.len ? claims : NULL;
@@ -262,7 +262,7 @@ static void add_name(void *arg, const char *name, const struct json *value UNUSE
 void claims_describe(struct buf *out, const struct json *claims, const char *policy_claim)
 {
     const char *const deciding[] = {"sub", policy_claim, "aud", "azp", "iss"};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_each(claims, add_name, &text);
     add_shortened(out, &text, NAMES_SHOWN);
 

@@ -36,7 +36,7 @@ struct clock_job {
 
 enum status clock_load(struct master *master)
 {
-    struct clock_reading saved = {0};
+    struct clock_reading saved = {};
     struct index_cursor cursor;
     index_cursor_begin(&cursor, master->index, INDEX_CLOCK, strlen(INDEX_CLOCK), NULL);
     if (index_cursor_next(&cursor)) {

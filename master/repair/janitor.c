@@ -189,8 +189,8 @@ static bool is_small(struct index *index, const struct index_cursor *entry)
 {
     size_t skip = strlen(INDEX_WORK);
     struct key key;
-    SCOPED_RECORD rec = {0};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_RECORD rec = {};
+    SCOPED_BUF text = {};
     struct meta meta;
     return !key_from_bytes(&key, entry->key + skip, entry->key_len - skip) &&
            !index_get_all(index, &key, &rec) && !index_get_meta(index, &key, &rec, &text, &meta) &&
@@ -204,7 +204,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
-    struct record work = {0};
+    struct record work = {};
     if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
 

@@ -55,7 +55,7 @@ static void select_key(struct key_walk *walk)
         return;
 
     if (reason == KEY_WALK_CORRUPT) {
-        SCOPED_RECORD rec = {0};
+        SCOPED_RECORD rec = {};
         (void)!index_get_all(walk->worker->master->index, &slot->key, &rec);
         return;
     }

@@ -175,7 +175,7 @@ static void job_commit(struct job *job)
 {
     struct locked_record *entry = &job->entry;
     struct index *index = master_of(job)->index;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     bool computed = job->md5[0] && !entry->rec.md5[0];
     enum status st = index_get_meta(index, &entry->key, &entry->rec, &text, &meta);
@@ -284,7 +284,7 @@ static bool ask(struct job *job, bool sets)
                                         .arg = job,
                                         .timeout_ms = sets ? SET_MS : job->compute_ms};
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     job->sets = sets;
     if (!name_path(&path, &job->entry.key, job->rec.generation, job->rec.naming, REPLICA_LABEL))
         job->call = volume_request(job->entry.worker, job->rec.locations[current_replica(job)],
@@ -335,7 +335,7 @@ static void ask_leader(struct job *job, const struct buf *leader)
 {
     const struct http_call_spec spec = {
         .method = "GET", .done = leader_responded, .arg = job, .timeout_ms = LATE_MD5_WAIT_MS};
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, job->entry.key.bytes, job->entry.key.len);
     buf_adds(&path, "?record");
 
@@ -350,7 +350,7 @@ static void ask_leader(struct job *job, const struct buf *leader)
 
 static unsigned compute_timeout(struct job *job)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     if (index_get_meta(master_of(job)->index, &job->entry.key, &job->rec, &text, &meta))
         return COMPUTE_MAX_MS;
@@ -361,7 +361,7 @@ static unsigned compute_timeout(struct job *job)
 static void start_asking(struct job *job)
 {
     struct master *master = master_of(job);
-    SCOPED_BUF leader = BUF_INIT;
+    SCOPED_BUF leader = {};
     bool may_write = master_may_write(master);
     bool may_wait = loop_now_ms() - job->started_ms < START_MS;
 
@@ -461,7 +461,7 @@ static unsigned running_retries(const struct late_md5 *late)
  * A known MD5 stays pending until all replicas can be reached. */
 static bool can_retry(const struct master *master, const struct key *key)
 {
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     if (index_get_all(master->index, key, &rec) || !rec.location_count)
         return true;
 

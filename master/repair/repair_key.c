@@ -112,7 +112,7 @@ static bool encode_record(const struct repair *repair, struct buf *out)
 /* Reads the record without its lock, which is good enough for deciding whether to wait. */
 static bool has_much_garbage(const struct locked_record *entry)
 {
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     return index_get_all(entry->worker->master->index, &entry->key, &rec) == ST_OK &&
            rec.garbage.count > MUCH_GARBAGE;
 }
@@ -121,7 +121,7 @@ static bool has_much_garbage(const struct locked_record *entry)
  * key's record cannot be read. */
 static bool could_revive(struct index *index, const struct key *key, uint64_t generation)
 {
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     if (index_get_all(index, key, &rec))
         return true;
     if (!rec.has_tombstone || rec.holder_count)
@@ -206,7 +206,7 @@ bool repair_key_start(struct worker *worker, struct loop *home, struct attempts 
  * memory, because an unnecessary commit is harmless. */
 static bool has_changed(const struct repair *repair)
 {
-    SCOPED_BUF now = BUF_INIT;
+    SCOPED_BUF now = {};
     (void)encode_record(repair, &now);
     return !buf_ok(&now) || now.len != repair->before.len ||
            memcmp(buf_text(&now), buf_text(&repair->before), now.len) != 0;
@@ -399,7 +399,7 @@ static void placed(void *arg, enum status st, size_t copied, uint64_t bytes)
 static void committed(void *arg, enum status st)
 {
     struct repair *repair = arg;
-    SCOPED_BUF work = BUF_INIT;
+    SCOPED_BUF work = {};
     bool more = record_encode_work(&repair->entry.rec, &work);
     if (!bad_replicas_equal(repair->bad_before, repair->entry.rec.bad))
         census_invalidate(repair->entry.worker->master->census);

@@ -84,7 +84,7 @@ uint64_t retry_fingerprint_of_repair(const struct locked_record *entry)
     const struct master *master = entry->worker->master;
     const struct record *rec = &entry->rec;
     uint64_t hash = add_number(hash_record(master->volumes, rec), rec->suspect);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     struct ranked *ranked;
     size_t count;

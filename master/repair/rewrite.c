@@ -49,7 +49,7 @@ static void rewrite_free(struct rewrite *rewrite)
 static void read_content(const struct master *master, const struct key *key,
                          const struct record *rec, struct buf *body)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     uint64_t generation;
     if (key_is_settings(key)) {

@@ -186,7 +186,7 @@ static bool targets_keep_label(const struct copy_spec *spec)
 
 static void take_index_headers(struct copy_job *job)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, job->spec.meta->headers);
 
     char *at = buf_ok(&lines) ? lines.data : NULL;
@@ -205,7 +205,7 @@ static void take_index_headers(struct copy_job *job)
  * all. */
 static bool lacks_index_header(const struct copy_job *job, const struct http_call *response)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, job->spec.meta->headers);
 
     bool lacks = !buf_ok(&lines);
@@ -232,7 +232,7 @@ static bool source_has_missing_headers(const struct copy_job *job)
         !http_call_header(job->call, "Content-MD5"))
         return false;
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     meta_add_type(&lines, http_call_header(job->call, "Content-Type"));
     http_call_each_header(job->call, stored_headers_collect, &lines);
     return lines.len > 0;
@@ -433,7 +433,7 @@ static enum status start_fetch(struct copy_job *job)
     uint64_t wait_ms = FETCH_MS + copy_timeout_ms(spec->worker) + spec->length / BYTES_PER_MS;
     struct fanout_item *items = calloc(spec->target_count + 1, sizeof *items);
 
-    SCOPED_BUF from = BUF_INIT;
+    SCOPED_BUF from = {};
     buf_addf(&from, HEADER_COPY_FROM ": %s %s", spec->md5, url_scheme());
     volumes_add_address(spec->worker->master->volumes, spec->sources[0], &from);
     buf_adds(&from, buf_text(&job->path));

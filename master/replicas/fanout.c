@@ -180,7 +180,7 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
                                         .arg = slot,
                                         .timeout_ms = timeout_ms};
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st = name_path(&path, key, item->generation, item->naming, item->label);
     if (!st && strcmp(method, "HEAD") != 0 && !master_may_write(worker->master))
         st = ST_NOT_LEADER;

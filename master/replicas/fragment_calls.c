@@ -262,7 +262,7 @@ static void add_plan(struct buf *url, const struct fragment_call_spec *spec, enu
         (void)snprintf(plan.digest, sizeof plan.digest, "%s", spec->digest);
 
     for (size_t i = 0; i < spec->source_count; i++) {
-        SCOPED_BUF address = BUF_INIT;
+        SCOPED_BUF address = {};
         volumes_add_address(spec->worker->master->volumes, spec->sources[i].location, &address);
         if (buf_ok(&address))
             gather_plan_add(&plan, spec->sources[i].number, buf_text(&address), address.len);
@@ -290,7 +290,7 @@ static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
     const struct fragment_source *source = source_to_copy(spec);
     const char *md5 = md5_of(spec, source ? source->number : spec->number);
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_adds(&url, url_scheme());
     volumes_add_address(spec->worker->master->volumes, source ? source->location : spec->location,
                         &url);
@@ -354,7 +354,7 @@ static void add_headers(struct buf *lines, const struct fragment_call_spec *spec
 /* Starts the request, and leaves `call->http` NULL if that fails. */
 static void send_request(struct fragment_call *call, const struct fragment_call_spec *spec)
 {
-    SCOPED_BUF path = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF path = {}, lines = {};
     const char *headers[VOLUME_REQUEST_HEADERS + 1] = {NULL};
     bool proves = spec->task == FRAGMENT_PROVE;
     add_path(&path, spec, spec->number);

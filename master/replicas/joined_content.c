@@ -10,7 +10,7 @@
 
 struct joined_content joined_content_parse(const char *upload, const char *etag, const char *digest)
 {
-    struct joined_content file = {0};
+    struct joined_content file = {};
     if (!upload)
         return file;
     file.upload = hash_bytes(0, upload, strlen(upload));

@@ -110,7 +110,7 @@ static enum status keep_only(struct place_fragments *job, uint64_t files)
 {
     struct record *rec = job->rec;
     struct object_file list[RECORD_REPLICAS_MAX];
-    struct bad_replicas bad = {0};
+    struct bad_replicas bad = {};
     size_t count = 0;
     for (unsigned number = 0; number <= FRAGMENTS_MAX; number++)
         for (size_t i = 0; i < rec->location_count; i++) {
@@ -362,7 +362,7 @@ static enum status learn_manifest(struct place_fragments *job,
         /* Drop metadata that lacks the fragment's encryption label, or clients would get
          * ciphertext. The next lookup reads the metadata from the fragments. */
         if (job->has_meta && response->keeps_labels)
-            job->has_meta = cipher_label_read(&(struct cipher_label){0}, &job->meta);
+            job->has_meta = cipher_label_read(&(struct cipher_label){}, &job->meta);
     }
     return record_set_manifest(rec, manifest);
 }

@@ -247,7 +247,7 @@ static enum status check_replicas(struct place_replicas *job)
 static void update_bad_replicas(struct place_replicas *job)
 {
     struct record *rec = job->rec;
-    rec->bad = (struct bad_replicas){0};
+    rec->bad = (struct bad_replicas){};
     for (size_t i = 0; i < job->count; i++) {
         const struct candidate *loc = &job->locations[i];
         uint64_t bit = loc->stored ? 0 : record_file_bit(rec, file_of(loc));

@@ -363,7 +363,7 @@ static enum status unmark(struct purge *purge)
 
 static void log_set_aside(const struct purge *purge, const struct replica_file *file)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     key_encode(&key, purge->key->bytes, purge->key->len);
     log_event(LOG_WARN, "bury", "event=set-aside place=%s generation=%" PRIu64 " key=%s",
               file->location, file->generation, buf_text(&key));

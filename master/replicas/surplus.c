@@ -82,7 +82,7 @@ static enum evidence examine(const struct surplus *job, struct label label,
                              const struct fanout_response *response)
 {
     enum evidence found = evidence_of(job->rec, label, response);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     if (found == EVIDENCE_PLAUSIBLE && response->length >= 0 &&
         !index_get_meta(job->worker->master->index, job->key, job->rec, &text, &meta)) {

@@ -49,10 +49,10 @@ static struct acl acl_in(const struct buf *text)
  * off. */
 static struct acl object_acl(const struct s3 *s3, const struct stored *object)
 {
-    struct acl acl = {0};
+    struct acl acl = {};
     if (bucket_acl_use(s3_settings(s3)) != ACLS_OFF)
         acl.text = stored_headers_find(object->meta.headers, PROPERTY_ACL, &acl.len);
-    return acl.text ? acl : (struct acl){0};
+    return acl.text ? acl : (struct acl){};
 }
 
 static const char *owner_of(const struct s3 *s3, struct acl acl, char owner[ACL_NAME_SIZE])
@@ -252,12 +252,12 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     enum acl_use use = bucket_acl_use(settings);
     /* While the bucket has not chosen whether it uses ACLs, an upload's x-amz-acl has no effect. */
     bool ignored = use == ACLS_UNDECIDED && !has_grant_header(s3);
-    SCOPED_BUF acl = BUF_INIT;
+    SCOPED_BUF acl = {};
 
     /* An ignored ACL is still read if the bucket must refuse a public one. */
     if (ignored && !public_access_has(settings, BLOCK_PUBLIC_ACLS))
         return true;
-    if (!read_acl(s3, NULL, (struct acl){0}, &acl))
+    if (!read_acl(s3, NULL, (struct acl){}, &acl))
         return false;
 
     /*
@@ -331,7 +331,7 @@ bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change, str
     if (!has_grant_header(s3) && !(canned && acl_is_canned(canned)))
         return true;
 
-    if (!read_acl(s3, NULL, (struct acl){0}, acl))
+    if (!read_acl(s3, NULL, (struct acl){}, acl))
         return false;
     if (!is_default(acl_in(acl)))
         change->text[SETTING_ACL] = acl->data;
@@ -361,7 +361,7 @@ static bool check_effect(struct s3 *s3, struct acl acl)
 static void change_bucket_acl(struct s3 *s3, const struct xml *document)
 {
     struct acl previous = bucket_acl(s3_settings(s3));
-    SCOPED_BUF acl = BUF_INIT;
+    SCOPED_BUF acl = {};
     if (!read_acl(s3, document, previous, &acl) || !check_effect(s3, acl_in(&acl)))
         return;
 
@@ -415,7 +415,7 @@ static void change_object_acl(struct s3 *s3, const struct stored *object)
 {
     const struct buf *body = &s3->document;
     SCOPED_XML *document = NULL;
-    SCOPED_BUF acl = BUF_INIT, scratch = BUF_INIT;
+    SCOPED_BUF acl = {}, scratch = {};
 
     if (body->len && xml_parse(&document, body->data, body->len)) {
         s3_refuse(s3, S3_MalformedACLError, NULL);

@@ -170,7 +170,7 @@ static void add_entry(const struct s3 *s3, const struct http_trace *trace,
 /* Logs the read of a copy's source, unless its header is invalid. */
 static void log_source(const struct s3 *s3, const struct access_entry *entry)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct key source;
     struct version_id id;
     char text[VERSION_ID_TEXT];

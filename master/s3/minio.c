@@ -93,7 +93,7 @@ static bool has_header(const struct s3 *s3, const char *list)
 
 static bool points_into_zip(const struct s3 *s3)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_add(&path, s3->key.bytes + s3->bucket_len, s3->key.len - s3->bucket_len);
     return s3_parameter(s3, "prefix", &path) && strstr(buf_text(&path), ".zip/");
 }

@@ -285,7 +285,7 @@ void s3_respond(struct s3 *s3, int status)
         memcpy(xml->data, S3_DECLARATION, BEFORE);
         http_reply_header(s3->req, "Content-Type", "application/xml");
         http_reply_block_eager(s3->req, status, xml->data, xml->len, text_sent, xml->data);
-        *xml = (struct buf)BUF_INIT;
+        *xml = (struct buf){};
     } else {
         http_reply(s3->req, buf_ok(xml) ? status : 500, NULL, 0);
     }

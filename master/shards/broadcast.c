@@ -68,7 +68,7 @@ static void send_request(struct broadcast *broadcast, size_t i)
     const struct shard_map *map = broadcast->responses.map;
     char *address = broadcast->responses.list[i].address;
     char leader[CLUSTER_ADDRESS_MAX];
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     if (!map->self || !shards_address(master->shards, map->shards[i].name, address))
         return;
 

@@ -57,7 +57,7 @@ static void refresh(const struct shards *shards, struct shard_map *map, bool res
 static enum status decide(struct shards *shards, struct map_change *change)
 {
     struct index *index = shards->master->index;
-    SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
+    SCOPED_BUF before = {}, after = {};
     enum status st = master_may_write(shards->master) ? index_health(index) : ST_NOT_LEADER;
     change->change.term = index_reading_term(index);
 

@@ -290,7 +290,7 @@ static uint64_t rows_per_shard(const struct scan *scan)
 /* Queries the first group of shards, or the second if `second` is set. */
 static void send_requests(struct scan *scan, bool second)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     unsigned shard = 0;
 
     buf_adds(&url, buf_text(&scan->merge->path));

@@ -176,7 +176,7 @@ static void range_read(void *arg)
     (void)snprintf(name, sizeof name, "%010u", shards_self(range->master->shards));
     (void)snprintf(text, sizeof text, "%" PRIu64 " %" PRIu64, oldest, newest);
     entry_add_op(&range->rows, "", name, strlen(name), text, strlen(text));
-    merge_end_rows(&range->rows, &(struct buf)BUF_INIT);
+    merge_end_rows(&range->rows, &(struct buf){});
 }
 
 static void range_send(void *arg, enum status st, const char *why)
@@ -354,7 +354,7 @@ static size_t feed_peek(const struct feed *feed, struct entry_op *row)
 static enum status feed_open(struct feed *feed, uint64_t since)
 {
     struct worker *worker = feed->watch->worker;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     enum status st = ST_NO_MEMORY;
 
     bool known = shard_map_find(shards_hold(worker->master->shards), feed->shard) != NULL;

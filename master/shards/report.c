@@ -118,7 +118,7 @@ void report_write(struct shards *shards, const struct shard_report *requester, s
 void report_reply(struct shards *shards, struct http_request *req,
                   const struct shard_report *requester)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     report_write(shards, requester, &text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
 }

@@ -55,7 +55,7 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
         return;
     }
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     route_url(worker, req, address, &url);
     if (buf_ok(&url)) {
         http_reply_header(req, "Location", buf_text(&url));

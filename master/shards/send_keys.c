@@ -212,7 +212,7 @@ static void reader_next(struct key_sender *sender, struct reader *reader)
             return;
 
         /* The range OBJECTS has reached the history keys, so skip all of them. */
-        SCOPED_BUF after = BUF_INIT;
+        SCOPED_BUF after = {};
         buf_addf(&after, "%s" KEY_HISTORY SHARD_END, reader->kind);
         if (!buf_ok(&after)) {
             sender->st = ST_NO_MEMORY;
@@ -226,7 +226,7 @@ static void reader_next(struct key_sender *sender, struct reader *reader)
 static void reader_begin(struct key_sender *sender, struct reader *reader, const char *kind,
                          enum range range)
 {
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     char prefix[sizeof INDEX_WORK + sizeof KEY_HISTORY];
     int len = snprintf(prefix, sizeof prefix, "%s%s/", kind, range == HISTORIES ? KEY_HISTORY : "");
     buf_addf(&start, "%.*s%s", len - 1, prefix, sender->map->given);
@@ -407,7 +407,7 @@ static void collect_key(struct key_sender *sender, struct collection *found, enu
  * too large can end at any key. */
 static void collect_entries(struct key_sender *sender)
 {
-    struct collection found = {.position = BUF_INIT};
+    struct collection found = {.position = {}};
     for (enum range range = OBJECTS; range < RANGES; range++)
         for (size_t i = 0; i < MOVED_KINDS; i++)
             reader_begin(sender, &found.readers[range][i], moved_kinds[i], range);
@@ -534,7 +534,7 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
                            const struct shard *dest)
 {
     const struct shard_map *map = sender->map;
-    SCOPED_BUF url = BUF_INIT, range = BUF_INIT;
+    SCOPED_BUF url = {}, range = {};
     enum status st = ST_NO_MEMORY;
 
     buf_addf(&url, ROUTE_TAKE "?list=%" PRIu64 "&from=%u.%" PRIu64 "&to=%u.%" PRIu64, map->number,

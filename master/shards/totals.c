@@ -51,7 +51,7 @@ static void merge_rows(struct shard_rows *shards, size_t count, struct totals_pa
 {
     for (;;) {
         /* The next row has the lowest prefix of any shard. */
-        struct totals_row row = {0};
+        struct totals_row row = {};
         for (size_t i = 0; i < count; i++)
             if (*shards[i].prefix && (!*row.prefix || strcmp(shards[i].prefix, row.prefix) < 0))
                 memcpy(row.prefix, shards[i].prefix, sizeof row.prefix);
@@ -113,7 +113,7 @@ bool totals_page_read(struct master *master, const struct shard_responses *all,
         return true;
     }
 
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct totals_report *parts = wire_allocate(&memory, all->map->count, sizeof *parts);
     for (size_t i = 0; parts && i < all->map->count; i++) {
         struct wire wire = wire_reader(all->list[i].json, &memory);
@@ -130,7 +130,7 @@ bool totals_page_read(struct master *master, const struct shard_responses *all,
 void totals_page_ask_shards(struct worker *worker, const struct totals_page *page,
                             shards_broadcast_done *done, void *arg)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_TOTALS "?own&prefix=");
     key_encode(&path, page->prefix, strlen(page->prefix));
     buf_adds(&path, "&start=");

@@ -67,7 +67,7 @@ static void count_buckets(void *arg)
     struct usage_job *job = arg;
     const struct master *master = job->timed.worker->master;
     job->failed = false;
-    for (struct usage usage = {0}; !job->timed.stopped && ledger_next(master->ledger, &usage);)
+    for (struct usage usage = {}; !job->timed.stopped && ledger_next(master->ledger, &usage);)
         if (usage.state == USAGE_UNCOUNTED)
             job->failed |=
                 index_count_usage(master->index, usage.bucket, &job->timed.stopped) != ST_OK;
@@ -92,10 +92,10 @@ static const char *member_name(const struct usage *usage, struct buf *name)
 
 void usage_json(struct ledger *ledger, struct buf *out)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     json_begin(out);
     json_open_object(out, USAGE_PARAMETER);
-    for (struct usage usage = {0}; ledger_next(ledger, &usage);)
+    for (struct usage usage = {}; ledger_next(ledger, &usage);)
         if (usage.state == USAGE_KNOWN)
             json_put_int(out, member_name(&usage, &name), usage.here.all);
     json_close_object(out);
@@ -122,9 +122,9 @@ static void shards_responded(void *arg, const struct shard_responses *all)
 {
     struct usage_job *job = arg;
     struct ledger *ledger = job->timed.worker->master->ledger;
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     job->asking = false;
-    for (struct usage usage = {0}; ledger_next(ledger, &usage);)
+    for (struct usage usage = {}; ledger_next(ledger, &usage);)
         ledger_set_elsewhere(ledger, usage.bucket,
                              bytes_elsewhere(all, member_name(&usage, &name)));
 }

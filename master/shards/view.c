@@ -8,7 +8,7 @@
 
 bool shards_view(struct shards *shards, struct shard_view *view)
 {
-    *view = (struct shard_view){0};
+    *view = (struct shard_view){};
     if (!shards_active(shards))
         return false;
 

@@ -16,7 +16,7 @@
 
 void volume_list_write(struct volumes *volumes, struct buf *out)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct volume_facts facts;
 
     json_break(out);
@@ -52,7 +52,7 @@ static void add_digest(uint64_t *digest, const char *name, const char *facts)
 
 uint64_t volume_list_digest(struct volumes *volumes)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct volume_facts facts;
     uint64_t digest = 1; /* The digest of an empty list is not 0, which means "no copy". */
     for (size_t i = 0; i < volumes_count(volumes); i++) {
@@ -96,7 +96,7 @@ struct adoption {
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
     const struct adoption *adoption = arg;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     volumes_describe_shared(&text, adoption->change.name, facts);
     bool same = known && !strcmp(buf_text(&text), adoption->facts);
 

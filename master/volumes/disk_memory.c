@@ -35,7 +35,7 @@ static void save_all(void *arg)
 {
     struct disk_saver *saver = arg;
     struct master *master = saver->master;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = ST_OK;
     for (size_t i = 0; i < volumes_count(master->volumes) && !st; i++) {
         const char *name = volumes_name(master->volumes, i);

@@ -126,7 +126,7 @@ static bool is_better(const struct form_state *a, const struct form_state *b)
 struct form_state forms_best(struct volumes *volumes, struct file_list files, uint64_t usable,
                              unsigned replicas)
 {
-    struct form_state best = {0};
+    struct form_state best = {};
     struct code code;
     uint64_t left = ALL_FILES;
     for (size_t seen = 0; form_next(files.labels, files.count, &left, &code); seen++) {

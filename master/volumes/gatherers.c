@@ -54,10 +54,10 @@ static enum status make_plan(struct volumes *volumes, const struct record *rec,
 {
     struct code code = code_equal(manifest->code, REPLICAS_AS_CODE) ? NO_CODE : manifest->code;
     *plan = (struct gather_plan){.manifest = *manifest, .goal = GATHER_OBJECT};
-    uint64_t sets[PROSPECTS] = {0};
+    uint64_t sets[PROSPECTS] = {};
     sort_files(volumes, rec, form_files(rec->labels, rec->location_count, code), sets);
 
-    SCOPED_BUF address = BUF_INIT;
+    SCOPED_BUF address = {};
     for (uint64_t *set = sets; set < sets + PROSPECTS; set++)
         while (*set && buf_ok(&address)) {
             size_t i = lowest_fragment(rec, *set);
@@ -89,7 +89,7 @@ enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const s
 
 uint64_t gatherers_find(struct volumes *volumes, const struct record *rec, uint64_t failed)
 {
-    uint64_t sets[PROSPECTS] = {0};
+    uint64_t sets[PROSPECTS] = {};
     uint64_t rest = ~form_files(rec->labels, rec->location_count, NO_CODE);
     uint64_t usable = 0;
     struct code code;

@@ -119,7 +119,7 @@ static void update(struct layout_warning *warning, const char *event, struct buf
 /* If the volume reports no device numbers, the totals that it reported are kept. */
 void layout_check(struct volume *volume, unsigned subvolumes)
 {
-    struct buf spill = BUF_INIT, unused = BUF_INIT;
+    struct buf spill = {}, unused = {};
     if (volume->subvolume_count && volume->subvolumes[0].device) {
         sum_space(volume, subvolumes);
         find_spill(volume, subvolumes, &spill);

@@ -126,7 +126,7 @@ static struct delivery *delivery_at(struct member_list *list, size_t volume);
 void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
-    struct buf now = BUF_INIT, given_up = BUF_INIT;
+    struct buf now = {}, given_up = {};
 
     /* A master that may not know all volumes gets an empty list, which is never sent. */
     size_t count = has_all_volumes(list->worker->master) ? volumes_count(volumes) : 0;

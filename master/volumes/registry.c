@@ -62,7 +62,7 @@ void registry_change_free(struct registry_change *change)
 /* Decides the change and submits its commit. Returns an error if nothing was submitted. */
 static enum status start_change(struct registry *registry, struct registry_change *change)
 {
-    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF json = {};
     uint64_t term = index_reading_term(registry->index); /* The term in which the facts are read. */
     bool known = volumes_facts(registry->volumes, change->name, &change->facts);
     enum status st = change->decide(change->arg, known, &change->facts);

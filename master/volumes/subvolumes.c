@@ -78,7 +78,7 @@ static enum status check_record(struct numbers *numbers, const struct volumes *v
 /* Logs the number with which the store was made, or the candidates if it has too few objects. */
 static void log_mismatch(const struct numbers *numbers, unsigned given)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     unsigned shown = 0;
     for (unsigned n = 1; n <= PLACEMENT_SUBVOLUMES_MAX && shown < NUMBERS_SHOWN; n++)
         if (numbers->possible[n])

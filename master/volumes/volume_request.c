@@ -61,7 +61,7 @@ static struct http_call *call_location(struct worker *worker, const char *locati
     struct master *master = worker->master;
     struct http_call_spec full = *spec;
     struct headers headers = {.count = 0};
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     char line[VOLUMES_HEADER];
     char batch_url[sizeof "https://" + VOLUME_NAME_MAX + sizeof ROUTE_BATCH];
     size_t batch_base;
@@ -113,7 +113,7 @@ struct http_call *volume_request_at(struct worker *worker, const char *address, 
 {
     struct http_call_spec full = *spec;
     struct headers headers = {.count = 0};
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
 
     url_begin(&url, address, path);
     add_all(&headers, worker->master, spec->headers, NULL, sender);

@@ -12,13 +12,13 @@
  * that works are not known. */
 static struct drives collect_drives(const struct volumes *volumes, const struct volume *volume)
 {
-    struct drives all = {0};
+    struct drives all = {};
     for (size_t i = 0; i < volume->subvolume_count; i++) {
         const struct subvolume_report *disk = &volume->subvolumes[i];
         if (!layout_holds_objects(volume, volumes->subvolumes, disk->name))
             continue;
         if (!disk->drives.count && volume_readable(disk->state))
-            return (struct drives){0};
+            return (struct drives){};
 
         for (size_t n = 0; n < disk->drives.count; n++)
             drives_add(&all, disk->drives.ids[n]);

@@ -215,7 +215,7 @@ void volumes_update_encrypted(struct volumes *volumes)
  * responding. The caller holds the write lock. */
 static void update_wake_hours(struct volumes *volumes)
 {
-    struct wake_hours hours = {0};
+    struct wake_hours hours = {};
     for (size_t i = 0; i < volumes->count && !hours.minutes; i++)
         if (!volumes->list[i]->facts.removed && volumes->list[i]->missed_checks < 2)
             hours = volumes->list[i]->wake_hours;

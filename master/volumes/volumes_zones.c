@@ -247,7 +247,7 @@ static bool would_add_drive(const struct volumes *volumes, const struct holders 
     if (holders_in_drive_group(holders, volume))
         return false;
 
-    struct holders nearby = {0};
+    struct holders nearby = {};
     for (size_t i = 0; i < holders->count; i++)
         if (!volumes->zoned || holders->list[i]->zone == volume->zone)
             nearby.list[nearby.count++] = holders->list[i];

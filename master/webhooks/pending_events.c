@@ -19,7 +19,7 @@ static void assert_counts(const struct pending_events *pending)
 
 void pending_events_init(struct pending_events *pending)
 {
-    *pending = (struct pending_events){0};
+    *pending = (struct pending_events){};
     TAILQ_INIT(&pending->events);
     for (size_t i = 0; i <= PENDING_PAUSES; i++)
         TAILQ_INIT(&pending->waiting[i]);

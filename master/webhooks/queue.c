@@ -340,7 +340,7 @@ static bool activate(struct queue *queue)
     assert(queue->pending.count == 0); /* Otherwise its events would be loaded twice. */
     queue->term = term;
     queue->reopenings = reopenings;
-    queue->position = (struct scan_position){0};
+    queue->position = (struct scan_position){};
     queue->finished_count = 0;
     queue->accepted_ms = loop_now_ms();
     queue->drops_all = false;
@@ -393,7 +393,7 @@ void queue_set_target(struct queue *queue, const struct webhook_target *target)
     if (target && !strcmp(target->url, queue->target.url) &&
         !strcmp(target->token, queue->target.token))
         return;
-    queue->target = target ? *target : (struct webhook_target){0};
+    queue->target = target ? *target : (struct webhook_target){};
     pending_events_retry_now(&queue->pending);
 }
 

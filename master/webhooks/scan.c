@@ -16,7 +16,7 @@ enum { COUNT_MAX = 16 * PENDING_EVENTS }; /* per scan, so that sending begins ea
 static void begin_at(struct index_cursor *cursor, struct index *index, const char *target,
                      uint64_t number)
 {
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     index_notification_name(&start, target, number);
     size_t prefix_len = buf_ok(&start) ? strlen(INDEX_NOTIFICATION "/") + strlen(target) : 0;
     index_cursor_begin(cursor, index, buf_text(&start), prefix_len, &start);
@@ -71,7 +71,7 @@ static struct pending_event *decode_event(const char *text, uint64_t number)
     if (notification_entry_decode(&event->what, event->stored))
         event->key_hash = hash_bytes(0, event->what.key, strlen(event->what.key));
     else
-        event->what = (struct notification_entry){0};
+        event->what = (struct notification_entry){};
     return event;
 }
 
@@ -115,11 +115,11 @@ enum status scan_queue(struct index *index, const char *target, struct scan_posi
 enum status scan_heads(struct index *index, struct buf *heads)
 {
     struct index_cursor cursor;
-    SCOPED_BUF end = BUF_INIT;
+    SCOPED_BUF end = {};
     index_cursor_begin(&cursor, index, INDEX_NOTIFICATION, strlen(INDEX_NOTIFICATION), NULL);
 
     for (bool found = index_cursor_next(&cursor); found && buf_ok(&end);) {
-        struct scan_head head = {0};
+        struct scan_head head = {};
         struct notification_entry entry;
         uint64_t number;
         if (!index_notification_parse(cursor.key, cursor.key_len, head.target, &number)) {

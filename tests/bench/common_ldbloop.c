@@ -70,7 +70,7 @@ static void *work(void *arg)
 {
     struct looper *looper = arg;
     struct ldb_batch *batch = ldb_batch_new();
-    struct buf found = BUF_INIT;
+    struct buf found = {};
     char key[64];
     looper->failed = batch == NULL;
     while (!looper->failed && now() - job.start < job.seconds) {
@@ -120,7 +120,7 @@ int main(int argc, char **argv)
     job.put = argv[5][0] == 'p';
     job.sync = strcmp(argv[5], "putsync") == 0;
     const struct ldb_options options = {.create = true, .cache_bytes = (size_t)64 << 20};
-    struct buf found = BUF_INIT;
+    struct buf found = {};
     char first[64];
     size_t len = key_of(0, first);
     char *error = NULL;

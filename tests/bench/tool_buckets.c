@@ -93,10 +93,10 @@ static enum status add_metadata(struct plan *plan)
 {
     struct ldb *db = NULL;
     struct ldb_batch *batch = ldb_batch_new();
-    struct buf name = BUF_INIT, text = BUF_INIT;
+    struct buf name = {}, text = {};
     char *error = NULL;
     enum status st =
-        batch ? ldb_open(&db, plan->dir, &(struct ldb_options){0}, &error) : ST_NO_MEMORY;
+        batch ? ldb_open(&db, plan->dir, &(struct ldb_options){}, &error) : ST_NO_MEMORY;
     for (uint64_t i = 0; !st && i < plan->keys; i++) {
         struct key key;
         char md5[MD5_HEX + 1];
@@ -126,7 +126,7 @@ static enum status add_metadata(struct plan *plan)
 int main(int argc, char **argv)
 {
     enum { FIRST_VOLUME = 5 };
-    struct plan plan = {0};
+    struct plan plan = {};
     if (argc >= FIRST_VOLUME + REPLICAS)
         plan = (struct plan){.dir = argv[1],
                              .keys = strtoull(argv[2], NULL, 10),

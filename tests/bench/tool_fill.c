@@ -114,7 +114,7 @@ static enum status add_entries(struct ldb *db, const struct filling *filling, co
                                encoder *encode)
 {
     struct ldb_batch *batch = ldb_batch_new();
-    struct buf entry = BUF_INIT, value = BUF_INIT;
+    struct buf entry = {}, value = {};
     enum status st = batch ? ST_OK : ST_NO_MEMORY;
     for (uint64_t i = 0; !st && i < all_keys; i++) {
         struct key key;
@@ -195,7 +195,7 @@ static bool write_value(const char *whole)
 
 static bool add_file(const char *dir, const struct key *key)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     char whole[2048];
     bool good = name_path(&path, key, 0, NAMING_LARDER, REPLICA_LABEL) == ST_OK &&
                 make_parents(dir, buf_text(&path)) &&

@@ -125,7 +125,7 @@ static int run(void *(*work)(void *arg), unsigned threads)
 
 int main(int argc, char **argv)
 {
-    unsigned long number[3] = {0};
+    unsigned long number[3] = {};
     for (int i = 3; i < argc && i < 6; i++)
         number[i - 3] = strtoul(argv[i], NULL, 10);
     if (argc != 6 || !number[0] || !number[2] || number[2] > THREADS_MAX) {

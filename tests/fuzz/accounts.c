@@ -37,8 +37,8 @@ static void set_up(void)
 /* Frees the table, after checking its stored form if the input was accepted. */
 static void finish(struct account_table *table, bool accepted)
 {
-    struct account_table again = {0};
-    struct buf stored = BUF_INIT, before = BUF_INIT, after = BUF_INIT;
+    struct account_table again = {};
+    struct buf stored = {}, before = {}, after = {};
     if (accepted) {
         account_table_add_lines(table, false, &before);
         account_table_commit(table, 100, &stored);
@@ -64,7 +64,7 @@ static bool load_groups(const struct account_table *table)
     static const struct policy_reader reader = {parse_policy, free};
     struct credentials *set = credentials_new(&reader);
     struct group_list list;
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     account_table_add_lines(table, false, &lines);
     bool ok = account_groups_list(table, &list) && credentials_replace(set, &lines, NULL);
     wire_memory_free(&list.memory);
@@ -74,13 +74,13 @@ static bool load_groups(const struct account_table *table)
 
 static void try_groups(const struct buf *input, struct buf *why)
 {
-    struct account_table table = {0};
+    struct account_table table = {};
     struct group_change change;
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     check(account_table_parse(&table, START), "the first table is valid");
     bool accepted = group_change_parse(&change, input, &memory)
                         ? !account_merge(&table, input, SOURCE_SEPARATE, why)
-                        : !account_groups_apply(&change, &table, &(struct account_table){0}, why);
+                        : !account_groups_apply(&change, &table, &(struct account_table){}, why);
     check(!accepted || load_groups(&table), "the changed table can be loaded");
     finish(&table, accepted);
     wire_memory_free(&memory);
@@ -88,11 +88,11 @@ static void try_groups(const struct buf *input, struct buf *why)
 
 static void try_link(const struct buf *input, struct buf *why)
 {
-    struct account_table table = {0};
-    const struct link_accounts accounts = {&table, &(struct account_table){0}, .now_ms = 2000};
+    struct account_table table = {};
+    const struct link_accounts accounts = {&table, &(struct account_table){}, .now_ms = 2000};
     struct link_change change;
-    struct link_list added = {0}, listed = {0};
-    struct wire_memory memory = {0};
+    struct link_list added = {}, listed = {};
+    struct wire_memory memory = {};
     check(account_table_parse(&table, START), "the first table is valid");
 
     bool accepted = !link_change_parse(&change, input, &memory) &&
@@ -110,9 +110,9 @@ static void try_link(const struct buf *input, struct buf *why)
 
 static void try_import(const struct buf *input, bool force, struct buf *why)
 {
-    struct account_table table = {0};
+    struct account_table table = {};
     struct account_import import = {.file = input, .guards = "", .force = force};
-    SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
+    SCOPED_BUF before = {}, after = {};
     check(account_table_parse(&table, START), "the first table is valid");
     account_table_add_lines(&table, false, &before);
 
@@ -126,9 +126,9 @@ static void try_import(const struct buf *input, bool force, struct buf *why)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct account_table table = {0};
-    struct account_request request = {0};
-    struct buf input = BUF_INIT, why = BUF_INIT, encrypted = BUF_INIT, opened = BUF_INIT;
+    struct account_table table = {};
+    struct account_request request = {};
+    struct buf input = {}, why = {}, encrypted = {}, opened = {};
     if (!secret_is_set())
         set_up();
     buf_add(&input, bytes, len);
@@ -142,7 +142,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     }
     check(account_table_parse(&table, START), "the first table is valid");
     finish(&table, !account_request_parse(&request, &input) &&
-                       !account_request_apply(&request, &table, &(struct account_table){0}, &why));
+                       !account_request_apply(&request, &table, &(struct account_table){}, &why));
     try_groups(&input, &why);
     try_link(&input, &why);
     try_import(&input, false, &why);

@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     const struct acl stored = {(const char *)bytes, len};
     struct setting_error error;
-    struct buf text = BUF_INIT, out = BUF_INIT;
+    struct buf text = {}, out = {};
     struct xml *root;
     check(acl_is_public(stored) || !acl_granted(stored, NULL, true), "only groups are public");
     check(!acl_is_private(stored) || !acl_granted(stored, "ann", true), "private grants nothing");

@@ -31,7 +31,7 @@ static void keep(void *arg, uint64_t offset, const char *data, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf whole_body = BUF_INIT, body = BUF_INIT;
+    struct buf whole_body = {}, body = {};
     struct response_parser whole = {.on_body = keep, .arg = &whole_body};
     struct response_parser pieces = {.on_body = keep, .arg = &body};
     if (len < 1)

@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct aws_chunk chunk = {0};
+    struct aws_chunk chunk = {};
     bool broken = false;
     for (size_t i = 0; i < len; i++) {
         if (chunk.left) {

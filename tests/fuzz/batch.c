@@ -14,7 +14,7 @@ static void check_header(void *response, const char *name, const char *value UNU
 
 static void check_response(struct http_batch_frame frame)
 {
-    struct http_response response = {0};
+    struct http_response response = {};
     const char *start = frame.data, *end = start + frame.len;
     if (http_batch_read_response(&frame, &response)) {
         check(response.status >= 200 && response.status <= 999, "the status is final");
@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     const char *input = (const char *)bytes;
     struct http_batch_frame frame, frames[HTTP_BATCH_REQUESTS_MAX];
-    struct buf copy = BUF_INIT;
+    struct buf copy = {};
     size_t offset = 0, count = 0;
     bool consecutive = true;
     while (http_batch_read_frame(input, len, &offset, &frame) == HTTP_BATCH_FRAME) {

@@ -7,8 +7,8 @@
 
 static void check_field(enum bucket_field field, const char *text)
 {
-    struct bucket_values values = {0}, again = {0};
-    struct buf why = BUF_INIT, first = BUF_INIT, second = BUF_INIT;
+    struct bucket_values values = {}, again = {};
+    struct buf why = {}, first = {}, second = {};
     bool valid = bucket_values_parse(&values, field, text, &why);
     check(valid == values.has[field] && valid == !why.len, "a value or a reason");
     bucket_values_format(&first, &values, field);
@@ -22,7 +22,7 @@ static void check_field(enum bucket_field field, const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_add(&text, bytes, len);
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++)
         check_field(field, buf_text(&text));

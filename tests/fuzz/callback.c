@@ -7,8 +7,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF input = BUF_INIT;
-    struct callback callback = {0};
+    SCOPED_BUF input = {};
+    struct callback callback = {};
     buf_add(&input, bytes, len);
     char *setting = input.data;
     const char *host = strsep(&setting, "\n");

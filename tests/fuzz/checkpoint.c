@@ -68,7 +68,7 @@ static enum status read_all(const char *data, size_t len, size_t piece, struct s
 /* Turns a series of [type][two-byte length][payload] into blocks with a valid chain. */
 static void frame(struct buf *out, const uint8_t *bytes, size_t len)
 {
-    unsigned char chain[MD5_SIZE] = {0};
+    unsigned char chain[MD5_SIZE] = {};
     buf_add(out, "LARDERCP\0\0\0\1", 12);
     while (len >= 3) {
         static const char types[] = "HDDDDDEx";
@@ -90,9 +90,9 @@ static void frame(struct buf *out, const uint8_t *bytes, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf stream = BUF_INIT;
-    struct seen one = {0};
-    struct seen many = {0};
+    struct buf stream = {};
+    struct seen one = {};
+    struct seen many = {};
     if (len < 2)
         return 0;
     if (bytes[0] & 1)

@@ -21,7 +21,7 @@ static void read_as_headers(char *lines)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf lines = BUF_INIT, again = BUF_INIT;
+    struct buf lines = {}, again = {};
     struct checksum_value part;
     buf_adds(&lines, STORED_CHECKSUM ": CRC32 ");
     buf_add(&lines, bytes, len);

@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF input = BUF_INIT;
+    SCOPED_BUF input = {};
     struct cipher_label label;
     struct segment_cursor first;
     uint64_t stored;

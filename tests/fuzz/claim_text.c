@@ -10,7 +10,7 @@
 static void try_value(const char *given, size_t max)
 {
     char value[CLAIM_VALUE_SIZE], space[EXPANDED_MAX];
-    SCOPED_BUF values = BUF_INIT, text = BUF_INIT, marked = BUF_INIT;
+    SCOPED_BUF values = {}, text = {}, marked = {};
     buf_add(&values, given, strlen(given) + 1);
     claim_text_add(&text, CLAIM_EMAIL, &values, max);
     check(text.len <= max && !strpbrk(buf_text(&text), " \n&"), "it is one claim that fits");
@@ -28,7 +28,7 @@ static void try_value(const char *given, size_t max)
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     char value[CLAIM_VALUE_SIZE];
-    SCOPED_BUF input = BUF_INIT;
+    SCOPED_BUF input = {};
     buf_add(&input, bytes, len);
     for (enum claim claim = 0; claim < CLAIM_COUNT; claim++)
         for (const char *at = claim_text_find(input.data, claim); claim_text_next(&at, value);)

@@ -10,7 +10,7 @@
 
 static struct store_attributes parse(char *text)
 {
-    struct store_attributes attributes = {0};
+    struct store_attributes attributes = {};
     attribute_fields_parse(compact_attribute_split(text), true, &attributes);
     return attributes;
 }

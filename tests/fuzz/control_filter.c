@@ -9,7 +9,7 @@
 
 static void filter_in_pieces(const char *text, size_t len, size_t piece, struct buf *out)
 {
-    struct control_filter filter = {0};
+    struct control_filter filter = {};
     for (size_t at = 0; at < len; at += piece)
         control_filter_add(&filter, text + at, len - at < piece ? len - at : piece, out);
     control_filter_end(&filter, out);
@@ -17,7 +17,7 @@ static void filter_in_pieces(const char *text, size_t len, size_t piece, struct 
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf whole = BUF_INIT, split = BUF_INIT;
+    struct buf whole = {}, split = {};
     filter_in_pieces((const char *)bytes, len, len, &whole);
     filter_in_pieces((const char *)bytes, len, 1, &split);
     const char *text = buf_text(&whole);

@@ -31,7 +31,7 @@ static void summarize(void *arg, const struct account_line *line)
 
 static bool scan(const struct buf *content, struct summary *summary)
 {
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     enum status st = credentials_scan_eager(content, "file", summarize, summary, &why);
     buf_free(&why);
     return !st;
@@ -40,7 +40,7 @@ static bool scan(const struct buf *content, struct summary *summary)
 /* Summarizes the account after a change of its permissions. Returns whether that line is valid. */
 static bool scan_changed(const char *name, const struct account_text *old, struct summary *summary)
 {
-    SCOPED_BUF changed = BUF_INIT;
+    SCOPED_BUF changed = {};
     account_text_compose(&changed, name, &(struct account_text){.permissions = RIGHT_READ}, old);
     buf_addc(&changed, '\n');
     return scan(&changed, summary);
@@ -49,8 +49,8 @@ static bool scan_changed(const char *name, const struct account_text *old, struc
 static void check_comment(void *arg UNUSED, const struct account_line *line)
 {
     const char *name = account_name(line->account);
-    SCOPED_ACCOUNT_TEXT old = {0};
-    struct summary with = {0}, without = {0};
+    SCOPED_ACCOUNT_TEXT old = {};
+    struct summary with = {}, without = {};
 
     account_text_read(&old, line);
     bool is_valid = scan_changed(name, &old, &with);
@@ -65,15 +65,15 @@ static void check_comment(void *arg UNUSED, const struct account_line *line)
 
 static void check_comments(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF content = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF content = {}, why = {};
     buf_add(&content, bytes, len);
     (void)!credentials_scan_eager(&content, "file", check_comment, NULL, &why);
 }
 
 static void check_edits(const uint8_t *bytes, size_t len)
 {
-    struct buf content[3] = {0};
-    struct summary found[3] = {0};
+    struct buf content[3] = {};
+    struct summary found[3] = {};
     buf_add(&content[0], bytes, len);
     bool is_valid = scan(&content[0], &found[0]);
     check(credentials_edit_line(&content[1], &content[0], 0, NAME " s\xc3\xa9 read"), "it adds");

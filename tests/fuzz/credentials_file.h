@@ -16,7 +16,7 @@ static inline struct credentials *credentials_of(const void *bytes, size_t len)
     check(fd >= 0 && write(fd, bytes, len) == (ssize_t)len, "the file is written");
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
     struct credentials *c;
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     enum status st = credentials_open(&c, path, &why);
     check(st ? !c && why.len : c && !why.len, "there are accounts, or a reason");
     buf_free(&why);

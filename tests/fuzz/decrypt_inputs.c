@@ -12,7 +12,7 @@ static bool is_invalid(void *arg)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct client_key key;
     struct key name;
     buf_add(&path, bytes, len);

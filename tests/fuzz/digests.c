@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct digests *digests;
     const char *why;
     buf_add(&text, bytes, len);

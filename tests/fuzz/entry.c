@@ -24,8 +24,8 @@ static void check_operations(const struct entry *entry)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf copy = BUF_INIT;
-    struct buf again = BUF_INIT;
+    struct buf copy = {};
+    struct buf again = {};
     struct entry entry;
     buf_add(&copy, bytes, len);
     if (len >= ENTRY_HEADER)

@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF input = BUF_INIT;
+    SCOPED_BUF input = {};
     char text[FORMAT_MARKS_TEXT];
     buf_add(&input, bytes, len);
     const char *start = buf_text(&input), *end = start;

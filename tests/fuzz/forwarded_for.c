@@ -19,7 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     is_set_up = true;
     char client[HTTP_CLIENT_SIZE], again[HTTP_CLIENT_SIZE];
     char *text = len ? strndup((const char *)bytes, len) : NULL;
-    struct http_head head = {0}, echo = {0};
+    struct http_head head = {}, echo = {};
     for (char *rest = text; rest && head.header_count < 8;)
         add(&head, strsep(&rest, "\n"));
 

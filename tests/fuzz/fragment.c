@@ -23,7 +23,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (label_parse(text, len, &label))
         check_spelling(label_text(label, word), text, len);
     if (manifest_parse(text, len, &manifest)) {
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         manifest_encode(&out, &manifest);
         check_spelling(buf_text(&out), text, len);
         check(len < MANIFEST_TEXT, "it fits in MANIFEST_TEXT");

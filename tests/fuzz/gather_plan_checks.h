@@ -11,7 +11,7 @@
 static bool check_plan(const char *query, size_t len)
 {
     struct gather_plan plan, again;
-    struct buf url = BUF_INIT;
+    struct buf url = {};
     if (!gather_plan_parse(query, len, &plan))
         return false;
     gather_plan_put(&url, &plan);

@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct import_claim claim;
     buf_add(&text, bytes, len);
     if (!import_claim_parse(&claim, buf_text(&text), 37))

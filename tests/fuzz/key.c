@@ -9,7 +9,7 @@
 
 static void check_round_trip(const struct key *key)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     struct key again;
     key_encode(&path, key->bytes, key->len);
     check(!strpbrk(buf_text(&path), " \"<>\\^`{|}%?#\r\n\x7f") || strchr(buf_text(&path), '%'),
@@ -23,7 +23,7 @@ static void check_round_trip(const struct key *key)
 /* Checks a key as the value of a query parameter. */
 static void check_query(const struct key *key)
 {
-    struct buf query = BUF_INIT;
+    struct buf query = {};
     char value[KEY_CAPACITY + 1];
     buf_adds(&query, "list&start=");
     key_encode(&query, key->bytes, key->len);

@@ -23,7 +23,7 @@ static void visit(const struct json *value, int depth)
         return;
     const char *text = json_text(value);
     if (text) {
-        struct buf again = BUF_INIT;
+        struct buf again = {};
         json_add_string(&again, text, strlen(text));
         struct json *copy = json_parse(buf_text(&again), again.len, NULL);
         /* Only some parsers accept a bare string as a document. If it is refused, skip the

@@ -6,11 +6,11 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf input = BUF_INIT, message = BUF_INIT, text = BUF_INIT;
-    struct mc_key key = {0};
+    struct buf input = {}, message = {}, text = {};
+    struct mc_key key = {};
     buf_add(&input, bytes, len);
     for (enum mc_body_kind kind = MC_BODY_USER; kind < MC_BODY_KINDS; kind++) {
-        struct mc_body body = {0};
+        struct mc_body body = {};
         bool valid = mc_body_parse(&body, kind, &input, &text);
         check(valid == !text.len, "a refusal has a reason");
         check(body.quota <= INT64_MAX, "a quota is not negative");

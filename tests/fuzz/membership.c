@@ -8,7 +8,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     char self[IDENTITY_SIZE + 1];
     const char *why = NULL;
-    struct buf first = BUF_INIT, second = BUF_INIT;
+    struct buf first = {}, second = {};
     struct membership *record = membership_parse((const char *)bytes, len, self, &why);
     check(!record != !why, "there is either a record or a reason");
     if (!record)

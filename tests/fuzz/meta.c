@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf text = BUF_INIT, again = BUF_INIT, kept = BUF_INIT;
+    struct buf text = {}, again = {}, kept = {};
     struct meta meta, read;
     char etag[META_ETAG];
     buf_adds(&text, "I1 0 ");

@@ -5,8 +5,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf text = BUF_INIT;
-    struct policy_translation out = {0};
+    struct buf text = {};
+    struct policy_translation out = {};
     buf_add(&text, bytes, len);
     if (policy_translate(&text, len % 2, &out) && out.policy.len) {
         struct json *json = json_parse(out.policy.data, out.policy.len, NULL);

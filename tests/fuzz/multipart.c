@@ -5,7 +5,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct multipart a, b;
-    struct buf file_a = BUF_INIT, file_b = BUF_INIT;
+    struct buf file_a = {}, file_b = {};
     const char *body = (const char *)bytes;
     enum multipart_result at_once = read_form(&a, body, len, SIZE_MAX, SIZE_MAX, &file_a);
     enum multipart_result split = read_form(&b, body, len, 1 + len % 11, 1 + len % 3, &file_b);

@@ -29,7 +29,7 @@ static bool can_exist(const char *path)
 static void check_path(const struct key *key, uint64_t generation, enum naming naming,
                        struct label label)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     struct key again;
     uint64_t parsed;
     enum naming as;

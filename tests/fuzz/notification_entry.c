@@ -8,7 +8,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf input = BUF_INIT, encoded = BUF_INIT, json = BUF_INIT;
+    struct buf input = {}, encoded = {}, json = {};
     struct notification_entry first, second;
     buf_add(&input, bytes, len);
     if (input.data && notification_entry_decode(&first, input.data)) {

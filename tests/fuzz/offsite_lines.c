@@ -21,8 +21,8 @@ static void format_record(struct buf *out, struct list_record *record)
 
 static void check_line(const char *text)
 {
-    SCOPED_BUF first = BUF_INIT, second = BUF_INIT;
-    struct list_record record = {0};
+    SCOPED_BUF first = {}, second = {};
+    struct list_record record = {};
     if (line_parse(&record, text, strlen(text))) {
         format_record(&first, &record);
         check(line_parse(&record, first.data, first.len), "a written line is accepted");
@@ -34,8 +34,8 @@ static void check_line(const char *text)
 
 static void check_head(const char *text)
 {
-    SCOPED_BUF written = BUF_INIT;
-    struct list_head head = {0}, again = {0};
+    SCOPED_BUF written = {};
+    struct list_head head = {}, again = {};
     if (head_parse(&head, text, strlen(text))) {
         head_format(&written, &head);
         check(head_parse(&again, written.data, written.len), "a written head is accepted");
@@ -58,7 +58,7 @@ static void check_names(const char *text)
     if (key_from_bytes(&key, text, strlen(text)))
         return;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     tag_name_file(&name, &key, &tag, false);
     check(tag_of_file(&found, name.data) && tag_equal(&found, &tag), "a file shows its tag");
     check(!strchr("/.@", *name.data), "a file is neither absolute, hidden nor reserved");
@@ -68,11 +68,11 @@ static void check_names(const char *text)
 
 static void check_changes(struct list_reader *reader)
 {
-    struct changes changes = {0};
+    struct changes changes = {};
     bool is_read = changes_add_list(&changes, reader) && changes_sort(&changes);
     const char *previous = "";
     for (size_t position = 0; is_read && position < changes.count;) {
-        struct key_lines lines = {0};
+        struct key_lines lines = {};
         const char *key = changes_key(&changes, position);
         check(strcmp(previous, key) < 0, "each key comes once, in order");
         check(changes_take_key(&changes, &position, &lines), "accepted lines can be taken");
@@ -88,8 +88,8 @@ static void check_list(const uint8_t *bytes, size_t len)
     gzFile gzip = gzdopen(dup(fileno(file)), "wb0");
     check(gzfwrite(bytes, 1, len, gzip) == len && gzclose(gzip) == Z_OK, "the list is written");
 
-    struct list_reader reader = {0};
-    struct list_head head = {0};
+    struct list_reader reader = {};
+    struct list_head head = {};
     if (list_open(&reader, file, &head) == LIST_IS_VALID)
         check_changes(&reader);
     list_reader_free(&reader);
@@ -99,7 +99,7 @@ static void check_list(const uint8_t *bytes, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add(&text, bytes, len);
     for (char *rest = text.data, *line; (line = strsep(&rest, "\n"));) {
         check_line(line);

@@ -13,7 +13,7 @@ static void parse_line(void *list, const char *line)
     if (!name)
         return;
 
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     old_name_decode(&key, name);
     check(entry.state != OLD_UNLISTED, "it has a state");
     check(!*entry.md5 || strlen(entry.md5) == MD5_HEX, "its MD5 is complete");
@@ -22,7 +22,7 @@ static void parse_line(void *list, const char *line)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct old_list list = {0};
+    struct old_list list = {};
     struct old_lines lines = {.each = parse_line, .arg = &list};
     (void)!old_lines_add(&lines, (const char *)bytes, len);
     md5_free(list.digest);

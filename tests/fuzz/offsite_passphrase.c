@@ -6,7 +6,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF passphrase = BUF_INIT, file = BUF_INIT, again = BUF_INIT;
+    SCOPED_BUF passphrase = {}, file = {}, again = {};
     if (passphrase_parse(&passphrase, (const char *)bytes, len))
         return 0;
 

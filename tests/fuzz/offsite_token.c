@@ -6,8 +6,8 @@
 
 static void try_token(const char *text, size_t len)
 {
-    struct offsite_token token = {0}, again = {0};
-    SCOPED_BUF first = BUF_INIT, second = BUF_INIT;
+    struct offsite_token token = {}, again = {};
+    SCOPED_BUF first = {}, second = {};
     if (!offsite_token_parse(&token, text, len)) {
         offsite_token_format(&token, &first);
         check(!offsite_token_parse(&again, buf_text(&first), first.len), "it parses again");
@@ -20,7 +20,7 @@ static void try_token(const char *text, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF wrapped = BUF_INIT;
+    SCOPED_BUF wrapped = {};
     buf_adds(&wrapped, OFFSITE_TOKEN_PREFIX);
     base64_add(&wrapped, bytes, len);
 

@@ -37,7 +37,7 @@ static const struct oidc_options oidc = {.issuer = ISSUER,
 
 static inline void add_part(struct buf *out, const char *text, size_t len)
 {
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     base64_add(&encoded, text, len);
     for (const char *at = buf_text(&encoded); *at && *at != '='; at++)
         buf_addc(out, (char)(*at == '+' ? '-' : *at == '/' ? '_' : *at));
@@ -46,7 +46,7 @@ static inline void add_part(struct buf *out, const char *text, size_t len)
 
 static inline bool check_claims(const struct token *token, const char *nonce)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     const struct json *claims = token->claims;
     const char *audience = token_check_claims(token, &oidc, nonce, NOW_MS, &why);
     bool ok = audience && token_check_expiry(token, NOW_MS, &why);
@@ -70,8 +70,8 @@ static inline bool check_claims(const struct token *token, const char *nonce)
 
 static inline bool check_token(const char *text)
 {
-    struct token token = {0};
-    SCOPED_BUF why = BUF_INIT, shown = BUF_INIT;
+    struct token token = {};
+    SCOPED_BUF why = {}, shown = {};
     bool ok = token_parse(&token, text, &why);
     check(ok == !why.len, "a refusal of the token has a cause");
     claims_describe(&shown, token.claims, oidc.claim);
@@ -92,7 +92,7 @@ static inline bool check_token(const char *text)
 /* The first line of the text is the header's JSON, and the rest is that of the claims. */
 static inline bool check_token_parts(const char *text)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     size_t len = strcspn(text, "\n");
     add_part(&token, text, len);
     add_part(&token, text + len, strlen(text + len));
@@ -105,7 +105,7 @@ static inline bool check_token_parts(const char *text)
 static inline bool check_key_set(const char *text)
 {
     static bool is_loaded;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     is_loaded = is_loaded || jws_setup(&why);
     check(is_loaded, "libjose is installed");
     SCOPED_JSON *keys = json_parse(text, strlen(text), NULL);
@@ -125,7 +125,7 @@ static inline bool check_key_set(const char *text)
 static inline bool check_discovery(const char *text)
 {
     struct discovery discovery;
-    SCOPED_BUF why = BUF_INIT, authorization = BUF_INIT;
+    SCOPED_BUF why = {}, authorization = {};
     SCOPED_JSON *document = json_parse(text, strlen(text), NULL);
     bool ok = discovery_read(&discovery, document, &oidc, &why);
     check(ok == !why.len, "a refusal of the document has a cause");
@@ -150,7 +150,7 @@ static inline bool check_discovery(const char *text)
 /* The first line of the text is the item, and the rest is a subject. */
 static inline bool check_subject(const char *text)
 {
-    SCOPED_BUF item = BUF_INIT, own = BUF_INIT;
+    SCOPED_BUF item = {}, own = {};
     size_t len = strcspn(text, "\n");
     const char *subject = text + len + (text[len] != 0);
     buf_add(&item, text, len);
@@ -179,7 +179,7 @@ static inline bool check_subject(const char *text)
 static inline bool check_extra_issuers(const char *text)
 {
     struct oidc_options options = oidc;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     size_t count = 0;
     bool ok = options_list_add(&options.extra_issuers, text) && oidc_extra_parse(&options, &why);
     check(ok == !why.len, "a refusal of the issuers has a cause");

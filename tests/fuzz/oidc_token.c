@@ -3,7 +3,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF input = BUF_INIT;
+    SCOPED_BUF input = {};
     buf_add(&input, bytes, len);
     check_token(buf_text(&input));
     check_token_parts(buf_text(&input));

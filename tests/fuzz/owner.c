@@ -9,7 +9,7 @@
 static void check_owner(const char *text)
 {
     struct owner owner, again;
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     if (owner_parse(&owner, text)) {
         owner_write(&owner, &out);
         check(owner_parse(&again, buf_text(&out)), "an owner is read again");
@@ -28,7 +28,7 @@ static void check_owner(const char *text)
 static void check_turn(const char *text)
 {
     struct epoch turn, again;
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     if (owner_parse_epoch(&turn, text)) {
         owner_write_epoch(&turn, &out);
         check(owner_parse_epoch(&again, buf_text(&out)), "a turn is read again");
@@ -42,7 +42,7 @@ static void check_turn(const char *text)
 static void check_list(const char *text)
 {
     struct owner_list list;
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     if (owner_parse_list(&list, text)) {
         size_t count = list.count;
         owner_write_list(&list, &out);

@@ -15,7 +15,7 @@ static void try_policy(enum kind kind, const uint8_t *bytes, size_t len)
     const char *text = (const char *)bytes;
     char why[POLICY_WHY];
     size_t policy_len = len ? strnlen(text, len) : 0, skip = policy_len + (policy_len < len);
-    struct buf document = BUF_INIT, ignored = BUF_INIT, folders = BUF_INIT;
+    struct buf document = {}, ignored = {}, folders = {};
     buf_add(&document, text, policy_len);
     struct policy *policy =
         kind >= STORED

@@ -8,7 +8,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const char list[] = "bucket\0b\0key\0up/k\0Content-Type\0image/a, image/b";
-    struct buf policy = BUF_INIT, fields = BUF_INIT;
+    struct buf policy = {}, fields = {};
     struct post_verdict verdict;
     base64_add(&policy, bytes, len);
     buf_add(&fields, list, sizeof list);

@@ -10,7 +10,7 @@
 
 static void check_tags(const char *text)
 {
-    struct buf tags = BUF_INIT, again = BUF_INIT;
+    struct buf tags = {}, again = {};
     if (!tags_add_header(&tags, text)) {
         check(!strpbrk(buf_text(&tags), " \r\n"), "a tag set fits on a header line");
         check(!tags_add_header(&again, buf_text(&tags)) && buf_equal(&tags, &again),
@@ -23,7 +23,7 @@ static void check_tags(const char *text)
 
 static void check_lock(const char *text)
 {
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     struct object_lock lock, again;
     char value[RETENTION_TEXT];
     if (object_lock_read(&lock, text)) {
@@ -39,7 +39,7 @@ static void check_lock(const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     char time[ISO_TIME_TEXT];
     uint64_t ms, again;
     buf_add(&text, bytes, len);

@@ -8,7 +8,7 @@
 
 static void check_round_trip(const uint64_t *numbers, size_t count)
 {
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     uint64_t again[READ_SLOTS_ASKED];
     read_slots_write(&out, numbers, count);
     check(read_slots_parse_response(buf_text(&out), count, again), "a list is read again");

@@ -15,7 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         return 0;
     check(deposit_id_is_valid(receipt->id), "the ID is valid");
     check(receipt->body.length > 0, "the object is not empty");
-    struct buf line = BUF_INIT;
+    struct buf line = {};
     receipt_encode(&line, receipt);
     check(!strpbrk(buf_text(&line), "\r\n"), "a receipt is one line");
     struct receipt *again = receipt_parse(buf_text(&line));

@@ -13,7 +13,7 @@ struct texts {
 
 static void encode(const struct record *rec, const struct key *key, struct texts *texts)
 {
-    *texts = (struct texts){.value = BUF_INIT, .work = BUF_INIT};
+    *texts = (struct texts){.value = {}, .work = {}};
     texts->has_value = record_encode(rec, key, &texts->value);
     texts->has_work = record_encode_work(rec, &texts->work);
 }

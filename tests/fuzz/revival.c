@@ -6,8 +6,8 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static const struct key key = {2, "/k"};
-    struct revival first = {0}, second = {0};
-    SCOPED_BUF text = BUF_INIT;
+    struct revival first = {}, second = {};
+    SCOPED_BUF text = {};
     if (revival_read(&first, (const char *)bytes, len)) {
         check(first.version.rec.md5[0] || first.sidecar.rec.md5[0], "it has a part with an MD5");
         revival_write(&text, &key, &first);

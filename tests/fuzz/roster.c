@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf first = BUF_INIT, second = BUF_INIT, urls = BUF_INIT;
+    struct buf first = {}, second = {}, urls = {};
     struct roster *roster = roster_parse((const char *)bytes, len);
     if (!roster)
         return 0;

@@ -16,7 +16,7 @@ static inline const char *saved_settings_violation(const char *text, size_t len)
         if (!*name || strpbrk(name, "/:?\n") || !strcmp(name, ".."))
             return "a bucket's name is one component of a path";
 
-        SCOPED_BUF policy = BUF_INIT, missing = BUF_INIT;
+        SCOPED_BUF policy = {}, missing = {};
         restore_policy_without_tags(string_member(saved, "policy"), &policy);
         if (restore_policy_reads_tags(buf_text(&policy)))
             return "the restored policy reads no tags";

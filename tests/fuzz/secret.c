@@ -26,7 +26,7 @@ static void follow_redirect(struct http_head *head)
 {
     const struct http_head asked = {
         .method = head->method, .method_name = head->method_name, .query = ""};
-    struct buf url = BUF_INIT;
+    struct buf url = {};
     buf_addf(&url, "http://h%.*s?%.*s", (int)head->path_len, head->path, (int)head->query_len,
              head->query);
     secret_add_ticket(&url, TICKET_FOR_MASTER, &asked);

@@ -6,8 +6,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct secrets_copy copy = {0}, again = {0};
-    SCOPED_BUF input = BUF_INIT, first = BUF_INIT, second = BUF_INIT;
+    struct secrets_copy copy = {}, again = {};
+    SCOPED_BUF input = {}, first = {}, second = {};
     buf_add(&input, bytes, len);
     check(!secrets_copy_is_of(&input, &first), "no file belongs to an empty secret");
 

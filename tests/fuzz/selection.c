@@ -21,7 +21,7 @@ static void check_rows(const char *folder, const struct buf *form)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf input = BUF_INIT, text = BUF_INIT;
+    struct buf input = {}, text = {};
     buf_add(&input, bytes, len);
     check_rows("/", &input);
     check_rows("/bucket/folder/", &input);

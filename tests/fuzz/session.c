@@ -27,7 +27,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     static struct credentials *credentials;
     if (!credentials)
         credentials = credentials_of(lines, strlen(lines));
-    struct buf token = BUF_INIT;
+    struct buf token = {};
     buf_add(&token, bytes, len);
     try_token(credentials, buf_text(&token));
     buf_clear(&token);

@@ -8,8 +8,8 @@
 
 static void check_value(const struct buf *json)
 {
-    struct setting_error error = {0};
-    struct buf encoded = BUF_INIT;
+    struct setting_error error = {};
+    struct buf encoded = {};
     struct bucket_settings *first = settings_decode("b", buf_text(json), json->len, &error);
     check(first && (!first->unknown || error.code[0]), "a refusal has a code");
     if (first && !first->unknown) {
@@ -26,11 +26,11 @@ static void check_value(const struct buf *json)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf input = BUF_INIT, json = BUF_INIT;
+    struct buf input = {}, json = {};
     buf_add(&input, bytes, len);
     check_value(&input);
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        const char *text[SETTING_COUNT] = {0};
+        const char *text[SETTING_COUNT] = {};
         text[i] = buf_text(&input);
         buf_clear(&json);
         settings_encode(&json, 1, text);

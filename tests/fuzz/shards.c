@@ -9,7 +9,7 @@
 
 static void check_map(const struct shard_map *map)
 {
-    struct buf text = BUF_INIT, again = BUF_INIT;
+    struct buf text = {}, again = {};
     shard_map_write(map, &text);
     struct json *json = json_parse(text.data, text.len, NULL);
     struct shard_map *read = shard_map_read(json);

@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     char *text = len ? strndup((const char *)bytes, len) : NULL;
     char rest[META_ETAG];
-    struct buf match = BUF_INIT;
+    struct buf match = {};
     uint64_t size;
     if (size_tag_split(text, &size, rest))
         check(!strcmp(rest, "*") || !strpbrk(rest, ",*"), "a tag does not become a list");

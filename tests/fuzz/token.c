@@ -5,8 +5,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct token token = {0}, again = {0};
-    struct buf first = BUF_INIT, second = BUF_INIT;
+    struct token token = {}, again = {};
+    struct buf first = {}, second = {};
     if (!token_parse(&token, (const char *)bytes, len)) {
         token_format(&token, &first);
         check(!token_parse(&again, buf_text(&first), first.len), "it parses again");

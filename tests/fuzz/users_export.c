@@ -5,7 +5,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct buf input = BUF_INIT, archive = BUF_INIT, content = BUF_INIT;
+    struct buf input = {}, archive = {}, content = {};
     buf_add(&input, bytes, len);
     check_archive(&input, &content);
     pack_lines(&archive, buf_text(&input));

@@ -38,7 +38,7 @@ static inline void pack_lines(struct buf *out, const char *text)
 static inline void interpret_entry(void *file, const char *name, const struct json *entry)
 {
     struct exported_service_account account;
-    struct buf names = BUF_INIT;
+    struct buf names = {};
     if (users_export_policies(file, name, NULL, &names))
         check(names.len > 0, "a member of a disabled group has a group");
     if (!users_export_service_account(entry, &account) &&
@@ -50,8 +50,8 @@ static inline void interpret_entry(void *file, const char *name, const struct js
 /* Returns whether the archive is valid, and if so appends its content in canonical form. */
 static inline bool check_archive(const struct buf *archive, struct buf *content)
 {
-    struct users_export file = {0};
-    struct buf why = BUF_INIT;
+    struct users_export file = {};
+    struct buf why = {};
     bool ok = users_export_parse(&file, buf_text(archive), archive->len, &why);
     check(ok == !why.len, "a result or a reason");
     for (size_t i = 0; ok && i < EXPORT_PARTS; i++) {

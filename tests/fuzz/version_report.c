@@ -9,7 +9,7 @@
 static void check_entry(const struct version_entry *entry)
 {
     struct key key;
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     check(!key_from_path(&key, entry->key, strlen(entry->key)), "the key is valid");
     check(version_entry_headers(entry, &lines), "the headers can be decoded");
     check(strlen(buf_text(&lines)) == lines.len, "the headers have no NUL");
@@ -19,7 +19,7 @@ static void check_entry(const struct version_entry *entry)
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct version_report report;
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     if (!version_report_parse(&report, &memory, (const char *)bytes, len)) {
         check(report.has_headers, "a page without headers is refused");
         for (size_t i = 0; i < report.count; i++)

@@ -6,13 +6,13 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     key_encode(&headers, bytes, len);
     const struct version_entry version = {
         .key = "/docs/x", .md5 = MD5_OF_EMPTY, .headers = buf_text(&headers)};
 
     for (unsigned place = PLACE_NATIVE; place <= PLACE_LOCKED; place++) {
-        struct version_request request = {0};
+        struct version_request request = {};
         const struct version_order order = {.place = place, .claim = CLAIM_ALL, .now_ms = 5000};
         if (version_request_build(&request, &version, &order)) {
             check(version_request_only_uploads(&request), "the headers describe the object");

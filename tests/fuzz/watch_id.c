@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct watch_id id, again;
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     char *text = strndup((const char *)bytes, len);
     if (text && watch_id_parse(&id, text)) {
         watch_id_write(&id, &out);

@@ -39,8 +39,8 @@ static inline struct credentials *web_credentials(void)
     check(write(fd, secret, strlen(secret)) > 0 && secret_setup(path, why), "the secret is read");
     (void)close(fd);
     web_session_setup(&options);
-    struct account_table table = {0};
-    SCOPED_BUF lines = BUF_INIT;
+    struct account_table table = {};
+    SCOPED_BUF lines = {};
     check(web_session_replace_secret(&table), "the sign-in secret is made");
     account_table_add_lines(&table, false, &lines);
     account_table_free(&table);
@@ -68,7 +68,7 @@ static inline void check_identity(const struct account *identity)
 /* Tries the text as the content of a session token, and returns whether it is well-formed. */
 static inline bool check_web_session(const char *text)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     base64_add(&token, text, strlen(text));
     struct account *session =
         session_open(web_credentials(), "ASIA0123456789ABCDEF", buf_text(&token));
@@ -88,7 +88,7 @@ static inline bool check_web_session(const char *text)
 /* No subject or name can add a word to a description, and so change its kind or its policies. */
 static inline void check_description(const char *subject)
 {
-    SCOPED_BUF description = BUF_INIT;
+    SCOPED_BUF description = {};
     web_session_describe(&description, &(struct web_description){.kind = WEB_S3,
                                                                  .subject = subject,
                                                                  .audience = "larder",

@@ -8,7 +8,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     static struct webhook_targets targets;
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     bool valid = webhook_targets_parse(&targets, (const char *)bytes, len, &why);
     check(valid == !why.len, "a refusal has a cause");
     for (size_t i = 0; valid && i < targets.count; i++) {

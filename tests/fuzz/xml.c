@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct xml *root, *again;
-    struct buf first = BUF_INIT, second = BUF_INIT;
+    struct buf first = {}, second = {};
     if (xml_parse(&root, (const char *)bytes, len))
         return 0;
     if (xml_has_shape(root, "ID Rule/*"))

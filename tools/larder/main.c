@@ -138,7 +138,7 @@ static int reject_unknown(char *const *words)
 {
     const char *names[COMMANDS + 1] = {[COMMANDS] = "help"};
     const char *shown = options_redact(words[0]), *equivalent = suggestions_equivalent(words);
-    SCOPED_BUF similar = BUF_INIT;
+    SCOPED_BUF similar = {};
     for (size_t i = 0; i < COMMANDS; i++)
         names[i] = commands[i].name;
     suggestions_add_similar(&similar, words[0], names, COMMANDS + 1);

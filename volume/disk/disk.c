@@ -99,7 +99,7 @@ static int real_cached(int fd, uint64_t offset, uint64_t len)
     } range = {offset, len};
     struct {
         uint64_t cached, dirty, written_back, evicted, recently_evicted;
-    } pages = {0};
+    } pages = {};
 
     if (len == 0)
         return 1;

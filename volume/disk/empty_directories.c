@@ -51,7 +51,7 @@ static void remove_below(struct subvolume *sub, int root, struct buf *path, unsi
 /* Sweeps the aa/bb at `position`, and returns the next position. */
 static unsigned sweep_one(struct subvolume *sub, int root, unsigned position)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s%02x", position < TREE ? "" : PARENTS_TOMBSTONES "/",
              position / FANOUT % FANOUT);
     size_t len = path.len;

@@ -27,7 +27,7 @@
 static enum status read_id(int dir_fd, const char *file, char id[IDENTITY_SIZE + 1],
                            unsigned *marks)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(dir_fd, file, &text);
 
     /* The file holds the identity in hexadecimal, then any format marks, and then only white

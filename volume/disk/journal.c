@@ -109,7 +109,7 @@ struct xfs_geometry {
 
 static bool xfs_flushes_data(int fd)
 {
-    struct xfs_geometry geometry = {0};
+    struct xfs_geometry geometry = {};
     if (ioctl(fd, _IOR('X', 100, struct xfs_geometry), &geometry) != 0)
         return false;
     return geometry.log_start && !geometry.realtime_blocks;

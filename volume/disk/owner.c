@@ -151,7 +151,7 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
 static enum status read_file(int meta, const char *name, const char *subvolume,
                              struct shard_owner **first)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct owner owner;
     enum status st = durable_read(meta, name, &text);
     if (!st && owner_parse(&owner, buf_text(&text)))
@@ -194,7 +194,7 @@ static enum status read_files(int root, const char *subvolume, struct shard_owne
 /* Writes the shard's owner file durably, or removes it if `owner` has no store. */
 static enum status write_file(int root, unsigned shard, const struct owner *owner)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     char name[OWNER_FILE_SIZE];
     owner_file(shard, name);
 

@@ -182,6 +182,6 @@ enum read_result read_test_run(int dir_fd, const char *directory, struct buf *su
 
     /* A disk can have objects before it has an identity, so test one of those. It is not kept as a
      * substitute, because there is no bad sector to avoid. */
-    SCOPED_BUF other = BUF_INIT;
+    SCOPED_BUF other = {};
     return find_substitute(dir_fd, directory, identity, 0, &other);
 }

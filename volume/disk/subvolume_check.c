@@ -475,7 +475,7 @@ static void remove_leftovers(struct subvolume *sub, int root)
 {
     (void)pthread_mutex_lock(&sub->lock);
     struct buf names = sub->leftovers;
-    sub->leftovers = (struct buf)BUF_INIT;
+    sub->leftovers = (struct buf){};
     (void)pthread_mutex_unlock(&sub->lock);
 
     unsigned removed = 0;

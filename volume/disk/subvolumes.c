@@ -258,7 +258,7 @@ static enum status open_all(struct subvolumes *disks, char **error)
  * that cause and its remedy. */
 static void add_advice(const char *dir, enum status st, char **error)
 {
-    SCOPED_BUF cause = BUF_INIT, remedy = BUF_INIT;
+    SCOPED_BUF cause = {}, remedy = {};
     if (file_advice_directory(dir, ".larder", st, &cause, &remedy)) {
         free(*error);
         (void)refuse(error, st, "cannot write to %s (--dir): %s; %s", dir, buf_text(&cause),

@@ -37,7 +37,7 @@ static bool find_whole_device(const char *link, char path[PATH_MAX])
 /* NOLINTNEXTLINE(misc-no-recursion): `layers` limits the depth */
 static bool add_drives(struct drives *drives, const char *pattern, unsigned layers)
 {
-    glob_t devices = {0};
+    glob_t devices = {};
     bool matches = layers && glob(pattern, 0, NULL, &devices) == 0;
 
     for (size_t i = 0; matches && i < devices.gl_pathc; i++) {
@@ -57,7 +57,7 @@ static bool add_drives(struct drives *drives, const char *pattern, unsigned laye
 
 struct drives sysfs_drives_below(const char *pattern)
 {
-    struct drives drives = {0};
+    struct drives drives = {};
     (void)add_drives(&drives, pattern, LAYERS_MAX);
     return drives;
 }
@@ -66,7 +66,7 @@ struct drives sysfs_drives_below(const char *pattern)
 static bool name_btrfs_devices(int fd, struct buf *pattern)
 {
     struct statfs fs;
-    struct btrfs_ioctl_fs_info_args info = {0};
+    struct btrfs_ioctl_fs_info_args info = {};
     if (fstatfs(fd, &fs) || fs.f_type != BTRFS_SUPER_MAGIC || ioctl(fd, BTRFS_IOC_FS_INFO, &info))
         return false;
 
@@ -81,12 +81,12 @@ static bool name_btrfs_devices(int fd, struct buf *pattern)
 
 struct drives sysfs_drives_of(int fd)
 {
-    SCOPED_BUF pattern = BUF_INIT;
+    SCOPED_BUF pattern = {};
     struct stat info;
     if (fstat(fd, &info))
-        return (struct drives){0};
+        return (struct drives){};
 
     if (!name_btrfs_devices(fd, &pattern))
         buf_addf(&pattern, "/sys/dev/block/%u:%u", major(info.st_dev), minor(info.st_dev));
-    return buf_ok(&pattern) ? sysfs_drives_below(buf_text(&pattern)) : (struct drives){0};
+    return buf_ok(&pattern) ? sysfs_drives_below(buf_text(&pattern)) : (struct drives){};
 }

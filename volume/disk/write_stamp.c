@@ -20,7 +20,7 @@ enum { BUSY_MS = 5000 };
 /* Reads the stamp file. A missing or invalid stamp counts as 0. */
 static enum status read_stamp(int meta, uint64_t *value)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(meta, "stamp", &text);
     *value = st ? 0 : strtoull(buf_text(&text), NULL, 10);
     if (*value >= INT64_MAX / 2)

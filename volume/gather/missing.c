@@ -76,7 +76,7 @@ static void posted(void *arg, struct http_call *call, enum status st)
 void missing_report(struct missing *missing, const char *path)
 {
     char master[ACCESS_LIST_ADDRESS];
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     if (missing->call || loop_now_ms() < missing->due_ms ||
         !access_list_live_master(missing->masters, master))
         return;

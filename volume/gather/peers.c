@@ -17,7 +17,7 @@ struct peers {
 
 struct peers *peers_new(int meta_fd)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     struct peers *peers = malloc(sizeof *peers);
     if (!peers)
         return NULL;
@@ -42,7 +42,7 @@ void peers_free(struct peers *peers)
 
 enum status peers_set(struct peers *peers, const struct buf *list)
 {
-    struct buf addresses = BUF_INIT;
+    struct buf addresses = {};
     SCOPED_JSON *json = json_parse(buf_text(list), list->len, NULL);
     const struct json *volumes = json_member(json, "volumes");
     for (size_t i = 0; i < json_count(volumes); i++) {

@@ -375,7 +375,7 @@ bool access_list_live_master(struct access_list *masters, char address[ACCESS_LI
 /* Loads the address that an earlier run saved. An invalid file is logged and ignored. */
 static void load_first_master(struct access_list *masters)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(masters->dir_fd, FILE_NAME, &text);
     size_t len = strcspn(buf_text(&text), "\n");
     if (!st && len > 0 && len < ADDRESS_SIZE) {
@@ -452,7 +452,7 @@ static enum status parse_shards(struct access_list *masters, const char *text)
 
 static void read_shards(struct access_list *masters)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(masters->dir_fd, SHARDS_FILE, &text);
     if (!st)
         st = parse_shards(masters, buf_text(&text));

@@ -210,7 +210,7 @@ static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
  * Returns false if memory runs out. */
 static bool restore_headers(struct store_object *object, const char *text)
 {
-    SCOPED_BUF copy = BUF_INIT, kept = BUF_INIT;
+    SCOPED_BUF copy = {}, kept = {};
     buf_adds(&copy, text);
 
     char *at = buf_ok(&copy) ? copy.data : NULL;
@@ -268,7 +268,7 @@ static bool take_manifest(struct lookup *lookup, const char *text, struct label 
 void lookup_run(struct lookups *lookups, struct lookup *lookup)
 {
     const struct store_op *op = lookup->op;
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     struct key key;
     uint64_t generation;
     enum naming naming;

@@ -44,7 +44,7 @@ static int send_to(const struct master_request *request, const struct buf *url)
 
 int master_request_send(const struct master_request *request, const char *master)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, master, request->path);
     int status = send_to(request, &url);
 

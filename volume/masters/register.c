@@ -123,7 +123,7 @@ static void registration_due(void *arg)
         }
     }
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     if (reg->redirect)
         buf_adds(&url, reg->redirect);
     else

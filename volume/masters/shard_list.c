@@ -130,7 +130,7 @@ bool shard_list_admits(struct shard_list *shards, const struct owner_claim *clai
  * and only then are the masters in it added to the access list. The caller holds `writing`. */
 static enum status replace(struct shard_list *shards, const struct owner_list *list, bool trusted)
 {
-    struct buf text = BUF_INIT, masters = BUF_INIT;
+    struct buf text = {}, masters = {};
     int meta = subvolumes_meta_fd(shards->disks);
     enum status st = ST_OK;
 

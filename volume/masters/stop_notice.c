@@ -26,7 +26,7 @@ enum {
  * would otherwise check the volume too late. */
 static bool probe_master(struct http_fetcher *fetcher, const char *master)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, master, ROUTE_HEALTH);
     url_put_flag(&url, VOLUME_STOPPING);
 

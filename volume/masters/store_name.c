@@ -23,7 +23,7 @@ struct store_name {
  * empty. */
 static void read_name(struct store_name *stored)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(stored->dir_fd, FILE_NAME, &text);
     size_t len = text.len;
     if (!st && len && text.data[len - 1] == '\n')

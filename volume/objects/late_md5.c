@@ -13,7 +13,7 @@
 enum status late_md5_read_digest(const struct store_op *op, const struct store_object *object,
                                  char digest[BLOCK_DIGEST_HEX + 1])
 {
-    struct store_attributes without_md5 = {0};
+    struct store_attributes without_md5 = {};
     enum status st = ST_OK;
     if (!object->is_stub) /* The attributes of a shared file are those of the joined object. */
         st = store_read_digest(subvolumes_find(op->disks, op->subvolume), object->fd, op,

@@ -38,7 +38,7 @@ static enum status move_file(const struct store_op *op, struct subvolume *sub, i
 
 enum status set_aside_file(const struct store_op *op, uint64_t number)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, ".larder/" SET_ASIDE_DIRECTORY "/%" PRIu64 "/%s", number, op->file);
     if (!buf_ok(&path))
         return ST_NO_MEMORY;

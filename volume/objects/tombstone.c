@@ -42,7 +42,7 @@ enum {
  * ST_CORRUPT unless it consists of a decimal number and a newline. */
 static enum status read_generation(int root, const char *path, uint64_t *generation)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(root, path, &text);
     const char *digits = buf_text(&text);
     if (!st && (!decimal_next(&digits, generation) || strcmp(digits, "\n") != 0))
@@ -161,7 +161,7 @@ static enum status change(struct tombstone *tomb,
 static enum status update_tombstone(const struct store_op *op, const struct key *key, bool writes,
                                     uint64_t generation)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct tombstone tomb = {.op = op, .root = -1, .generation = generation};
     buf_adds(&path, TOMBSTONES);
     enum status st = name_path(&path, key, 0, NAMING_LARDER, REPLICA_LABEL);

@@ -416,7 +416,7 @@ static bool is_sidecar(const char *file)
  * lost tags is one that a rebuild sets again. */
 static bool needs_headers(const struct writing *w, const char *headers)
 {
-    SCOPED_BUF properties = BUF_INIT;
+    SCOPED_BUF properties = {};
     properties_select(&properties, headers);
     bool has_properties = properties.len || !buf_ok(&properties);
     if (!strcmp(buf_text(&properties), PROPERTY_TAGS ": " TAGS_LOST "\n") && buf_ok(&properties))

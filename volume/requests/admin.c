@@ -62,7 +62,7 @@ void admin_scrub_start(struct service *service, struct http_request *req)
 {
     uint64_t rate;
     struct scrub_report report;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
 
     if (http_request_method(req) == HTTP_POST) {
         if (!read_rate(req, &rate)) {
@@ -149,7 +149,7 @@ static void add_location(struct volume_health *report, const struct config *conf
 /* Returns an owner in the format of the owner file, or "" if there is no owner. */
 static const char *owner_line(struct wire_memory *memory, const struct owner *owner)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     if (owner->store[0])
         owner_write(owner, &line);
     memory->failed |= !buf_ok(&line);
@@ -204,7 +204,7 @@ static void add_shards(struct volume_health *report, struct service *service,
 {
     struct wire_memory *memory = &report->memory;
     struct epoch_set epochs = {.count = 0};
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     bool lists_others = !http_request_header(req, HEADER_SHARD);
 
     for (unsigned i = 0; i < subvolumes_end(service->disks); i++)
@@ -339,8 +339,8 @@ void admin_health_start(struct service *service, struct http_request *req)
     const char *sender = http_request_header(req, HEADER_MASTER);
     char master[ACCESS_LIST_ADDRESS];
     char name[VOLUME_NAME_MAX + 1];
-    struct buf text = BUF_INIT;
-    SCOPED_BUF base = BUF_INIT;
+    struct buf text = {};
+    SCOPED_BUF base = {};
     size_t len;
     const char *path = http_request_path(req, &len);
     buf_add(&base, path, len - strlen(ROUTE_HEALTH));
@@ -393,7 +393,7 @@ struct name_request {
 static void reply_name(struct service *service, struct http_request *req)
 {
     char name[VOLUME_NAME_MAX + 1];
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     store_name_get(service->name, name);
     json_begin(&text);
     json_put_text(&text, "name", name);
@@ -488,7 +488,7 @@ static bool read_claim(const struct http_request *req, struct claim_request *req
 
 static void reply_owner(struct service *service, struct http_request *req, unsigned subvolume)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct owner owner;
     bool heard;
     if (owners_report(service->disks, subvolume, flow_shard(req), &owner, &heard))
@@ -558,7 +558,7 @@ struct shards_request {
 
 static void reply_shards(struct service *service, struct http_request *req)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     (void)shard_list_get(service->shards, &text);
     buf_adds(&text, text.len ? "" : "none");
     reply(req, "text/plain", &text);

@@ -73,7 +73,7 @@ static void delete_object(void *arg)
 static void delete_objects(void *const *requests, unsigned count, struct disk_queue *queue)
 {
     static_assert((int)DISK_QUEUE_BATCH <= (int)STORE_DELETE_MANY, "a batch must fit in one call");
-    const struct store_op *ops[DISK_QUEUE_BATCH] = {0};
+    const struct store_op *ops[DISK_QUEUE_BATCH] = {};
     enum status results[DISK_QUEUE_BATCH];
     disk_queue_yield(queue);
 

@@ -99,7 +99,7 @@ static void fail(struct gather *gather, enum status st)
 {
     struct http_request *req = gather->flow.req;
     const char *unreachable = gatherer_unreachable(gather->gatherer);
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     record_failure(gather, st, &why);
 
     /* The failure lasts if too few sources are usable, and none was merely busy or out of reach. */
@@ -320,7 +320,7 @@ static struct http_call *call_source(void *arg, const char *address, const char 
     for (size_t i = 0; i < 2 && spec->headers && spec->headers[i]; i++)
         headers[i + 1] = spec->headers[i];
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, address, path);
 
     struct http_call_spec full = *spec;
@@ -349,7 +349,7 @@ static const char *refuse_source(void *arg, const char *address)
 static bool take_metadata(void *arg, const struct http_call *call)
 {
     struct store_object *object = &((struct gather *)arg)->object;
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     const char *type = http_call_header(call, "Content-Type");
 
     http_call_each_header(call, stored_headers_collect, &headers);

@@ -397,7 +397,7 @@ static void add_meta(const struct details *details, struct buf *out)
  * not be UTF-8. Changes `headers`. */
 static void add_headers(const struct details *details, char *headers, struct buf *out)
 {
-    SCOPED_BUF type = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF type = {}, lines = {};
     size_t len = strlen(headers);
     for (const char *name, *value; stored_headers_next(&headers, &name, &value);)
         if (store_is_header_value(name) && store_is_header_value(value))

@@ -93,8 +93,8 @@ static void add_requests(struct buf *text, const struct service_counters *counte
 
 static void add_http(struct buf *text, const struct service_lane *lanes)
 {
-    struct http_server_stats sum = {0};
-    struct http_latency latency = {0};
+    struct http_server_stats sum = {};
+    struct http_latency latency = {};
     for (const struct service_lane *lane = lanes; lane; lane = lane->next) {
         http_stats_add(&sum, http_server_stats(lane->http));
         http_latency_add(&latency, lane->latency);
@@ -177,7 +177,7 @@ static void add_deposits(struct buf *text, struct deposit_counts counts)
 
 void admin_metrics_start(struct service *service, struct http_request *req)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct scrub_report scrub;
     scrub_report(service->scrub, &scrub);
 

@@ -519,7 +519,7 @@ static bool has_replica(const struct pull *pull)
     const enum naming namings[] = {naming, NAMING_MKV};
     bool found = false;
     for (size_t i = 0; i < (generation ? 1U : 2U) && !found; i++) {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         struct store_object replica;
         if (!name_path(&path, &key, generation, namings[i], REPLICA_LABEL)) {
             op.file = buf_text(&path) + 1;

@@ -276,7 +276,7 @@ static void drop_chunk(struct chunk *chunk)
         buffer_pool_return(chunk->pool, chunk->data, chunk->size);
     else
         free(chunk->data);
-    *chunk = (struct chunk){0};
+    *chunk = (struct chunk){};
 }
 
 /* Collects bytes of the object, and returns how many were accepted. */
@@ -393,7 +393,7 @@ static void put_body_ended(void *arg, enum status st)
 static void put_write_next(struct put *put, bool last)
 {
     put->flushing = put->filling;
-    put->filling = (struct chunk){0};
+    put->filling = (struct chunk){};
     put->last = last;
     put->working = true;
 

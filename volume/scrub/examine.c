@@ -263,7 +263,7 @@ enum examine_result examine_object(struct examine *examine)
 {
     struct subvolume *sub = subvolumes_find(examine->op->disks, examine->op->subvolume);
     enum examine_result result = sub ? EXAMINE_CORRUPT : EXAMINE_GONE;
-    struct description description = {0};
+    struct description description = {};
 
     examine->bytes = 0;
     examine->device = 0;

@@ -125,7 +125,7 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
                               const char *note, const char *reason)
 {
     struct parents p;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     json_begin(&text);
     json_put_text(&text, "path", op->file);
@@ -266,7 +266,7 @@ enum status quarantine_add(const struct store_op *op, const struct examine *exam
 /* Sets `path` to that of the file which .HASH.latest names. Returns false if there is none. */
 static bool find_latest(const struct store_op *op, int root, char path[FILE_PATH])
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     hashed_path(op, LATEST, path);
     bool is_name = !durable_read(root, path, &name) && name.len && name.len < FILE_NAME &&
                    !strchr(buf_text(&name), '/');
@@ -336,7 +336,7 @@ int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64
  * ST_NOT_FOUND instead, without any I/O. */
 static int enter_if_used(const struct store_op *op, struct subvolume **sub, enum status *st)
 {
-    struct subvolume_report report = {0};
+    struct subvolume_report report = {};
     *st = ST_NOT_FOUND;
     *sub = subvolumes_get(op->disks, op->subvolume);
     if (*sub)
@@ -476,7 +476,7 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
 {
     char name[FILE_NAME];
     struct stat info;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     enum status st = durable_read(dirfd(dir), note, &text);
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(&text), text.len, NULL);
@@ -500,7 +500,7 @@ void quarantine_scan(const struct store_op *op,
                      void (*found)(void *arg, const char *id, const char *path), void *arg)
 {
     struct subvolume *sub;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st;
     DIR *dir = open_quarantine(op, &sub, &st);
     const struct dirent *entry;
@@ -541,7 +541,7 @@ static void complete_move(const struct store_op *op, int root, int quarantine, c
 void quarantine_complete(const struct store_op *op)
 {
     struct subvolume *sub;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st;
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
@@ -600,7 +600,7 @@ struct quarantine_walk {
 static int compare_name(const struct store_op *op, DIR *dir, const char *suffix, const char *name)
 {
     char path[FILE_PATH];
-    SCOPED_BUF named = BUF_INIT;
+    SCOPED_BUF named = {};
     hashed_path(op, suffix, path);
     if (durable_read(dirfd(dir), parents_name(path), &named))
         return 1;
@@ -658,7 +658,7 @@ enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct st
 
 enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, bool *more)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st = ST_OK;
     const struct dirent *entry = NULL;
     uint64_t found_ms;

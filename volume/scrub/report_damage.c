@@ -54,7 +54,7 @@ static int post(const struct master_request *request, const struct http_call_spe
  * be rejected too. Other errors may be temporary. */
 bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     const struct master_request request = {
         .fetcher = reporter->fetcher,
         .method = "POST",

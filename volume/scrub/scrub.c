@@ -917,7 +917,7 @@ static void remove_leftovers(struct lane *lane, const struct scrub_disk *disk, u
 static void read_round(struct lane *lane, struct scrub_disk *disk)
 {
     struct scrub *scrub = lane->scrub;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
 
     (void)pthread_mutex_lock(&scrub->lock);
     bool begins = disk->requested || !disk->position.running;

@@ -87,7 +87,7 @@ bool scrub_position_parse(struct scrub_position *position, const char *text)
 enum status scrub_position_load(struct scrub_position *position, const struct store_op *op)
 {
     struct subvolume *sub;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st;
     int root = store_enter(op, SUBVOLUME_READ, &sub, &st);
     if (root < 0)
@@ -108,7 +108,7 @@ enum status scrub_position_load(struct scrub_position *position, const struct st
 void scrub_position_save(const struct scrub_position *position, const struct store_op *op)
 {
     struct subvolume *sub;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st;
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)

@@ -44,7 +44,7 @@ static bool is_same_text(const char *a, const char *b)
 
 void account_export(const struct account_table *table, const char *guards, struct buf *out)
 {
-    struct account_table used = {0};
+    struct account_table used = {};
     account_links_list(table, &used);
     buf_addf(out, EXPORT_HEADING "\n%s", guards);
 
@@ -102,7 +102,7 @@ static const char *next_line(const char *line)
  * through a terminal or an email may have added. */
 static void list_comments(const char *text, struct account_table *set)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     for (; *text; text = next_line(text)) {
         if (*text != '#')
             continue;
@@ -122,7 +122,7 @@ static void list_comments(const char *text, struct account_table *set)
  * counts as present. A name that is missing on both sides counts as the same. */
 static bool has_same_details(const struct importing *importing, const char *entry)
 {
-    SCOPED_ACCOUNT_TEXT before = {0}, now = {0};
+    SCOPED_ACCOUNT_TEXT before = {}, now = {};
     enum status st = account_request_find(&importing->saved, entry, &before);
     if (st == ST_NO_MEMORY || st != account_request_find(importing->table, entry, &now))
         return false;
@@ -168,7 +168,7 @@ static bool check_policies_and_groups(struct importing *importing,
 {
     char entry[GROUP_ENTRY_SIZE];
     for (const char *list = holder->details[DETAIL_GROUPS]; groups_next(&list, entry);) {
-        SCOPED_ACCOUNT_TEXT group = {0};
+        SCOPED_ACCOUNT_TEXT group = {};
         if (account_request_find(&importing->saved, entry, &group) ||
             !compare_once(importing, entry)) {
             buf_addf(why, "the group '%s' is different or missing in this store",
@@ -184,7 +184,7 @@ static bool check_policies_and_groups(struct importing *importing,
 /* Returns whether `name` was the root access key of the exported store. */
 static bool was_root(const struct importing *importing, const char *name)
 {
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     buf_addf(&note, EXPORT_ROOT "%s", name);
     return account_line_is_root(account_table_line(&importing->saved, name)) ||
            (buf_ok(&note) && account_table_find(&importing->comments, note.data));
@@ -202,7 +202,7 @@ static bool check_parent(struct importing *importing, const char *name, struct b
 {
     const char *before = account_table_line(&importing->saved, name);
     const char *now = account_table_line(importing->table, name);
-    SCOPED_ACCOUNT_TEXT parent = {0};
+    SCOPED_ACCOUNT_TEXT parent = {};
 
     if (account_line_is_root(now) && was_root(importing, name))
         return true;
@@ -250,14 +250,14 @@ static bool check_entry(struct importing *importing, const char *name, enum kind
 
 static bool has_expired(const struct account_table *saved, const char *name, uint64_t now_ms)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     if (account_request_find(saved, name, &account))
         return false;
 
     /* A member expires with its groups. */
     char entry[GROUP_ENTRY_SIZE];
     for (const char *list = account.details[DETAIL_GROUPS]; groups_next(&list, entry);) {
-        SCOPED_ACCOUNT_TEXT group = {0};
+        SCOPED_ACCOUNT_TEXT group = {};
         if (!account_request_find(saved, entry, &group) && group.expires_ms &&
             group.expires_ms <= now_ms)
             return true;
@@ -268,7 +268,7 @@ static bool has_expired(const struct account_table *saved, const char *name, uin
 static bool is_valid(const struct importing *importing, const char *name, uint64_t now_ms)
 {
     const struct account_table *saved = &importing->saved;
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     if (account_request_find(saved, name, &account) || has_expired(saved, name, now_ms))
         return false;
 
@@ -281,8 +281,8 @@ static bool is_valid(const struct importing *importing, const char *name, uint64
 bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *out,
                                struct account_table *kept)
 {
-    SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
-    struct importing importing = {0};
+    SCOPED_BUF file = {}, why = {};
+    struct importing importing = {};
     buf_adds(&file, export);
     list_comments(export, &importing.comments);
     bool ok = !account_merge(&importing.saved, &file, SOURCE_SEPARATE, &why) &&
@@ -330,7 +330,7 @@ static void import_entry(struct importing *importing, const struct account_entry
 {
     struct account_import *import = importing->import;
     const struct account_entry *known = account_table_find(importing->table, entry->name);
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     /* The name counts too, because a credentials file can remove an entry without revoking its
      * secret key. A policy or group may also have been removed to make way for the file's. */
@@ -363,7 +363,7 @@ static void import_entry(struct importing *importing, const struct account_entry
 static enum status import_kind(struct importing *importing, enum kind kind)
 {
     for (const struct account_entry *entry = importing->saved.first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT account = {0};
+        SCOPED_ACCOUNT_TEXT account = {};
         if (is_omitted(entry))
             continue;
 
@@ -429,7 +429,7 @@ static enum status import_text(struct importing *importing, const char *text, st
 enum status account_import(struct account_import *import, struct account_table *table,
                            struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!text_decode(&text, buf_text(import->file), import->file->len)) {
         buf_adds(why, "the file is not text. If it is compressed or encrypted, unpack it first");
         return ST_BAD_REQUEST;
@@ -445,7 +445,7 @@ enum status account_import(struct account_import *import, struct account_table *
 
 void account_import_clear(struct account_import *import)
 {
-    import->report = (struct account_import_report){0};
+    import->report = (struct account_import_report){};
     buf_free(&import->notes);
     account_table_free(&import->added);
 }

@@ -30,7 +30,7 @@ static void append(struct group_names *list, const char *name, struct wire_memor
 static void list_group(const struct account_table *table, const char *entry,
                        struct group_list *list)
 {
-    SCOPED_ACCOUNT_TEXT text = {0};
+    SCOPED_ACCOUNT_TEXT text = {};
     struct group *group = &list->groups[list->count++];
     list->memory.failed |= account_request_find(table, entry, &text) != ST_OK;
 
@@ -43,7 +43,7 @@ static void list_group(const struct account_table *table, const char *entry,
 static void list_member(const struct account_table *table, const char *name,
                         struct group_list *list)
 {
-    SCOPED_ACCOUNT_TEXT user = {0};
+    SCOPED_ACCOUNT_TEXT user = {};
     list->memory.failed |= account_request_find(table, name, &user) != ST_OK;
 
     for (char *rest = user.details[DETAIL_GROUPS]; rest;) {
@@ -62,7 +62,7 @@ bool account_groups_list(const struct account_table *table, struct group_list *l
 {
     const struct account_entry *entry;
     size_t count = 0;
-    *list = (struct group_list){0};
+    *list = (struct group_list){};
 
     for (entry = table->first; entry; entry = entry->next)
         count += entry->line && group_entry_name(entry->name);
@@ -97,7 +97,7 @@ struct editing {
 static void set_listed(struct account_text *text, enum account_detail detail, const char *name,
                        bool is_listed)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     if (policy_list_has(text->details[detail], name) == is_listed)
         return;
 
@@ -117,7 +117,7 @@ static void set_listed(struct account_text *text, enum account_detail detail, co
 static enum status save(const struct editing *editing, const char *entry,
                         const struct account_text *text)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     const char *fault = account_details_check(entry, text->details);
     if (fault) {
         buf_addf(editing->why, "cannot change '%s': %s",
@@ -134,7 +134,7 @@ static enum status save(const struct editing *editing, const char *entry,
 
 static enum status set_member(const struct editing *editing, const char *name, bool is_member)
 {
-    SCOPED_ACCOUNT_TEXT user = {0};
+    SCOPED_ACCOUNT_TEXT user = {};
     if (account_table_line(editing->others, name)) {
         buf_addf(editing->why, MEMBER_IS_IN_FILE, name);
         return ST_CONDITION;
@@ -187,7 +187,7 @@ static enum status set_group(const struct editing *editing, const char *entry)
 {
     const struct group_change *change = editing->change;
     char random[IDENTITY_SIZE + 1];
-    SCOPED_ACCOUNT_TEXT group = {0};
+    SCOPED_ACCOUNT_TEXT group = {};
     enum status st = account_request_find(editing->table, entry, &group);
     if (st == ST_NOT_FOUND) {
         st = durable_new_identity(random);
@@ -197,7 +197,7 @@ static enum status set_group(const struct editing *editing, const char *entry)
     if (st)
         return st;
 
-    SCOPED_BUF old = BUF_INIT;
+    SCOPED_BUF old = {};
     buf_adds(&old, group.details[DETAIL_POLICIES] ? group.details[DETAIL_POLICIES] : "");
     if (change->has_policies || !group.details[DETAIL_POLICIES])
         account_text_set(&group, DETAIL_POLICIES, "");
@@ -236,7 +236,7 @@ static bool check_new_name(const struct editing *editing, const char *entry)
         return false;
     }
 
-    SCOPED_BUF use = BUF_INIT;
+    SCOPED_BUF use = {};
     if (!account_links_check_unused(entry, editing->table, &use) ||
         !account_links_check_unused(entry, editing->others, &use)) {
         buf_addf(editing->why,

@@ -28,7 +28,7 @@ bool account_links_check_unused(const char *used, const struct account_table *ta
 {
     const char *group = group_entry_name(used);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT user = {0};
+        SCOPED_ACCOUNT_TEXT user = {};
         if (!entry->line || !strstr(entry->line, DETAILS_MARK))
             continue;
         if (!account_request_read_line(&user, entry->line, why))
@@ -49,7 +49,7 @@ void account_links_list(const struct account_table *table, struct account_table 
 {
     char name[GROUP_ENTRY_SIZE];
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT user = {0};
+        SCOPED_ACCOUNT_TEXT user = {};
         if (!entry->line || !strstr(entry->line, DETAILS_MARK))
             continue;
         used->failed |= account_request_find(table, entry->name, &user) != ST_OK;
@@ -65,7 +65,7 @@ void account_links_list(const struct account_table *table, struct account_table 
 
 bool account_links_rely_on(const struct account_table *table, const char *entry)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     return policy_entry_has_builtin_name(entry) && account_table_line(table, entry) &&
            !account_links_check_unused(entry, table, &why);
 }
@@ -103,7 +103,7 @@ static bool may_have_parent(const char *line)
 void account_links_remove_children(struct account_table *table, const char *parent)
 {
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
-        SCOPED_ACCOUNT_TEXT child = {0};
+        SCOPED_ACCOUNT_TEXT child = {};
         if (!entry->line || !may_have_parent(entry->line))
             continue;
 

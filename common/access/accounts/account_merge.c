@@ -150,8 +150,8 @@ static void update_guessed_digest(struct account_table *table, const char *name,
     if (!entry || account_line_is_root(line) || is_as_imported(entry))
         return;
 
-    SCOPED_ACCOUNT_TEXT marked = {0};
-    SCOPED_BUF guessed = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT marked = {};
+    SCOPED_BUF guessed = {};
     buf_adds(&marked.comment, ACCOUNT_ROOT_MARK);
     account_text_compose(&guessed, name, account, &marked);
     table->failed |= !buf_ok(&guessed);
@@ -209,7 +209,7 @@ static bool has_same_base(const struct merge *merge, const char *name, const cha
 static void replace_secret(const struct merge *merge, const char *name, const char *line)
 {
     const char *stored = account_table_line(merge->table, name);
-    SCOPED_BUF rotated = BUF_INIT;
+    SCOPED_BUF rotated = {};
     buf_add(&rotated, line, account_line_length(line, ACCOUNT_SECRET));
     buf_adds(&rotated, stored + account_line_length(stored, ACCOUNT_SECRET));
 
@@ -341,7 +341,7 @@ static bool has_space_for(const struct account_table *table, const char *name, c
 static bool ends_membership(const struct merge *merge, const char *name, const char *line)
 {
     const struct account_entry *entry = account_table_find(merge->table, name);
-    SCOPED_ACCOUNT_TEXT stored = {0};
+    SCOPED_ACCOUNT_TEXT stored = {};
     if (merge->revision_line.revision || !entry || !entry->line ||
         !strstr(entry->line, GROUPS_MARK))
         return false;
@@ -408,7 +408,7 @@ static void merge_line(struct merge *merge, const struct account *given,
     } else if (merge->rules != RULES_IMPORT) {
         mirror_line(merge, name, line);
     } else if (import_line(merge, name, line)) {
-        SCOPED_BUF imported = BUF_INIT;
+        SCOPED_BUF imported = {};
         account->permissions |= is_first_admin(merge, given) ? RIGHT_KEYS : 0;
         account_overrides_keep(merge->table, name, account);
         account_text_compose(&imported, name, account, account);
@@ -427,8 +427,8 @@ static void merge_line(struct merge *merge, const struct account *given,
 static void normalize_stored(struct account_table *table, const char *name, const char *given)
 {
     const char *stored = account_table_line(table, name);
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF line = {};
 
     bool may_need_normalizing =
         stored && (strstr(stored, DETAILS_MARK) || strstr(given, DETAILS_PREFIX));
@@ -449,8 +449,8 @@ static void merge_account(void *arg, const struct account_line *given)
     struct merge *merge = arg;
     struct account_table *table = merge->table;
     const char *name = account_name(given->account);
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF line = {};
     bool was_root_key = account_line_is_root(account_table_line(table, name));
     if (is_beyond_files(name))
         return;
@@ -528,7 +528,7 @@ enum status account_merge(struct account_table *table, const struct buf *content
                           enum account_source source, struct buf *why)
 {
     struct merge merge = {.table = table, .source = source};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     bool ok = true;
     if (source == SOURCE_MIRROR)
         ok = text_decode(&text, buf_text(content), content->len) &&

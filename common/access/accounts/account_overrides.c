@@ -30,8 +30,8 @@ static void list_overrides(const struct account_table *table, const struct accou
 /* Brings DETAIL_OVERRIDES up to date in one line. Returns false if memory runs out. */
 static bool update_entry(struct account_table *table, const char *name)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF names = BUF_INIT, renamed = BUF_INIT, line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF names = {}, renamed = {}, line = {};
     if (account_request_find(table, name, &account))
         return false;
 
@@ -86,7 +86,7 @@ void account_overrides_keep(const struct account_table *table, const char *name,
                             struct account_text *account)
 {
     const char *line = account_table_line(table, name);
-    SCOPED_ACCOUNT_TEXT stored = {0};
+    SCOPED_ACCOUNT_TEXT stored = {};
     if (!line || !account->details[DETAIL_POLICIES] || !strstr(line, OVERRIDES_WORD))
         return;
 
@@ -101,7 +101,7 @@ uint64_t account_overrides_digest(const char *line)
     if (!word)
         return account_line_digest(line, ACCOUNT_LINE);
 
-    SCOPED_BUF rest = BUF_INIT;
+    SCOPED_BUF rest = {};
     buf_add(&rest, line, (size_t)(word - line));
     buf_adds(&rest, strchrnul(word + 1, ' '));
     return buf_ok(&rest) ? account_line_digest(rest.data, ACCOUNT_LINE) : 0;
@@ -121,7 +121,7 @@ bool account_overrides_check(const struct account_table *table, const char *name
 {
     char entry[POLICY_ENTRY_SIZE];
     const char *line = account_table_line(table, name), *group = group_entry_name(name);
-    SCOPED_ACCOUNT_TEXT stored = {0};
+    SCOPED_ACCOUNT_TEXT stored = {};
     if (!line || !strstr(line, OVERRIDES_WORD) || account_request_find(table, name, &stored))
         return true;
 

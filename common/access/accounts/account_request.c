@@ -117,7 +117,7 @@ void account_request_free(struct account_request *request)
 
 static bool check_parent(const char *name, const struct account_table *table, struct buf *why)
 {
-    SCOPED_ACCOUNT_TEXT parent = {0};
+    SCOPED_ACCOUNT_TEXT parent = {};
     bool ok = !policy_entry_name(name) && strcmp(name, ANONYMOUS) != 0 &&
               !account_request_find(table, name, &parent) && !parent.details[DETAIL_PARENT];
     if (!ok)
@@ -176,7 +176,7 @@ static void count_account(void *arg, const struct account_line *line)
  * out. */
 static bool count(struct census *census, const struct account_table *table, struct buf *why)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     account_table_add_lines(table, false, &lines);
     if (!buf_ok(&lines))
         return false;
@@ -204,8 +204,8 @@ static enum status edit(const struct account_request *request, struct account_ta
                         struct buf *why)
 {
     const char *name = request->name.data, *present = account_table_line(table, name);
-    SCOPED_ACCOUNT_TEXT old = {0};
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT old = {};
+    SCOPED_BUF line = {};
 
     enum status st = ST_NO_MEMORY;
     if (read_old(request, present, &old, why))
@@ -246,7 +246,7 @@ static enum status edit(const struct account_request *request, struct account_ta
 /* Checks the entry's new line, if it has one. */
 static enum status check_line(const struct account_table *table, const char *name, struct buf *why)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     const char *line = account_table_line(table, name);
     if (table->failed)
         return ST_NO_MEMORY;
@@ -290,7 +290,7 @@ enum status account_request_apply(const struct account_request *request,
 {
     const char *name = request->name.data, *policy = policy_entry_name(name);
     const char *fault = check_request(request);
-    struct census before = {0}, after = {0};
+    struct census before = {}, after = {};
     if (fault) {
         buf_adds(why, fault);
         return ST_BAD_REQUEST;

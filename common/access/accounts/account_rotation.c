@@ -75,7 +75,7 @@ static bool is_current(const struct json *request, const struct account_table *t
 static enum status replace_secret(struct account_table *table, const struct account_entry *entry,
                                   const char *secret, struct account_table *old)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s ", entry->name);
     credentials_add_secret(&line, secret);
     buf_adds(&line, entry->line + account_line_length(entry->line, ACCOUNT_SECRET));
@@ -122,7 +122,7 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
     }
 
     const struct json *secrets = json_member(request, ROTATION_SECRET_KEYS);
-    struct account_table old = {0};
+    struct account_table old = {};
     enum status st = ST_OK;
     for (const struct account_entry *entry = table->first; entry && !st; entry = entry->next) {
         char untold[IDENTITY_SIZE + 1];

@@ -14,8 +14,8 @@ static void add_if_slip(void *arg, const struct account_line *given)
         return;
 
     const char *name = account_name(given->account);
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF line = {};
     account_text_read(&account, given);
     account_text_compose(&line, name, &account, &account);
 
@@ -25,7 +25,7 @@ static void add_if_slip(void *arg, const struct account_line *given)
 
 void account_slips_find(struct account_slips *slips, const struct buf *content)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!credentials_scan_eager(content, "", add_if_slip, slips, &why))
         return;
 
@@ -67,7 +67,7 @@ static bool check_overrides(const struct account_table *before, const struct acc
         if (!policy_entry_has_builtin_name(entry->name) || account_table_line(after, entry->name))
             continue;
 
-        SCOPED_BUF use = BUF_INIT;
+        SCOPED_BUF use = {};
         if (!account_links_check_unused(entry->name, after, &use)) {
             buf_addf(why, "without the line '%s', the built-in policy would apply, and %s",
                      entry->name, buf_text(&use));
@@ -79,8 +79,8 @@ static bool check_overrides(const struct account_table *before, const struct acc
 
 bool account_slips_check_edit(const struct buf *before, const struct buf *after, struct buf *why)
 {
-    struct account_table old = {0}, edited = {0};
-    struct account_slips slips = {0};
+    struct account_table old = {}, edited = {};
+    struct account_slips slips = {};
     account_slips_find(&slips, after);
 
     bool are_read = !account_merge(&old, before, SOURCE_SEPARATE, why) &&
@@ -96,8 +96,8 @@ bool account_slips_check_edit(const struct buf *before, const struct buf *after,
 
 const char *account_slips_root_warning(const char *line)
 {
-    SCOPED_ACCOUNT_TEXT root = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT root = {};
+    SCOPED_BUF why = {};
     if (!account_line_is_root(line) || !account_request_read_line(&root, line, &why))
         return NULL;
 

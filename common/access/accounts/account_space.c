@@ -42,11 +42,11 @@ size_t account_space_of_links(const struct account_table *table)
 static size_t length_if_enabled(const struct account_table *table,
                                 const struct account_entry *entry)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     if (!strstr(entry->line, STATUS_DISABLED) || account_request_find(table, entry->name, &account))
         return strlen(entry->line);
 
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     account_text_set(&account, DETAIL_STATUS, NULL);
     account_text_compose(&line, entry->name, &account, &account);
     return buf_ok(&line) ? line.len : strlen(entry->line);
@@ -72,7 +72,7 @@ size_t account_space_demand(const struct account_table *table)
 static bool is_obsolete(const struct account_table *table, const struct account_entry *entry,
                         uint64_t now_ms)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     bool may_be_obsolete = entry->line && entry->revision <= table->revision &&
                            strstr(entry->line, DETAILS_MARK " " CREDENTIALS_EXPIRES);
     if (!may_be_obsolete || account_request_find(table, entry->name, &account))

@@ -100,7 +100,7 @@ void account_table_free(struct account_table *table)
 {
     tdestroy(table->tree, entry_free);
     buf_free(&table->refused);
-    *table = (struct account_table){0};
+    *table = (struct account_table){};
 }
 
 const char *account_table_line(const struct account_table *table, const char *name)

@@ -46,7 +46,7 @@ void account_text_free(struct account_text *account)
     buf_free(&account->comment);
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
         free(account->details[i]);
-    *account = (struct account_text){0};
+    *account = (struct account_text){};
 }
 
 const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT])
@@ -268,7 +268,7 @@ static void read_account(void *account, const struct account_line *line)
 
 bool account_request_read_line(struct account_text *account, const char *line, struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "%s\n", line);
     if (!buf_ok(&text))
         return false;
@@ -282,7 +282,7 @@ enum status account_request_find(const struct account_table *table, const char *
                                  struct account_text *found)
 {
     const char *line = account_table_line(table, name), *policy = policy_entry_name(name);
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (line) {
         found->failed = !account_request_read_line(found, line, &why);
     } else if (policy && builtin_policy(policy)) {
@@ -316,7 +316,7 @@ static void add_words(struct buf *out, const char *name, const char *text)
 void account_text_add_json(struct buf *out, const struct account_text *account)
 {
     char time[ISO_TIME_TEXT];
-    SCOPED_BUF permissions = BUF_INIT;
+    SCOPED_BUF permissions = {};
     credentials_add_permissions(&permissions, account->permissions);
     add_words(out, "permissions", buf_text(&permissions));
     add_words(out, "prefixes", buf_text(&account->prefixes));
@@ -374,7 +374,7 @@ static bool parse_prefixes(struct account_text *account, const struct json *list
 static bool parse_names(struct account_text *account, enum account_detail detail,
                         const struct json *list)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     size_t max =
         detail == DETAIL_GROUPS ? (size_t)GROUPS_JOINED_MAX : (size_t)POLICIES_ATTACHED_MAX;
     bool ok = json_is_list(list) && json_count(list) <= max;

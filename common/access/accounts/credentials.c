@@ -526,7 +526,7 @@ static const char *add_prefixes(struct account *a, char *at)
 static const char *grant_nothing(struct account *a)
 {
     static char none[] = "", disabled[] = STATUS_DISABLED, deny_all[] = POLICY_DENY_ALL;
-    char *details[DETAIL_COUNT] = {0};
+    char *details[DETAIL_COUNT] = {};
     if (policy_entry_name(a->name) && !group_entry_name(a->name)) {
         details[DETAIL_DOCUMENT] = deny_all;
     } else {
@@ -729,7 +729,7 @@ static enum status parse_text(struct parser *parser, struct buf *text, const cha
 static enum status parse(struct parser *parser, const struct buf *content, const char *path,
                          struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = ST_NO_MEMORY;
     if (text_decode(&text, buf_text(content), content->len))
         st = parse_text(parser, &text, path, why);
@@ -758,7 +758,7 @@ static struct account *find_in(void *const *tree, const char *name)
 /* Adds the built-in policies that no stored policy overrides. Returns false if memory runs out. */
 static bool add_builtin_policies(struct parser *parser)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     for (const struct builtin_policy *at = builtin_policies; at->name; at++) {
         buf_clear(&line);
         buf_addf(&line, POLICY_ENTRY "%s", at->name);
@@ -932,7 +932,7 @@ static bool add_parsed_text(const struct parser *parser, const struct buf *conte
 enum status credentials_read(const char *path, bool is_reload, bool is_optional, struct buf *text,
                              struct buf *why)
 {
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     bool is_finished;
     enum status st = file_writers_read(path, &content, &is_finished);
     struct parser parser = {.is_unfinished = !is_finished};
@@ -982,8 +982,8 @@ struct credentials *credentials_new(const struct policy_reader *reader)
 
 bool credentials_replace(struct credentials *c, const struct buf *lines, const char *why_incomplete)
 {
-    struct parser parser = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct parser parser = {};
+    SCOPED_BUF why = {};
     bool ok =
         buf_ok(lines) && !parse(&parser, lines, "", &why) && link_accounts(&parser, c->reader);
     if (!ok) {
@@ -1005,7 +1005,7 @@ bool credentials_replace(struct credentials *c, const struct buf *lines, const c
 
 enum status credentials_open(struct credentials **opened, const char *path, struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = credentials_read(path, false, false, &text, why);
     if (st) {
         *opened = NULL;

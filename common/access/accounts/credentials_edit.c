@@ -27,7 +27,7 @@ static size_t next_line(const struct buf *text, size_t at, char separator)
 bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned number,
                            const char *line)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!text_decode(&text, buf_text(content), content->len))
         return false;
 

@@ -86,7 +86,7 @@ bool revision_line_parse(struct revision_line *revision_line, const char *text)
 void revision_line_free(struct revision_line *revision_line)
 {
     free(revision_line->digests);
-    *revision_line = (struct revision_line){0};
+    *revision_line = (struct revision_line){};
 }
 
 bool revision_line_has(const struct revision_line *revision_line, const char *line,

@@ -68,8 +68,8 @@ const char *file_advice_unreadable(const char *path, int err)
 {
     static thread_local char text[768];
     char visible[PATH_MAX];
-    struct stat info = {0};
-    SCOPED_BUF out = BUF_INIT;
+    struct stat info = {};
+    SCOPED_BUF out = {};
 
     if (err == EACCES) {
         (void)snprintf(visible, sizeof visible, "%s", path);
@@ -120,7 +120,7 @@ static bool explain_read_only(const struct diagnosis *d, const char *path)
 static bool explain_absent(const struct diagnosis *d, int err)
 {
     char visible[PATH_MAX], copy[PATH_MAX], user[USER_SIZE];
-    struct stat info = {0}, link;
+    struct stat info = {}, link;
 
     (void)snprintf(visible, sizeof visible, "%s", d->dir);
     (void)snprintf(copy, sizeof copy, "%s", d->dir);

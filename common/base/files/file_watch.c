@@ -22,7 +22,7 @@ static struct file_version version_of(const char *path)
 {
     struct stat file;
     if (!path)
-        return (struct file_version){0};
+        return (struct file_version){};
     if (stat(path, &file))
         return (struct file_version){.error = (uint64_t)errno};
     return (struct file_version){.device = file.st_dev,

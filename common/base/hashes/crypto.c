@@ -45,7 +45,7 @@ static void free_contexts(void *arg)
         EVP_MD_CTX_free(own->digest[i]);
         EVP_MAC_CTX_free(own->hmac[i]);
     }
-    *own = (struct contexts){0};
+    *own = (struct contexts){};
 }
 
 static void fetch(void)

@@ -519,7 +519,7 @@ static bool config_line(const struct option_program *program, char *line, const 
 static bool config_lines(const struct option_program *program, const char *text, size_t len,
                          const char *origin, bool subset)
 {
-    SCOPED_BUF utf8 = BUF_INIT;
+    SCOPED_BUF utf8 = {};
     if (!text_decode(&utf8, text, len))
         return fail(program, origin, "out of memory");
 
@@ -570,7 +570,7 @@ bool options_config_subset(const struct option_program *program, const char *tex
 /* Reads and applies a config file. Returns false after printing an error. */
 static bool read_config(const struct option_program *program, const char *path)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(AT_FDCWD, path, &text);
     if (!st)
         return options_config(program, buf_text(&text), text.len, path);
@@ -729,7 +729,7 @@ static enum options_result parse_arguments(const struct option_program *program,
 enum options_result options_parse(const struct option_program *program, int argc, char **argv,
                                   int *rest)
 {
-    struct tables tables = {0};
+    struct tables tables = {};
     make_tables(program, &tables);
 
     memset(was_set, 0, sizeof was_set);

@@ -101,7 +101,7 @@ static bool parse_md5(const char *text, char md5[MD5_HEX + 1])
 
 bool manifest_parse(const char *text, size_t len, struct manifest *manifest)
 {
-    *manifest = (struct manifest){0};
+    *manifest = (struct manifest){};
     if (len <= CODE_LEN || !code_parse(text, CODE_LEN, &manifest->code) || text[CODE_LEN] != ':')
         return false;
 

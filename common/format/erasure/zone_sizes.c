@@ -16,7 +16,7 @@ void zone_sizes_add(struct zone_sizes *sizes, unsigned volumes)
  * counts how many of the fullest zones must fail to lose more than M fragments. */
 unsigned zone_sizes_redundancy(const struct zone_sizes *sizes, struct code code)
 {
-    unsigned in_zone[FRAGMENTS_MAX] = {0}, left = code_fragments(code), zones = 0;
+    unsigned in_zone[FRAGMENTS_MAX] = {}, left = code_fragments(code), zones = 0;
     assert(code.data && left <= FRAGMENTS_MAX);
 
     for (unsigned round = 0; round < FRAGMENTS_MAX; round++)

@@ -346,7 +346,7 @@ enum status ldb_get_uncached(struct ldb *db, const void *key, size_t key_len, st
 
 void ldb_urge_compaction(struct ldb *db, const char *key, size_t key_len)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     for (int i = 0; i < URGING_LOOKUPS; i++)
         if (ldb_get_uncached(db, key, key_len, &value) != ST_NOT_FOUND)
             break;

@@ -241,7 +241,7 @@ static bool read_rule(struct lifecycle_rule *rule, const struct xml *element,
 
 bool lifecycle_check_rule(const struct xml *element, struct lifecycle_error *error)
 {
-    struct lifecycle_rule rule = {0};
+    struct lifecycle_rule rule = {};
     return read_rule(&rule, element, error);
 }
 

@@ -134,7 +134,7 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
 static enum status set_property(struct meta *meta, struct buf *text, const char *name,
                                 const char *value)
 {
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     properties_omit(&lines, meta->headers);
     properties_replace(&lines, meta->headers, name, value);
     buf_free(text);

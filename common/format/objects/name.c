@@ -307,7 +307,7 @@ static enum status check_canonical(const char *path, size_t len, const unsigned 
                                    const struct key *key, uint64_t generation, enum naming naming,
                                    struct label label)
 {
-    SCOPED_BUF canonical = BUF_INIT;
+    SCOPED_BUF canonical = {};
     enum status st = name_path_in(&canonical, dirs, key, generation, naming, label);
     if (!st && (canonical.len != len + 1 || memcmp(canonical.data + 1, path, len) != 0))
         st = ST_NOT_FOUND;

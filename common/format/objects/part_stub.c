@@ -142,7 +142,7 @@ static int check_place(int upload, int shared, const struct part_name *name,
      * link and then looks for readers, so one side notices the other.
      */
     (void)part_announce_use(shared, name->number, PART_READING);
-    struct part_stub place_link = {0};
+    struct part_stub place_link = {};
     int err = part_stub_read(upload, name->place_link, &place_link);
     if (err)
         return err;
@@ -190,7 +190,7 @@ int part_stub_follow(int root, const char *path, int fd, uint64_t size, int *sha
     if (err)
         return err == ENOENT ? 0 : err;
 
-    struct part_stub stub = {0};
+    struct part_stub stub = {};
     err = read_open_stub(fd, &stub);
     if (err)
         return err == ENOMSG ? 0 : err;

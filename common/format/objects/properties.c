@@ -125,7 +125,7 @@ const char *object_lock_refusal(const struct object_lock *lock, uint64_t now_ms,
                "first";
 
     /* A version may be deleted exactly if its retention may be removed. */
-    if (retention_may_change(&lock->retention, &(struct retention){0}, now_ms, bypass))
+    if (retention_may_change(&lock->retention, &(struct retention){}, now_ms, bypass))
         return NULL;
     if (lock->retention.mode == RETENTION_COMPLIANCE)
         return "the version cannot be deleted, because it is locked in compliance mode. Wait until "

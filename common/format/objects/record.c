@@ -137,7 +137,7 @@ enum status record_set_files(struct record *rec, const struct object_file *files
     rec->location_count = n;
     for (size_t i = 0; i < count; i++)
         rec->labels[i] = files[i].label;
-    rec->bad = (struct bad_replicas){0};
+    rec->bad = (struct bad_replicas){};
     return ST_OK;
 }
 
@@ -380,7 +380,7 @@ void record_drop_holder(struct record *rec, const char *location)
 
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     unsigned char digest[MD5_SIZE];
     char label[LABEL_TEXT];
     buf_addf(&text, "%s\n", rec->md5);
@@ -555,7 +555,7 @@ bool record_check(const struct record *rec, const struct key *key)
     if (!violations)
         return true;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     key_encode(&text, key->bytes, key->len);
     for (unsigned n = 1; n <= RECORD_INVARIANTS; n++)
         if (violations >> n & 1)

@@ -39,7 +39,7 @@ static bool has_several_hosts(const struct zoned_volume *list, size_t count)
 /* Counts the volumes of each effective zone. A volume without a zone is a zone of its own. */
 static struct zone_sizes measure_zones(const struct zoned_volume *list, size_t count)
 {
-    struct zone_sizes sizes = {0};
+    struct zone_sizes sizes = {};
     for (size_t first = 0; first < count; first++) {
         const char *zone = list[first].effective.zone;
         unsigned size = 1;

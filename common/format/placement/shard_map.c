@@ -138,7 +138,7 @@ static void compute_score(const char *key, size_t len, unsigned name, unsigned c
 struct shard_route shard_map_route(const struct shard_map *map, const char *key, size_t len)
 {
     struct shard_route route = {0, 0};
-    unsigned char score[MD5_SIZE], from[MD5_SIZE] = {0}, to[MD5_SIZE] = {0};
+    unsigned char score[MD5_SIZE], from[MD5_SIZE] = {}, to[MD5_SIZE] = {};
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
         compute_score(key, len, shard->name, score);
         if (shard->name != map->joins && memcmp(score, from, MD5_SIZE) >= 0) {

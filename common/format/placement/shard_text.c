@@ -16,7 +16,7 @@ enum { FORMAT = 1 };
 
 static void add_position(struct buf *out, const char *name, const char *position)
 {
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, position, strlen(position));
     json_put_text(out, name, buf_text(&encoded));
     out->failed = out->failed || !buf_ok(&encoded);

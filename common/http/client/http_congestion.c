@@ -35,7 +35,7 @@ static struct link *link_to(const char *host)
 
 void http_congestion_sample(const char *host, int fd)
 {
-    struct tcp_info info = {0};
+    struct tcp_info info = {};
     socklen_t len = sizeof info;
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len))
         return;
@@ -60,7 +60,7 @@ bool http_host_is_congested(const char *host)
 
 bool http_congestion_awaits_ack(int fd)
 {
-    struct tcp_info info = {0};
+    struct tcp_info info = {};
     socklen_t len = sizeof info;
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len))
         return false;

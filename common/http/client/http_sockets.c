@@ -136,7 +136,7 @@ bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const v
 void http_sockets_limit_receive_buffer(int fd)
 {
     const int size = RECEIVE_BUFFER;
-    struct tcp_info info = {0};
+    struct tcp_info info = {};
     socklen_t len = sizeof info;
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) == 0 &&
         info.tcpi_min_rtt <= NEARBY_RTT_US)
@@ -150,7 +150,7 @@ static int port_of(struct http_socket *entry)
         struct sockaddr any;
         struct sockaddr_in v4;
         struct sockaddr_in6 v6;
-    } local = {.v6 = {0}};
+    } local = {.v6 = {}};
     socklen_t len = sizeof local;
     if (!entry->port && getsockname(entry->fd, &local.any, &len) == 0)
         entry->port =

@@ -261,7 +261,7 @@ static void drop_received(struct http_transfer *transfer)
     buf_free(&transfer->all->spare_buffer);
     transfer->all->spare_buffer = transfer->received;
     buf_clear(&transfer->all->spare_buffer);
-    transfer->received = (struct buf)BUF_INIT;
+    transfer->received = (struct buf){};
 }
 
 static void transfer_free(struct http_transfer *transfer)
@@ -749,7 +749,7 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
 
     if (!received->data) {
         *received = all->spare_buffer;
-        all->spare_buffer = (struct buf)BUF_INIT;
+        all->spare_buffer = (struct buf){};
     }
 
     buf_add(received, data, len);
@@ -1093,7 +1093,7 @@ static bool set_target(struct http_transfer *transfer, const char *target)
     if (!is_forwarded(transfer))
         return SET(REQUEST_TARGET, target);
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_addf(&url, "%s%s", transfer->origin, target);
     return buf_ok(&url) && SET(REQUEST_TARGET, url.data);
 }

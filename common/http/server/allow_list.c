@@ -111,7 +111,7 @@ static const char *ambiguous_parameter(const struct http_head *head)
 {
     static const char *const targets[] = {"versionId", "uploadId", "partNumber", "from"};
     for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
-        struct parameter first = {0}, next;
+        struct parameter first = {}, next;
         for (size_t at = 0; query_next(head->query, head->query_len, &at, &next);) {
             if (next.name_len != strlen(targets[i]) ||
                 memcmp(next.name, targets[i], next.name_len) != 0)

@@ -652,7 +652,7 @@ void http_request_embed_eager(const struct http_request *outer, const char *byte
     }
 
     add_to_server(conn, outer->conn->server, -1);
-    conn->embedding = (struct http_embedding){done, arg, response_max, BUF_INIT};
+    conn->embedding = (struct http_embedding){done, arg, response_max, {}};
     conn->reserve = outer->conn->reserve;
     conn->is_from_stranger = outer->conn->is_from_stranger;
     memcpy(conn->peer, outer->conn->peer, sizeof conn->peer);

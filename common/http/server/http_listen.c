@@ -75,7 +75,7 @@ static bool is_free(const struct addrinfo *info)
 /* Returns the port of a socket, which the kernel has chosen if port 0 was requested. */
 static uint16_t bound_port(int fd)
 {
-    struct sockaddr_in6 address = {0};
+    struct sockaddr_in6 address = {};
     socklen_t len = sizeof address;
     (void)getsockname(fd, (struct sockaddr *)&address, &len);
     return ntohs(address.sin6_port); /* An IPv4 address has its port at the same offset. */

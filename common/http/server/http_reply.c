@@ -225,7 +225,7 @@ void http_reply_status(struct http_request *req, enum status st, const char *det
     if (status >= 400 && !has_header(req, HEADER_ERROR ": "))
         http_reply_header(req, HEADER_ERROR, refusal_code(refusal_for_status(st)));
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, detail ? detail : status_text(st));
     buf_addc(&text, '\n');
     http_reply_header(req, "Content-Type", "text/plain");

@@ -228,7 +228,7 @@ static int next_socket(const struct http_listener *listener, struct sockaddr_in6
 static bool accept_one(struct http_listener *listener)
 {
     struct http_server *server = listener->server;
-    struct sockaddr_in6 address = {0};
+    struct sockaddr_in6 address = {};
     int fd = next_socket(listener, &address);
     int err = errno; /* An eviction overwrites errno, even if it frees no descriptor. */
     bool lacks_descriptors = fd < 0 && (err == EMFILE || err == ENFILE);

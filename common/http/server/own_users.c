@@ -76,7 +76,7 @@ static bool find_socket(int netlink, const union endpoint *local, const union en
     struct {
         struct nlmsghdr head;
         struct inet_diag_msg body; /* recv() drops the attributes that follow. */
-    } response = {0};
+    } response = {};
     if (send(netlink, &request, sizeof request, 0) < 0 ||
         recv(netlink, &response, sizeof response, 0) < 0)
         return false;
@@ -136,7 +136,7 @@ bool own_users_is_stranger(int socket)
     if (kernel < 0)
         return false;
 
-    union endpoint server = {0}, client = {0};
+    union endpoint server = {}, client = {};
     socklen_t len = sizeof server;
     if (getsockname(socket, &server.any, &len) || getpeername(socket, &client.any, &len))
         return true;

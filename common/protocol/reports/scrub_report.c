@@ -47,7 +47,7 @@ void scrub_report_write(struct buf *out, struct scrub_report report)
 
 struct scrub_report scrub_report_read(const struct json *json)
 {
-    struct scrub_report report = {0};
+    struct scrub_report report = {};
     struct wire wire = wire_reader(json, NULL); /* The report has no lists to allocate. */
     wire_scrub_report(&wire, &report);
     return report;

@@ -479,7 +479,7 @@ static void wire_store_status(struct wire *wire, struct store_status *status)
 
 bool store_status_read(struct store_status *status, const struct json *json)
 {
-    *status = (struct store_status){0};
+    *status = (struct store_status){};
     struct wire wire = wire_reader(json, &status->memory);
     wire_store_status(&wire, status);
     return json && !status->memory.failed;
@@ -495,7 +495,7 @@ bool store_status_take(struct store_status *status, struct json *json)
 void store_status_free(struct store_status *status)
 {
     wire_memory_free(&status->memory);
-    *status = (struct store_status){0};
+    *status = (struct store_status){};
 }
 
 void store_status_write(struct store_status *status, struct buf *out)

@@ -67,7 +67,7 @@ bool version_entry_headers(const struct version_entry *entry, struct buf *lines)
 bool version_entry_is_valid(const struct version_entry *entry, struct key *key)
 {
     struct version_id id;
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     size_t digits = strspn(entry->md5, "0123456789abcdef");
 
     return !key_from_path(key, entry->key, strlen(entry->key)) &&
@@ -78,7 +78,7 @@ bool version_entry_is_valid(const struct version_entry *entry, struct key *key)
 const char *version_report_parse(struct version_report *report, struct wire_memory *memory,
                                  const char *body, size_t len)
 {
-    *report = (struct version_report){0};
+    *report = (struct version_report){};
     memory->json = json_parse(body, len, NULL);
 
     /* A page without these members would pass for the end of the listing. */

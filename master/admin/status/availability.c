@@ -50,7 +50,7 @@ static bool is_on_rotating_disk(const char *directory)
 
 void availability_read(struct master *master, struct availability_input *input)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = index_get_roster(master->index, &text);
     input->roster = st ? NULL : roster_parse(buf_text(&text), text.len);
     input->is_read = input->roster || st == ST_NOT_FOUND;
@@ -215,7 +215,7 @@ static enum seat_state state_of_seat(const struct availability *availability,
     if (availability->mode != ROSTER_CLUSTER)
         return availability->mode == ROSTER_FORMING ? SEAT_STARTING : SEAT_NONE;
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     struct cluster_etcd member;
     enum seat_state state = SEAT_STARTING; /* This master has not been restarted for the seat. */
     roster_add_etcd_url(entry, ETCD_CLIENT_PORT, &url);

@@ -85,7 +85,7 @@ static void state_manual(const struct availability *availability, struct buf *te
 
 static void add_statement(const struct availability *availability, struct store_status *status)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     char names[NOTE_SIZE];
     if (availability->mode == ROSTER_CLUSTER && !availability->quorum)
         buf_addf(&text, "this master serves no clients, because it %s",

@@ -66,7 +66,7 @@ static struct row *add_row(struct choice *choice, const char *bucket)
     if (choice->count == sizeof choice->rows / sizeof choice->rows[0])
         keep_first(choice);
     struct row *row = &choice->rows[choice->count++];
-    *row = (struct row){0};
+    *row = (struct row){};
     (void)snprintf(row->bucket, sizeof row->bucket, "%s", bucket);
     return row;
 }
@@ -90,7 +90,7 @@ static void add_with_quota(struct choice *choice, struct master *master,
 {
     char prefix[KEY_BUCKET_MAX + 3];
     struct totals_page page = {.prefix = prefix, .start = "", .shown = TOTAL_FIGURES};
-    struct usage usage = {0};
+    struct usage usage = {};
     struct row *row = add_row(choice, settings->bucket);
 
     (void)snprintf(prefix, sizeof prefix, "/%s/", settings->bucket);

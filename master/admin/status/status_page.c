@@ -165,7 +165,7 @@ static void begin_page(struct worker *worker, struct http_request *req, bool wan
 /* Returns the HTTP statistics summed over all event loops. */
 static struct http_server_stats sum_http_stats(const struct master *master)
 {
-    struct http_server_stats sum = {0};
+    struct http_server_stats sum = {};
     for (size_t i = 0; i < master->worker_count; i++) {
         http_stats_add(&sum, http_server_stats(master->workers[i].server));
         if (master->workers[i].s3)
@@ -287,7 +287,7 @@ static void add_store(struct master *master, struct store_status *status)
     status->subvolumes = config->subvolumes;
     status->volumes = volumes_members(master->volumes);
 
-    SCOPED_BUF laggard = BUF_INIT;
+    SCOPED_BUF laggard = {};
     bool is_unfinished = upgrade_check(master, LARDER_VERSION, NULL, &laggard) == ST_CONFLICT;
     status->unfinished_upgrade =
         is_unfinished ? wire_copy(&status->memory, buf_text(&laggard)) : "";
@@ -382,7 +382,7 @@ static void reply_status(const struct page_request *request, const struct shard_
      * (status_shards.h). */
     bool part = http_request_has(request->req, "part");
     SCOPED_STATUS status = {.has_shard = shards_active(master->shards)};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct availability availability;
     struct health health;
     struct census_report census;
@@ -443,7 +443,7 @@ static void reply_status(const struct page_request *request, const struct shard_
 static void status_gathered(void *arg, const struct shard_responses *all)
 {
     struct page_request *request = arg;
-    struct shard_statuses shards = {0};
+    struct shard_statuses shards = {};
     if (all && shard_statuses_read(&shards, all))
         reply_status(request, all->map->self ? &shards : NULL);
     else
@@ -508,8 +508,8 @@ static void add_shard_metrics(const struct shard_view *view, struct buf *out)
 static void add_latency_metrics(const struct master *master, struct buf *out)
 {
     static const char name[] = "larder_request_duration_seconds";
-    struct http_latency native = {0};
-    struct http_latency s3 = {0};
+    struct http_latency native = {};
+    struct http_latency s3 = {};
     for (size_t i = 0; i < master->worker_count; i++) {
         http_latency_add(&native, master->workers[i].latency);
         http_latency_add(&s3, master->workers[i].s3_latency);
@@ -675,7 +675,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
 static void reply_metrics(struct page_request *request)
 {
     struct master *master = request->worker->master;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     buf_adds(&text, "# HELP larder_build_info Always 1, with the version as a label.\n"
                     "# TYPE larder_build_info gauge\n"

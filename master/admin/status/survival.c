@@ -191,7 +191,7 @@ static const char *note_on_masters(const struct survival *survival, const struct
 static void add_notes(struct store_status *status, const struct survival *survival,
                       const struct config *config)
 {
-    struct buf note = BUF_INIT;
+    struct buf note = {};
     if (survival->disks >= 0 && survival->disks < survival->zones) {
         buf_addf(&note, "But these %ss share a drive, so they can fail together: objects ",
                  zone_word(survival));
@@ -233,7 +233,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
 void survival_fill_status(const struct survival *survival, const struct census_report *census,
                           const struct config *config, struct store_status *status)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (survival->unknown)
         buf_adds(&text, survival->unknown);
     else if (survival->volumes == 0)

@@ -32,7 +32,7 @@ enum { PAGE_ROWS = 1000, STATUS_ROWS = 100 };
 
 static const char *encode(struct wire_memory *memory, const char *prefix)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     key_encode(&text, prefix, strlen(prefix));
     memory->failed |= !buf_ok(&text);
     return wire_copy(memory, buf_text(&text));
@@ -124,8 +124,8 @@ static struct totals_page page_of(const struct totals_request *request)
 static void reply(struct totals_request *request, const struct shard_responses *all)
 {
     struct totals_page page = page_of(request);
-    SCOPED_BUF text = BUF_INIT;
-    struct wire_memory memory = {0};
+    SCOPED_BUF text = {};
+    struct wire_memory memory = {};
 
     page.rows = wire_allocate(&memory, page.limit, sizeof *page.rows);
     bool ok = page.rows && totals_page_read(request->worker->master, all, &page);
@@ -194,7 +194,7 @@ static struct totals_request *request_new(struct worker *worker, struct http_req
 
 static void reply_usage(struct worker *worker, struct http_request *req)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     usage_json(worker->master->ledger, &text);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
 }

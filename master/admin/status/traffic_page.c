@@ -52,7 +52,7 @@ static bool is_duplicate(const struct part *part)
 static void respond_if_complete(struct page *page)
 {
     struct traffic_report *sum = &page->sum;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (page->pending)
         return;
 
@@ -112,7 +112,7 @@ static void ask(struct page *page, const char *address)
 {
     struct wire_memory *memory = &page->sum.memory;
     struct cluster *cluster = page->worker->master->cluster;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
 
     bool is_known = cluster && !strcmp(address, cluster_address(cluster));
     for (const struct part *other = page->parts; other; other = other->next)
@@ -177,7 +177,7 @@ void traffic_page_start(struct worker *worker, struct http_request *req,
                         const struct roster *roster)
 {
     struct master *master = worker->master;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     uint64_t minutes = TRAFFIC_MINUTES;
     if (http_request_has(req, "minutes") &&
         (input_text(req, "minutes", &text) || !decimal_parse(buf_text(&text), &minutes) ||

@@ -88,7 +88,7 @@ struct prefetch {
  * themselves. Without this, a bucket's marker would be prefetched for every request. */
 static void cache_record(struct index *index, const struct key *key)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct record_view view;
     struct record_cache_ticket ticket;
     if (!index_get_view(index, key, &text, &view, &ticket) && !ticket.found)

@@ -83,7 +83,7 @@ static bool undoes_change(const struct put *put)
 enum status put_set_headers(struct put *put, const char *headers)
 {
     const struct edit *edit = &put->edit;
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     bool has_tags = put->op.tags && *put->op.tags;
     if (!put->mode.lock_fingerprint && !has_tags) {
         put->op.headers = headers;

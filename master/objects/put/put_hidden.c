@@ -68,7 +68,7 @@ void put_switch_to_copy(struct put *put)
 {
     struct edit *edit = &put->edit;
     struct index *index = edit->worker->master->index;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
 
     enum status st = index_get_meta(index, &edit->key, &edit->rec, &text, &meta);

@@ -160,7 +160,7 @@ static void put_publish(struct put *put)
     if (put->edit.op.time_ms)
         *put->edit.op.time_ms = put->time_ms;
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     meta_add_type(&lines, put->op.type);
     if (put->op.headers)
         buf_adds(&lines, put->op.headers);

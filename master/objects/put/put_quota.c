@@ -40,7 +40,7 @@ static bool find_quota(const struct edit *edit, struct standing *standing)
 {
     const struct master *master = edit->worker->master;
     char path[KEY_BUCKET_MAX + 2] = "/";
-    *standing = (struct standing){0};
+    *standing = (struct standing){};
     if (!master->ledger || !edit->op.put || edit->op.put->joins_parts ||
         !ledger_bucket_of(edit->key.bytes, edit->key.len, path + 1))
         return false;
@@ -75,7 +75,7 @@ static uint64_t size_freed(const struct edit *edit, enum versioning versioning)
     const struct record *rec = &edit->rec;
     bool is_kept = rec->state == KEY_LIVE && !ledger_is_part(edit->key.bytes, edit->key.len) &&
                    (versioning == VERSIONING_ENABLED || !naming_is_null(rec->naming));
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     bool freed = rec->location_count && !is_kept &&
                  !index_get_meta(edit->worker->master->index, &edit->key, rec, &text, &meta);

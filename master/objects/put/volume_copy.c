@@ -148,7 +148,7 @@ static struct http_call *send_request(const struct volume_copy_spec *spec, const
                                       const char *source, const char *path,
                                       const struct http_call_spec *base)
 {
-    SCOPED_BUF from = BUF_INIT;
+    SCOPED_BUF from = {};
     char range[sizeof HEADER_COPY_RANGE + 48];
     char timeout[sizeof HEADER_COPY_TIMEOUT + 16];
     const char *headers[VOLUME_REQUEST_HEADERS + 1] = {NULL};

@@ -196,7 +196,7 @@ static enum status check_identity(const struct edit *edit, const struct key *key
                                   const struct record *rec)
 {
     const struct version_seen *seen = edit->op.seen;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     if (rec->state != KEY_LIVE || rec->generation != seen->generation)
         return ST_CONDITION;

@@ -23,7 +23,7 @@ enum {
 /* Replaces the properties in the object's headers with those among the lines in `properties`. */
 static enum status override(struct stored *object, const char *properties)
 {
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     properties_omit(&lines, object->meta.headers);
     properties_select(&lines, properties);
     if (!buf_ok(&lines)) {
@@ -51,7 +51,7 @@ static void override_stamp(struct stored *object, const struct meta *sidecar)
  * shorter or longer than its body, which must then be read instead. */
 static enum status override_from_headers(struct stored *object, const struct meta *sidecar)
 {
-    SCOPED_BUF properties = BUF_INIT;
+    SCOPED_BUF properties = {};
     properties_select(&properties, sidecar->headers);
     enum status st = buf_ok(&properties) ? ST_NO_METADATA : ST_NO_MEMORY;
     if (buf_ok(&properties) && properties.len == sidecar->stored_size)
@@ -80,7 +80,7 @@ static enum status override_if_lost(const struct master *master, struct stored *
     if (!is_lost)
         return ST_NO_METADATA;
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     size_t len;
     const char *retention = stored_headers_find(object->meta.headers, PROPERTY_RETENTION, &len);
     if (retention)
@@ -97,7 +97,7 @@ static enum status override_if_lost(const struct master *master, struct stored *
 static enum status apply_from_index(const struct master *master, struct stored *object)
 {
     struct key key;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct record rec;
     struct meta meta;
 

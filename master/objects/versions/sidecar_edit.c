@@ -125,7 +125,7 @@ static void store_and_end(struct edit *edit, uint64_t generation, struct buf *li
 void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tags)
 {
     struct master *master = edit->worker->master;
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     char why[VOLUMES_WHY];
     if (!index_has_versions(master->index) &&
         webdav_check_versions(master->volumes, why) == ST_CONFLICT) {
@@ -227,7 +227,7 @@ static void version_found(void *arg, enum status st)
     if (!st)
         st = choose_stamp(sidecar, &stamp, &has_new_stamp);
 
-    struct buf old = BUF_INIT, lines = BUF_INIT;
+    struct buf old = {}, lines = {};
     bool was_lost = !st && sidecar_lock_is_lost(&sidecar->object);
     bool sets_retention = !strcmp(op->name, PROPERTY_RETENTION);
     if (!st) {

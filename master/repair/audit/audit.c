@@ -223,7 +223,7 @@ static void key_flagged(void *arg, enum status st UNUSED)
 
 static bool is_acknowledged_loss(const struct key_check *check)
 {
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     return !index_get_all(check->audit->worker->master->index, &check->key, &rec) &&
            record_is_acknowledged_loss(&rec);
 }
@@ -503,7 +503,7 @@ static void start_parts(struct audit *audit)
     audit->interrupted = false;
     audit->stepped_ms = loop_now_ms();
     audit->save_due_ms = audit->stepped_ms + SAVE_MS;
-    audit->scanned = (struct orphans_progress){0};
+    audit->scanned = (struct orphans_progress){};
 
     if (position->slice < ORPHANS_SLICES) {
         audit->orphans = orphans_start(audit->worker, position->slice, scan_ended, audit);

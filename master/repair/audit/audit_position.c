@@ -43,7 +43,7 @@ void audit_position_load(struct audit_position *position, struct index *index)
     bool valid = index_cursor_next(&cursor) && parse(&found, cursor.value);
 
     enum status st = index_cursor_end(&cursor);
-    *position = st == ST_OK && valid ? found : (struct audit_position){0};
+    *position = st == ST_OK && valid ? found : (struct audit_position){};
 }
 
 enum status audit_position_save(const struct audit_position *position, struct index *index)
@@ -51,7 +51,7 @@ enum status audit_position_save(const struct audit_position *position, struct in
     const struct audit_position *p = position;
     const uint64_t numbers[] = {p->forced, p->elapsed_ms, p->wall_ms, p->keys_done, p->slice,
                                 p->keys,   p->suspects,   p->files,   p->orphans,   p->skipped};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!index_has_spare(index, 0))
         return ST_NO_SPACE;
 

@@ -118,7 +118,7 @@ static size_t disk_length(const char *path)
 static bool find_key(const struct lister *lister, const char *file)
 {
     struct orphans *orphans = lister->orphans;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s%s", buf_text(&lister->path), file);
     const char *below = buf_text(&path);
     size_t sub = disk_length(below);
@@ -222,7 +222,7 @@ static bool start_delete(struct orphans *orphans, const char *event, const char 
         return false;
 
     orphans->counts.orphans++;
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     key_encode(&key, orphans->file.key.bytes, orphans->file.key.len);
     log_event(LOG_WARN, "audit", "event=%s place=%s generation=%" PRIu64 " key=%s", event,
               orphans->found.location, orphans->found.generation, buf_text(&key));
@@ -345,7 +345,7 @@ static bool check_file(struct orphans *orphans, const struct json *entry)
 /* Records that a directory was skipped. The scan continues, but does not count as complete. */
 static void log_skipped(const struct lister *lister, const char *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, buf_text(&lister->path), lister->path.len);
     lister->orphans->counts.skipped++;
     log_event(LOG_WARN, "audit", "event=skipped volume=%s directory=%s error=\"%s\"",
@@ -510,7 +510,7 @@ static void list_directory(struct lister *lister)
     static const char *const headers[] = {HEADER_INTERNAL ": 1", NULL};
     struct orphans *orphans = lister->orphans;
     struct worker *worker = orphans->worker;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_adds(&url, url_scheme());
     volumes_add_address(worker->master->volumes, lister->branch.volume, &url);
     key_encode(&url, buf_text(&lister->path), lister->path.len);

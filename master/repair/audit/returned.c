@@ -140,7 +140,7 @@ static void corrected(void *arg, const struct fanout_response *response, size_t 
     bool was_gone = !response->st && response->http == 404;
 
     if (is_done) {
-        SCOPED_BUF key = BUF_INIT;
+        SCOPED_BUF key = {};
         key_encode(&key, job->key.bytes, job->key.len);
         log_event(LOG_WARN, "returned", "event=%s place=%s key=%s", job->event, job->file.location,
                   buf_text(&key));
@@ -256,7 +256,7 @@ static bool agrees_with_version(const struct returned *job)
 {
     struct index *index = master_of(job)->index;
     struct key key = job->key;
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     return !locked_record_locate(index, &key, job->file.generation, job->file.naming) &&
            !index_get(index, &key, &rec) && judge_file(job, &rec) == RETURNED_AGREES;
 }

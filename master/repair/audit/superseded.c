@@ -93,7 +93,7 @@ static enum status check_replicas(struct removal *job)
 static bool is_candidate(const struct master *master, const struct key *key,
                          const struct replica_file *file, uint64_t written_ms)
 {
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     if (volumes_kind(master->volumes, file->location) != VOLUME_LARDER ||
         !volume_erasable(volumes_state(master->volumes, file->location)) ||
         shards_since_ms(master->shards) == UINT64_MAX)

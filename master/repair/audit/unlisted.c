@@ -76,7 +76,7 @@ enum unlisted_case unlisted_start(struct unlisted *job)
     struct worker *worker = job->entry->worker;
     struct index *index = worker->master->index;
     struct key key = job->entry->key;
-    struct record rec = {0};
+    struct record rec = {};
     if (locked_record_locate(index, &key, job->file->generation, job->file->naming))
         return UNLISTED_NO_VERSION;
 

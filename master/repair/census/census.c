@@ -126,7 +126,7 @@ static uint64_t volumes_version(struct volumes *volumes)
 static struct sharding sharding_of(struct shards *shards)
 {
     if (!shards_active(shards))
-        return (struct sharding){0};
+        return (struct sharding){};
 
     const struct shard_map *map = shards_hold(shards);
     struct sharding now = {map->number - shard_map_is_moving(map), map->moved};
@@ -137,7 +137,7 @@ static struct sharding sharding_of(struct shards *shards)
 static void tally_free(struct tally *tally)
 {
     replica_sets_free(tally->sets);
-    *tally = (struct tally){0};
+    *tally = (struct tally){};
 }
 
 /* --- on the thread pool --- */
@@ -184,7 +184,7 @@ static void count_coding(const struct census *census, struct census_count *count
  * it. */
 static struct record read_work(struct census *census, const struct index_cursor *entry)
 {
-    struct record work = {0};
+    struct record work = {};
     if (seek_entry(census, &census->work, INDEX_WORK, entry))
         (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     return work;
@@ -290,7 +290,7 @@ static bool lacks_weaker_keys(const struct tally *tally, const struct master *ma
 
     index_cursor_begin(&cursor, master->index, INDEX_WORK "/", strlen(INDEX_WORK "/"), NULL);
     while (!found && index_cursor_next(&cursor)) {
-        SCOPED_RECORD work = {0};
+        SCOPED_RECORD work = {};
         found = record_decode(&work, NULL, 0, cursor.value, cursor.value_len) == ST_OK &&
                 work.under_replicated && !work.loss_acknowledged && work.replicas_left < fewest;
     }
@@ -342,7 +342,7 @@ static void copy_totals(struct census_report *report)
 static void report_tally(struct census *census, struct tally *tally)
 {
     census->last = *tally;
-    *tally = (struct tally){0};
+    *tally = (struct tally){};
     census->report.count = census->last.counts[KEYS_OF_CLIENTS];
     census->report.internal = census->last.counts[KEYS_INTERNAL];
     census->report.complete = true;
@@ -472,9 +472,9 @@ static void follow_volumes(struct census *census, bool changed)
                                        .arg = census,
                                        .loop = census->timed.worker->loop};
     if (pool_submit(census->timed.worker->master->pool, &census->update))
-        census->last = (struct tally){0};
+        census->last = (struct tally){};
     else
-        census->updating = (struct tally){0};
+        census->updating = (struct tally){};
 }
 
 /* Returns true if the count in progress has become useless, because its tally is lost or the shard

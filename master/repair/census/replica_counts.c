@@ -8,7 +8,7 @@
 struct replica_counts count_replicas(struct volumes *volumes, const char *const *locations,
                                      size_t count, const struct record *work)
 {
-    struct replica_counts tally = {0};
+    struct replica_counts tally = {};
     uint64_t suspect_ms = record_suspect_since(work);
     uint64_t bad = record_bad_bits(work);
 

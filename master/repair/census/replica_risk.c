@@ -53,7 +53,7 @@ static struct holdings find_holdings(const struct risk_search *search, const str
                                      uint64_t intact)
 {
     struct volumes *volumes = search->walk.worker->master->volumes;
-    struct holdings found = {0};
+    struct holdings found = {};
     const char *holder = NULL, *disk;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);
@@ -83,7 +83,7 @@ static struct holdings find_holdings(const struct risk_search *search, const str
 /* Returns 0 if the size is not in the index. */
 static uint64_t size_of(struct index *index, const struct key *key, const struct record *rec)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     return index_get_meta(index, key, rec, &text, &meta) ? 0 : meta.stored_size;
 }
@@ -143,7 +143,7 @@ static void find_files(const struct risk_search *search, const struct record *re
 {
     struct volumes *volumes = search->walk.worker->master->volumes;
     const char *addresses[RECORD_REPLICAS_MAX], *disk;
-    *sets = (struct file_sets){0};
+    *sets = (struct file_sets){};
 
     (void)pthread_rwlock_rdlock(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
@@ -276,7 +276,7 @@ static enum replica_risk risk_of(const struct risk_search *search, const struct 
  * reading most records, because most work entries of a busy store only list garbage. */
 static bool may_need_repair(const struct index_cursor *entry)
 {
-    SCOPED_RECORD work = {0};
+    SCOPED_RECORD work = {};
     return record_decode(&work, NULL, 0, entry->value, entry->value_len) || work.under_replicated ||
            work.suspect || record_bad_bits(&work);
 }
@@ -287,7 +287,7 @@ static unsigned examine_key(void *arg, const struct index_cursor *entry)
 {
     struct risk_search *search = arg;
     size_t skip = search->reads_all ? 0 : strlen(INDEX_WORK);
-    SCOPED_RECORD rec = {0};
+    SCOPED_RECORD rec = {};
     struct key key;
     if (search->found || (!search->reads_all && !may_need_repair(entry)) ||
         key_from_bytes(&key, entry->key + skip, entry->key_len - skip))
@@ -325,7 +325,7 @@ struct survey {
 static struct survey survey_volumes(const struct risk_search *search)
 {
     struct volumes *volumes = search->walk.worker->master->volumes;
-    struct survey survey = {0};
+    struct survey survey = {};
     const struct volume *open = NULL;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);

@@ -227,7 +227,7 @@ static void normalize(const struct replica_sets *sets, struct set *set)
 static void merge_sets(struct replica_sets *sets)
 {
     struct set_table old = sets->table;
-    sets->table = (struct set_table){0};
+    sets->table = (struct set_table){};
     sets->merged = true;
     for (size_t i = 0; i < sets->location_count; i++)
         merge_location(sets, i);

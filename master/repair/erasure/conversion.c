@@ -116,7 +116,7 @@ void conversion_report(const struct master *master, struct conversion_report *re
 static void describe_failure(const struct key *key, const struct conversion_result *result,
                              char text[CONVERSION_TEXT])
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     struct version_parts object;
     (void)version_key_split(key->bytes, key->len, &object);
     key_encode(&name, object.key, object.len);

@@ -62,7 +62,7 @@ bool conversion_wants(const struct master *master, const struct key *key, const 
     if (!master->config->converts || !rec->location_count)
         return false;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     enum status st = index_get_meta(master->index, key, rec, &text, &meta);
     return (st && st != ST_NOT_FOUND) ||

@@ -184,7 +184,7 @@ bool conversion_plan_make(struct conversion_plan *plan, const struct locked_reco
      * a code. A replicated object gets the code of --erasure. */
     uint64_t files =
         evidence_files_on(master->volumes, rec, volume_readable) & ~record_bad_bits(rec);
-    *plan = (struct conversion_plan){0};
+    *plan = (struct conversion_plan){};
     if (record_has_fragments(rec)) {
         choose_fragments(plan, rec, files, master->config->erasure);
     } else {

@@ -446,7 +446,7 @@ static void try_lock(void *arg)
         st = index_get_meta(convert->master->index, &entry->key, &entry->rec, &convert->meta_text,
                             &convert->meta);
     if (st == ST_NOT_FOUND)
-        convert->meta = (struct meta){0};
+        convert->meta = (struct meta){};
 
     if (st && st != ST_NOT_FOUND)
         finish(convert, st);

@@ -18,7 +18,7 @@
 /* Adds a header that lists the texts of the rule's elements called `element`, if there are any. */
 static void add_list(struct s3 *s3, const char *header, const struct xml *rule, const char *element)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     for (const struct xml *item = xml_child(rule, element); item; item = xml_next(item))
         buf_addf(&list, "%s%s", list.len ? ", " : "", item->text);
     if (list.len && buf_ok(&list))

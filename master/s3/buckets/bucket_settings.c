@@ -234,7 +234,7 @@ static void body_ended(void *arg, enum status st)
 {
     const struct reading *reading = arg;
     struct s3 *s3 = reading->s3;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     unsigned char digest[MD5_SIZE];
 
     if (!st)
@@ -271,7 +271,7 @@ void s3_read_setting(struct s3 *s3, enum setting setting,
 
 static void put_read(struct s3 *s3, const char *text)
 {
-    struct settings_change change = {0};
+    struct settings_change change = {};
     enum setting setting = s3_setting_of(s3);
     assert(setting < SETTING_COUNT); /* s3_put_setting() has checked this. */
 
@@ -293,7 +293,7 @@ void s3_put_setting(struct s3 *s3)
 
 enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
 {
-    unsigned char digest[MD5_SIZE] = {0};
+    unsigned char digest[MD5_SIZE] = {};
     char hex[MD5_HEX + 1];
     enum status st = md5_pair(text, strlen(text), NULL, 0, digest);
     md5_hex(digest, hex);
@@ -304,7 +304,7 @@ enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE])
 void s3_send_setting(struct s3 *s3, enum setting setting)
 {
     const char *text = s3_settings(s3)->text[setting];
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     int root = (int)strcspn(text, " />");
 
     /* An XML document is stored without its declaration and namespace, so add them. */

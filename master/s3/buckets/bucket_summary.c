@@ -174,7 +174,7 @@ static void write_settings(const struct summary *summary, const struct row *row,
 
 static void respond(const struct summary *summary)
 {
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     json_begin(&out);
     json_put_bool(&out, "whole", summary->complete);
     json_put_bool(&out, "current", summary->complete && summary->current);

@@ -95,7 +95,7 @@ static void searched(void *arg, enum status st)
     /* `page->internal` is set only in the second search. A bucket whose settings are known to have
      * the number 0 has never had any, including versioning, and needs no second search. */
     if (!st && !page->next.len && !page->internal && (settings->number || settings->unknown)) {
-        struct buf prefix = BUF_INIT;
+        struct buf prefix = {};
         buf_addf(&prefix, KEY_HISTORY "%s", buf_text(&page->prefix));
         catalog_free(page);
         *page = (struct catalog){.prefix = prefix, .names_only = true, .internal = true};

@@ -109,7 +109,7 @@ static void open_missing(struct s3 *s3, enum status st)
 static bool check_policy_syntax(struct s3 *s3, const char *text)
 {
     char bucket[KEY_BUCKET_MAX + 1];
-    struct setting_error error = {0};
+    struct setting_error error = {};
     void *parsed = NULL;
     s3_bucket_name(s3, bucket);
     bool valid = policy_kind.parse(bucket, text, strlen(text), &parsed, &error);

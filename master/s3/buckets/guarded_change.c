@@ -163,5 +163,5 @@ void s3_confirm_settings(struct s3 *s3, const struct settings_change *initial,
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (initial->text[i] && *initial->text[i])
             required |= 1U << i;
-    start(s3, &(struct settings_change){0}, required, then);
+    start(s3, &(struct settings_change){}, required, then);
 }

@@ -33,7 +33,7 @@ static bool is_known(const struct s3 *s3, const char *target)
 
 static void refuse_target(struct s3 *s3, const char *target)
 {
-    SCOPED_BUF names = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF names = {}, why = {};
     webhooks_list_names(s3->worker->master->webhooks, ", ", &names);
     buf_addf(&why, "There is no webhook target '%s'. ", target);
     if (names.len)
@@ -47,7 +47,7 @@ static void refuse_target(struct s3 *s3, const char *target)
 /* Returns false if it has refused the request. */
 static bool check_rules(struct s3 *s3, const char *text)
 {
-    struct setting_error error = {0};
+    struct setting_error error = {};
     void *parsed = NULL;
     bool valid = notification_kind.parse("", text, strlen(text), &parsed, &error);
     const struct notification_rules *rules = parsed;
@@ -78,7 +78,7 @@ static bool is_stored(const struct s3 *s3, const char *text)
  */
 static void document_read(struct s3 *s3, const char *text)
 {
-    SCOPED_BUF rules = BUF_INIT;
+    SCOPED_BUF rules = {};
     if (!has_no_rules(text))
         notification_drop_repeats(&rules, text);
 

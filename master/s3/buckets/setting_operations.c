@@ -159,7 +159,7 @@ void s3_delete_setting(struct s3 *s3)
 {
     enum s3_error unset = find(s3)->error;
     enum setting setting = s3_setting_of(s3);
-    struct settings_change change = {0};
+    struct settings_change change = {};
     if (setting != SETTING_COUNT)
         change.text[setting] = "";
 
@@ -247,7 +247,7 @@ static void policy_read(struct s3 *s3, const char *text)
 void s3_give_up_settings(struct s3 *s3)
 {
     if (s3_may_replace_lost_settings(s3))
-        s3_change_settings(s3, &(struct settings_change){0}, 200);
+        s3_change_settings(s3, &(struct settings_change){}, 200);
     else
         s3_refuse(s3, S3_InvalidBucketState,
                   "The bucket's settings are not lost, so there is nothing to give up");

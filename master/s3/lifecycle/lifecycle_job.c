@@ -245,7 +245,7 @@ static void end_pass(struct lifecycle_job *job, const char *event)
                    counts->failed, loop_now_ms() - job->pass_began_ms);
 
     job->in_pass = false;
-    job->page.counts = (struct lifecycle_counts){0};
+    job->page.counts = (struct lifecycle_counts){};
     for (size_t i = 0; i < job->count; i++)
         job->buckets[i].counted = false;
 }

@@ -70,7 +70,7 @@ const char *mc_status(const char *word)
 /* Returns true for null, "" and [], which clients send for a member that is not set. */
 static bool is_blank(const struct json *value)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, value);
     bool blank = !strcmp(buf_text(&text), "null") || !strcmp(buf_text(&text), "\"\"");
     return blank || (json_is_list(value) && !json_count(value));

@@ -42,12 +42,12 @@ struct run {
 static void forget_result(struct mc_call *call)
 {
     account_table_free(&call->table);
-    call->table = (struct account_table){0};
+    call->table = (struct account_table){};
     account_text_free(&call->found);
     account_request_free(&call->change);
     wire_memory_free(&call->groups.memory);
-    call->groups = (struct group_list){0};
-    call->group_change = (struct group_change){0};
+    call->groups = (struct group_list){};
+    call->group_change = (struct group_change){};
     buf_free(&call->names);
     buf_free(&call->out);
 }
@@ -149,7 +149,7 @@ static enum status edit(void *arg, struct account_table *table, struct buf *why)
 
 static void warn_of_policy(const struct account_request *change)
 {
-    SCOPED_BUF ignored = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF ignored = {}, why = {};
     const char *document = change->wanted.details[DETAIL_DOCUMENT];
     const char *dialect = change->wanted.details[DETAIL_DIALECT];
     if (document && accounts_check_policy(document, dialect, &ignored, &why) && ignored.len)
@@ -183,7 +183,7 @@ static void perform(struct run *run)
 {
     struct mc_call *call = &run->call;
     struct s3 *s3 = call->s3;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     if (run->command->body && !mc_body_parse(&call->body, run->command->body, &call->text, &why)) {
         respond(run, ST_BAD_REQUEST, why.data);

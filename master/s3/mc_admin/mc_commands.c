@@ -119,7 +119,7 @@ static enum s3_error choose(struct s3 *s3)
 
 bool mc_dispatch(struct s3 *s3)
 {
-    s3->key = (struct key){0}; /* The settings of a bucket named "minio" do not apply. */
+    s3->key = (struct key){}; /* The settings of a bucket named "minio" do not apply. */
     s3->bucket_len = 0;
     enum s3_error error = choose(s3);
     if (error)

@@ -8,7 +8,7 @@
 
 enum s3_error mc_find_group(struct mc_call *call, const char *name)
 {
-    SCOPED_BUF entry = BUF_INIT;
+    SCOPED_BUF entry = {};
     buf_addf(&entry, GROUP_ENTRY "%s", name);
     call->out.failed |= !buf_ok(&entry);
     return mc_find_entry(call, buf_text(&entry)) ? S3_OK : S3_XMinioAdminNoSuchGroup;

@@ -26,7 +26,7 @@ static const char *stored_name(const char *name, char alias[POLICY_ALIAS_SIZE])
 /* Returns the policy's document, which belongs to call->found, or NULL if there is none. */
 static const char *find_policy(struct mc_call *call, const char *name)
 {
-    SCOPED_BUF entry = BUF_INIT;
+    SCOPED_BUF entry = {};
     char alias[POLICY_ALIAS_SIZE];
     buf_addf(&entry, POLICY_ENTRY "%s", stored_name(name, alias));
     call->out.failed |= !buf_ok(&entry);
@@ -114,7 +114,7 @@ static void each_name(struct mc_call *call, const char *list,
                       void (*visit)(struct mc_call *call, const char *name, struct buf *result),
                       struct buf *result)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     char alias[POLICY_ALIAS_SIZE];
     buf_adds(&copy, list);
     for (char *rest = copy.data; rest;) {
@@ -158,7 +158,7 @@ static void add_policies_of_group(struct mc_call *call, const char *group, struc
 
 static void add_statements_of_user(struct mc_call *call, struct buf *out)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     each_name(call, mc_detail(call, DETAIL_POLICIES), add_name, &list);
     each_name(call, mc_detail(call, DETAIL_GROUPS), add_policies_of_group, &list);
     each_name(call, buf_text(&list), add_statements, out);
@@ -185,7 +185,7 @@ static void note_missing(struct mc_call *call, const char *name, struct buf *mis
 
 static bool all_exist(struct mc_call *call, const char *list)
 {
-    SCOPED_BUF missing = BUF_INIT;
+    SCOPED_BUF missing = {};
     each_name(call, list, note_missing, &missing);
     return !missing.len;
 }
@@ -219,7 +219,7 @@ static enum s3_error assign(struct mc_call *call, struct holder holder, struct b
 static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool keeps_old)
 {
     struct holder holder = {buf_text(&call->subject), is_group};
-    struct buf list = BUF_INIT;
+    struct buf list = {};
     enum s3_error error = find_holder(call, holder);
     if (error)
         return error;
@@ -277,7 +277,7 @@ static enum s3_error change_attachments(struct mc_call *call, bool attaches)
                           "Name a policy, and either a user or a group");
 
     /* Replace the policies' names with those under which they are stored. */
-    struct buf stored_names = BUF_INIT;
+    struct buf stored_names = {};
     each_name(call, body->policies.data, append_name, &stored_names);
     buf_free(&body->policies);
     body->policies = stored_names;
@@ -290,7 +290,7 @@ static enum s3_error change_attachments(struct mc_call *call, bool attaches)
 
     /* Build the new list of policies, together with the response. */
     const char *old = mc_detail(call, DETAIL_POLICIES);
-    struct buf list = BUF_INIT;
+    struct buf list = {};
     char now[ISO_TIME_TEXT];
     json_begin(&call->out);
     json_put_text(&call->out, "updatedAt", iso_time_text(loop_wall_ms(), now));

@@ -20,7 +20,7 @@ struct pair {
 /* `pairs` holds an array of struct pair. `rest` has the new pair's other fields. */
 static void add_pair(struct buf *pairs, const char *owner, const char *member, struct pair rest)
 {
-    buf_add(pairs, &(struct pair){0}, sizeof(struct pair));
+    buf_add(pairs, &(struct pair){}, sizeof(struct pair));
     if (!buf_ok(pairs))
         return;
 
@@ -115,7 +115,7 @@ static bool lists_user(const struct mc_call *call, const char *user)
 
 enum s3_error mc_list_access_keys(struct mc_call *call)
 {
-    struct buf pairs = BUF_INIT;
+    struct buf pairs = {};
     bool with_users = !asks_for(call, "listType", "svcacc-only");
     bool with_services = !asks_for(call, "listType", "users-only");
 
@@ -158,7 +158,7 @@ static void put_mappings(struct mc_call *call, const char *title, struct buf *pa
 static void add_policies(struct buf *pairs, const struct group *group)
 {
     for (size_t i = 0; i < group->policies.count; i++)
-        add_pair(pairs, group->name, group->policies.names[i], (struct pair){0});
+        add_pair(pairs, group->name, group->policies.names[i], (struct pair){});
 }
 
 static void put_group(struct mc_call *call, const struct pair *pairs, size_t count)
@@ -171,7 +171,7 @@ static void put_group(struct mc_call *call, const struct pair *pairs, size_t cou
 
 static void put_user(struct mc_call *call, const struct pair *pairs, size_t count)
 {
-    struct buf groups = BUF_INIT;
+    struct buf groups = {};
     for (size_t i = 0; i < count; i++)
         if (pairs[i].is_group)
             add_policies(&groups, group_list_find(&call->groups, pairs[i].member));
@@ -210,9 +210,9 @@ static void collect_user(struct mc_call *call, const char *user, struct entities
     for (char *rest = call->found.details[DETAIL_POLICIES]; rest;) {
         const char *name = strsep(&rest, ",");
         if (*name && asks_for(call, "user", user))
-            add_pair(&entities->users, user, name, (struct pair){0});
+            add_pair(&entities->users, user, name, (struct pair){});
         if (*name && lists_policy(call, name))
-            add_pair(&entities->policies, name, user, (struct pair){0});
+            add_pair(&entities->policies, name, user, (struct pair){});
     }
 }
 
@@ -233,7 +233,7 @@ static void collect_group(const struct mc_call *call, const struct group *group,
 enum s3_error mc_list_entities(struct mc_call *call)
 {
     const struct group_list *list = mc_read_groups(call);
-    struct entities entities = {0};
+    struct entities entities = {};
     char now[ISO_TIME_TEXT];
 
     for (const struct account_entry *entry = call->table.first; entry; entry = entry->next)

@@ -105,7 +105,7 @@ static void describe(struct buf *out, const struct account_text *service)
 
 enum s3_error mc_show_service(struct mc_call *call)
 {
-    SCOPED_BUF policy = BUF_INIT;
+    SCOPED_BUF policy = {};
     enum s3_error error = find_service(call);
     if (error)
         return error;

@@ -11,7 +11,7 @@ enum { ACCESS_KEY_MIN = 3, SECRET_KEY_MIN = 8 };
 
 bool mc_find_entry(struct mc_call *call, const char *name)
 {
-    struct account_text found = {0}; /* `name` may point into call->found. */
+    struct account_text found = {}; /* `name` may point into call->found. */
     enum status st = account_request_find(&call->table, name, &found);
     account_text_free(&call->found);
     call->found = found;

@@ -34,7 +34,7 @@ static void add_pattern(struct buf *out, const char *prefix, size_t len)
 /* Opens a statement for the first `len` bytes of the pattern, and its list of actions. */
 static void open_statement(struct buf *out, const char *pattern, size_t len)
 {
-    SCOPED_BUF resource = BUF_INIT;
+    SCOPED_BUF resource = {};
     buf_addf(&resource, "arn:aws:s3:::%.*s", (int)len, pattern);
     out->failed |= !buf_ok(&resource);
 
@@ -89,7 +89,7 @@ void permissions_add_statements(struct buf *out, unsigned permissions, const cha
         const char *prefix = at + 1;
         at = prefix + strcspn(prefix, " ");
 
-        SCOPED_BUF pattern = BUF_INIT;
+        SCOPED_BUF pattern = {};
         add_pattern(&pattern, prefix, (size_t)(at - prefix));
         out->failed |= !buf_ok(&pattern);
 

@@ -173,7 +173,7 @@ static bool take_ended(struct expiry *expiry)
     (void)pthread_mutex_lock(&expiry->lock);
     bool complete = !expiry->overflowed && buf_ok(&expiry->ended);
     expiry->taken = expiry->ended;
-    expiry->ended = (struct buf)BUF_INIT;
+    expiry->ended = (struct buf){};
     expiry->overflowed = false;
     (void)pthread_mutex_unlock(&expiry->lock);
 

@@ -84,7 +84,7 @@ static struct restore refusal(enum s3_error error, const char *why)
  * No line grows, so the lines stay within their limit. */
 static void restore_lines(struct buf *lines)
 {
-    struct buf restored = BUF_INIT;
+    struct buf restored = {};
     char *at = lines->data;
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
         if (!strcmp(name, LABEL))
@@ -112,7 +112,7 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
      * metadata.
      */
     if (!has_name && !is_permitted)
-        return (struct restore){0};
+        return (struct restore){};
 
     if (find(buf_text(lines), STORED_ENCRYPTED))
         return refusal(S3_InvalidRequest, "it would be encrypted twice. Send no encryption key");

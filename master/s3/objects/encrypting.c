@@ -81,9 +81,9 @@ static struct checksum_value toggle_mask(const struct cipher_label *label, const
                                          struct checksum_value value)
 {
     if (!value.base64[0])
-        return (struct checksum_value){0};
+        return (struct checksum_value){};
     if (!cipher_label_mask(label, &s3->client_key, checksum_name(value.algorithm), value.base64))
-        return (struct checksum_value){0};
+        return (struct checksum_value){};
     return value;
 }
 
@@ -93,7 +93,7 @@ struct checksum_value encrypting_hide_checksum(const struct encrypting *encrypti
     if (!s3->client_key.is_set)
         return value;
     return encrypting->part ? toggle_mask(&encrypting->label, s3, value)
-                            : (struct checksum_value){0};
+                            : (struct checksum_value){};
 }
 
 struct checksum_value s3_part_checksum(const struct s3 *s3, const struct meta *part)
@@ -105,5 +105,5 @@ struct checksum_value s3_part_checksum(const struct s3 *s3, const struct meta *p
 
     bool has_key = s3->client_key.is_set && cipher_label_read(&label, part) &&
                    cipher_label_verify(&label, &s3->client_key, &s3->key) == CIPHER_VALID;
-    return has_key ? toggle_mask(&label, s3, value) : (struct checksum_value){0};
+    return has_key ? toggle_mask(&label, s3, value) : (struct checksum_value){};
 }

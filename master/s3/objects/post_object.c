@@ -516,7 +516,7 @@ int s3_post_result(struct s3 *s3, const char *md5)
 {
     const char *redirect = redirect_of(s3), *wanted = field(s3, "success_action_status");
     const char *host = s3_header(s3, "Host");
-    SCOPED_BUF location = BUF_INIT;
+    SCOPED_BUF location = {};
     int status = 204;
 
     if (redirect) {

@@ -135,7 +135,7 @@ static void submit_change(struct s3 *s3, const struct stored *object)
 
 void s3_change_property(struct s3 *s3, const char *name, const char *value, int status)
 {
-    struct buf copy = BUF_INIT;
+    struct buf copy = {};
     buf_adds(&copy, value); /* The value may belong to the state that is about to be replaced. */
     struct property_request *request = s3_state(s3, sizeof *request, request_clear);
     if (!request) {

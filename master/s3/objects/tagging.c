@@ -40,7 +40,7 @@ void s3_get_object_tagging(struct s3 *s3)
 static void tagging_parsed(struct s3 *s3, const struct xml *root)
 {
     const struct xml *set = xml_child(root, "TagSet");
-    SCOPED_BUF tags = BUF_INIT;
+    SCOPED_BUF tags = {};
     const char *why = NULL;
     bool well_formed = xml_has_shape(root, "TagSet/") && xml_has_shape(set, "Tag/*");
     for (const struct xml *tag = xml_child(set, "Tag"); tag && well_formed && !why;

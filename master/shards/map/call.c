@@ -12,7 +12,7 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
                               const struct http_call_spec *spec, enum status *st)
 {
     char address[SHARD_ADDRESS];
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     struct http_call_spec absolute = *spec;
     *st = ST_SHARD_UNAVAILABLE;
     if (!shards_address(worker->master->shards, shard, address))

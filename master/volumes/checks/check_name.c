@@ -47,7 +47,7 @@ void check_send_name(struct check *check, const struct volume_report *report)
 
     static const char *const headers[] = {HEADER_INTERNAL ": 1", NULL};
     struct worker *worker = check->health->worker;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, check->address, ROUTE_NAME);
     url_put_text(&url, "name", name);
     const struct http_call_spec spec = {.method = "POST",

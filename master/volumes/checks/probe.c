@@ -129,7 +129,7 @@ static void copy_if_fits(char *out, size_t size, const char *text)
 
 void probe_parse(struct volume_report *report, const char *text, size_t len)
 {
-    SCOPED_VOLUME_HEALTH health = {0};
+    SCOPED_VOLUME_HEALTH health = {};
     enum status st = volume_health_read(&health, json_parse(text, len, NULL));
     if (st == ST_NO_MEMORY)
         return;

@@ -131,7 +131,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
                               void *arg)
 {
     const struct epoch *epoch = &claims->owner.epoch;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     char path[64], current[80], seen[80];
     (void)snprintf(path, sizeof path, ROUTE_OWNER "?disk=%s", disk);
     (void)snprintf(current, sizeof current, HEADER_TURN ": %s %" PRIu64, epoch->id, epoch->number);
@@ -175,7 +175,7 @@ static void claim_next(struct claims *claims)
 {
     while (claims->next < claims->count && claims->in_progress < PARALLEL_CLAIMS) {
         struct disk *disk = &claims->disks[claims->next++];
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         if (!disk->claimable || !set_location(claims, disk->name))
             continue;
 
@@ -328,7 +328,7 @@ static bool is_refused(const struct disk *disk)
 static enum ownership check_shards(struct claims *claims, struct volume_report *report,
                                    enum ownership root)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     enum ownership best = sharing_judge(claims->worker->master, claims->name, report, root, &list);
     if (!list.len || !buf_ok(&list))
         return best;

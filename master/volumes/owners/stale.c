@@ -74,7 +74,7 @@ static void add_advice(struct buf *text, const struct master *master,
 static void explain(struct master *master, const struct volume_report *report, const char *event,
                     char why[VOLUMES_WHY])
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     add_advice(&advice, master, report);
     (void)snprintf(why, VOLUMES_WHY,
                    "this disk has files from before the store %s, which could bring back deleted "
@@ -217,7 +217,7 @@ void stale_keep_out_disks(struct master *master, const char *name, struct volume
             continue;
 
         disk->state = VOLUME_DOWN;
-        report->owners[i] = (struct disk_owner){0};
+        report->owners[i] = (struct disk_owner){};
         (void)snprintf(
             report->why, sizeof report->why,
             "its disk %s was given up, and is not used, because its files could bring "

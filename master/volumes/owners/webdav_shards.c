@@ -147,7 +147,7 @@ void webdav_shards_report(const struct webdav_shards *shards, struct volume_repo
     buf_adds(&sharing->list, buf_text(&found->list));
     sharing->failed = found->failed || !buf_ok(&found->list);
     for (size_t i = 0; !shards->self && i < found->other_count; i++) {
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         owner_write(&found->others[i].owner, &line);
         sharing_add_other(sharing, buf_text(&line), heard);
         sharing->failed = sharing->failed || !buf_ok(&line);

@@ -70,7 +70,7 @@ static bool is_among(const struct volumes *volumes, const struct volume *volume,
 
 struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes which)
 {
-    struct zone_sizes sizes = {0};
+    struct zone_sizes sizes = {};
     (void)pthread_rwlock_rdlock(&volumes->lock);
 
     /* A zone's number is the position of its first volume, so any other position counts no
@@ -112,7 +112,7 @@ static bool has_enough(struct volumes *volumes, enum fragment_volumes which, str
 {
     struct zone_sizes all = code_fit_zones(volumes, FRAGMENT_MEMBERS);
     struct zone_sizes usable = code_fit_zones(volumes, which);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     char name[CODE_TEXT];
     if (zone_sizes_accept(&usable, &all, code))
         return true;

@@ -148,7 +148,7 @@ static size_t find_accepting(struct model *model)
 
     for (size_t z = 0; z < model->zone_count; z++) {
         struct receiver *zone = &model->zones[z];
-        *zone = (struct receiver){0};
+        *zone = (struct receiver){};
         for (size_t i = model->zone_starts[z]; i < model->zone_starts[z + 1]; i++) {
             model->volumes[i].weight = model->weights[i] * model->volumes[i].most;
             zone->weight += model->volumes[i].weight;
@@ -254,7 +254,7 @@ static struct forecast run(struct model *model, unsigned wanted, unsigned min_re
     size_t open_zones = find_accepting(model);
     unsigned replicas = possible_replicas(model, wanted);
     if (!replicas || replicas < min_replicas)
-        return (struct forecast){0};
+        return (struct forecast){};
 
     /* Every round fills at least one disk. */
     for (size_t round = 0;

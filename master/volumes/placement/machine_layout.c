@@ -11,7 +11,7 @@ static bool stays(const struct volume *volume)
 
 struct machine_layout machine_layout_get(struct volumes *volumes, unsigned replicas)
 {
-    struct machine_layout layout = {0};
+    struct machine_layout layout = {};
     bool has_two_zones = false, zones_fit = true;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);

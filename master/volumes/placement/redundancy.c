@@ -82,7 +82,7 @@ void redundancy_find_domains(struct volumes *volumes, const char *const *locatio
         const char *disk;
         const struct volume *volume =
             chosen >> i & 1 ? volumes_by_location(volumes, locations[i], &disk) : NULL;
-        seen[i] = volume ? position_of(volume, disk, zoned) : (struct position){0};
+        seen[i] = volume ? position_of(volume, disk, zoned) : (struct position){};
         domains[i] = (struct domains){{0}};
 
         /* A domain gets the bit of its first location. */
@@ -105,7 +105,7 @@ struct redundancy redundancy_of_locations(struct volumes *volumes, const char *c
                                           size_t count, uint64_t chosen)
 {
     struct domains domains[RECORD_REPLICAS_MAX];
-    struct redundancy found = {0};
+    struct redundancy found = {};
     redundancy_find_domains(volumes, locations, count, chosen, domains);
 
     /* Only the first location of a domain has its own bit, so each domain is counted once. */
@@ -225,7 +225,7 @@ static unsigned count_own_drives(const struct volumes *volumes, unsigned files)
         return 0;
 
     /* Without zones, the volumes are chosen as if they were all in one zone. */
-    struct zone_sizes by_volumes = {0}, by_groups = {0};
+    struct zone_sizes by_volumes = {}, by_groups = {};
     for (size_t zone = 0; zone < (volumes->zoned ? volumes->count : 1); zone++) {
         unsigned accepting = 0, groups = 0;
         for (size_t i = zone; i < volumes->count; i++) {
@@ -271,7 +271,7 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
     for (size_t i = 0; zoned && i < volumes->count; i++)
         zones += zone_accepts(volumes, i, some > replicas ? ACCEPTS_ALL : ACCEPTS_SLOWLY);
     if (some < min_replicas)
-        return (struct redundancy){0};
+        return (struct redundancy){};
 
     struct redundancy found = {.volumes = all < min_replicas ? min_replicas : MIN(all, replicas)};
     found.zones = zones ? MIN(zones, found.volumes) : 1;
@@ -411,7 +411,7 @@ static uint64_t zones_fingerprint(const struct volumes *volumes)
 
 struct location_condition redundancy_condition(struct volumes *volumes, const char *location)
 {
-    struct location_condition condition = {0};
+    struct location_condition condition = {};
     const char *disk;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);

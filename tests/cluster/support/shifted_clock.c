@@ -35,7 +35,7 @@ int clock_gettime(clockid_t clock, struct timespec *now)
 
 time_t time(time_t *to)
 {
-    struct timespec now = {0};
+    struct timespec now = {};
     (void)clock_gettime(CLOCK_REALTIME, &now);
     if (to)
         *to = now.tv_sec;

@@ -179,7 +179,7 @@ static inline void fake_delay(const struct etcd_txn *txn)
 /* Applies the delayed transaction, if there is one. */
 static inline void fake_arrive(void)
 {
-    struct etcd_response answer = {0};
+    struct etcd_response answer = {};
     if (fake_etcd.late.there)
         fake_do(&fake_etcd.late.txn, &answer);
     fake_etcd.late.there = false;
@@ -206,7 +206,7 @@ void etcd_return_to_own(struct etcd *etcd UNUSED)
 
 enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms UNUSED)
 {
-    struct etcd_response lost = {0};
+    struct etcd_response lost = {};
     etcd_response_free(&etcd->answer);
     fake_arrive();
     switch (fake_next_fault(fake_etcd.writes)) {

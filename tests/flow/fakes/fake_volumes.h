@@ -35,7 +35,7 @@ static inline void volumes_are(size_t count)
 {
     fake_volume_count = count;
     fake_settling = false;
-    fake_wake_hours = (struct wake_hours){0};
+    fake_wake_hours = (struct wake_hours){};
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
         fake_volumes[i] =
             (struct fake_volume){.kind = VOLUME_LARDER, .state = VOLUME_UP, .settled = true};
@@ -147,7 +147,7 @@ void redundancy_find_domains(struct volumes *volumes UNUSED, const char *const *
 
 struct zone_sizes code_fit_zones(struct volumes *volumes UNUSED, enum fragment_volumes which UNUSED)
 {
-    struct zone_sizes sizes = {0};
+    struct zone_sizes sizes = {};
     zone_sizes_add(&sizes, (unsigned)fake_volume_count);
     return sizes;
 }

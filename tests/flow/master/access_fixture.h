@@ -213,7 +213,7 @@ static inline void set_setting(struct bucket_settings *to, enum setting setting,
 
 static inline void make_settings(struct bucket_settings *to, const struct row *row)
 {
-    SCOPED_BUF policy = BUF_INIT, block = BUF_INIT;
+    SCOPED_BUF policy = {}, block = {};
     *to = (struct bucket_settings){
         .bucket = "b", .versioning = row->versioning, .unknown = row->is_unknown};
     if (row->policy)
@@ -265,7 +265,7 @@ static inline void add_entry(struct buf *lines, const char *name, const char *de
 
 static inline void add_accounts(struct credentials *credentials, const struct row *row)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, ACCOUNTS);
     if (row->anonymous)
         buf_addf(&lines, "anonymous - %s\n", row->anonymous);
@@ -294,7 +294,7 @@ static inline struct account *find_sender(struct credentials *credentials)
     if (!current->session)
         return account;
     char why[POLICY_WHY];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct account *session = account_new_session(
         account, "ASIA", "secret", 0, *current->session ? add_policy(&text, current->session) : "");
     if (text.len)
@@ -418,7 +418,7 @@ static inline void expect_on(enum api api, struct worker *worker, const struct r
     static struct http_conn connection = {.peer = "10.1.2.3:80"};
     struct http_request req = {.conn = &connection};
     const struct http_denial *denial = &req.trace.denial;
-    SCOPED_BUF logged = BUF_INIT;
+    SCOPED_BUF logged = {};
     parse_request(&req.head, &req.bytes, row->request);
     has_caught_up = false;
     if (api == S3)

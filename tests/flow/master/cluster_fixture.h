@@ -474,7 +474,7 @@ enum status etcd_delete(struct etcd *etcd UNUSED, const char *key, const char *e
 struct json *etcd_call(struct etcd *etcd, const char *path, const char *request UNUSED,
                        unsigned ms UNUSED)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (server.lacks_quorum[etcd->selected] && !strcmp(path, "kv/range"))
         return NULL;
     buf_addf(&text,
@@ -509,7 +509,7 @@ static inline const char *value_of(const char *key)
 static inline void put_entry(uint64_t first, uint64_t last)
 {
     char text[OPLOG_KEY_MAX];
-    SCOPED_BUF bytes = BUF_INIT;
+    SCOPED_BUF bytes = {};
     struct entry entry = {
         .first = first, .count = (uint32_t)(last - first + 1), .term = 1, .ops = ""};
     ck_assert(!entry_encode(&bytes, &entry));
@@ -627,7 +627,7 @@ static inline enum status append_two_changes(uint64_t term)
 {
     const char *key = "/key", *value = "value";
     const uint32_t changes = 2;
-    SCOPED_BUF ops = BUF_INIT;
+    SCOPED_BUF ops = {};
     entry_add_op(&ops, "", key, strlen(key), value, strlen(value));
     return cluster_log(node)->append(node, term, HEAD + 1, changes, &ops);
 }

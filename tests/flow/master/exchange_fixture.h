@@ -149,7 +149,7 @@ void issuer_client_close(struct issuer_client *client UNUSED)
 struct json *issuer_client_call(struct issuer_client *client UNUSED, struct issuer_request *request,
                                 struct buf *why)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     request->status = remote.is_down ? 503 : 200;
     if (!strcmp(request->url, ISSUER OIDC_DISCOVERY)) {
         remote.fetches++;
@@ -189,7 +189,7 @@ enum sign_in_secret { WITHOUT_SECRET, WITH_SECRET };
  * `why_incomplete` is not NULL, the master knows that it may lack some policies. */
 static inline void load_policies(enum sign_in_secret secret, const char *why_incomplete)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     char alias[POLICY_ALIAS_SIZE];
     if (secret == WITH_SECRET)
         buf_adds(&lines, WEB_SECRET_ENTRY " secret download #+iam document={}\n");
@@ -225,7 +225,7 @@ static inline void add_token(struct buf *token, const struct row *row)
     } defaults[] = {{"'iss'", ("'" ISSUER "'")}, {"'aud'", "'larder'"}, {"'sub'", "'ann'"},
                     {"'iat'", "1000"},           {"'exp'", "1001"},     {"'nonce'", "'once'"},
                     {"'groups'", "['readonly']"}};
-    SCOPED_BUF quoted = BUF_INIT;
+    SCOPED_BUF quoted = {};
 
     /* This 'jti' gives the token both characters in which base64url differs from base64. */
     buf_addf(&quoted, "{%s", or_else(row->claims, "'jti':'?????~~~~~'"));
@@ -237,8 +237,8 @@ static inline void add_token(struct buf *token, const struct row *row)
     }
     buf_addc(&quoted, '}');
 
-    SCOPED_BUF header = BUF_INIT;
-    SCOPED_BUF claims = BUF_INIT;
+    SCOPED_BUF header = {};
+    SCOPED_BUF claims = {};
     add_json(&header, or_else(row->header, "{'alg':'ES256'}"));
     add_json(&claims, quoted.data);
     add_part(token, header.data, header.len);
@@ -248,7 +248,7 @@ static inline void add_token(struct buf *token, const struct row *row)
 
 static inline void check_session(const struct row *row, const struct session_key *key)
 {
-    SCOPED_BUF grants = BUF_INIT;
+    SCOPED_BUF grants = {};
     struct account *session =
         session_open(fake_master.credentials, key->access_key, key->token.data);
     ck_assert_msg(session, "%s", row->name);
@@ -288,7 +288,7 @@ static inline void expect_exchange(const struct row *row)
 {
     static const struct sign_on_code code = {
         .code = "c&d", .code_verifier = "v", .nonce = "once", .redirect_uri = "uri"};
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     enum exchange_result result = EXCHANGE_OK;
     add_token(&token, row);
     remote.row = row;

@@ -14,7 +14,7 @@
 /* Concludes with the ACL header that an upload would store, or with "" if it would store none. */
 static void collect_upload_acl(struct s3 *s3)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     if (s3_collect_acl(s3, &lines))
         conclude(buf_text(&lines), NULL);
 }
@@ -22,8 +22,8 @@ static void collect_upload_acl(struct s3 *s3)
 /* Concludes with the ACL of a new bucket. The message is its ownership setting. */
 static void collect_bucket_acl(struct s3 *s3)
 {
-    struct settings_change change = {0};
-    SCOPED_BUF acl = BUF_INIT;
+    struct settings_change change = {};
+    SCOPED_BUF acl = {};
     if (s3_collect_bucket_access(s3, &change, &acl))
         __wrap_s3_change_settings(s3, &change, 200);
 }

@@ -158,7 +158,7 @@ static void expect_need(const struct need *need, const char *expected, struct ro
 static void expect_with_and_without_lock(const struct need *need, const char *expected,
                                          struct row row)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     expect_need(need, expected, row);
     buf_addf(&name, "%s, with versioning and object lock", row.name);
     row.name = buf_text(&name);
@@ -171,13 +171,13 @@ TEST(each_request_needs_its_action)
     FOR_EACH (need, needs) {
         /* The action is sufficient. A request for an object's record counts as a listing. */
         bool is_on_object = strstr(need->request, "/b/k") && !strstr(need->request, "record");
-        SCOPED_BUF only = BUF_INIT;
+        SCOPED_BUF only = {};
         buf_addf(&only, ALLOW(TO("%s") ON("%s")), need->action, is_on_object ? "b/k" : "b");
         expect_with_and_without_lock(need, ALLOWED,
                                      (struct row){.name = "only the action", .aws = only.data});
 
         /* All other actions together are not. */
-        SCOPED_BUF others = BUF_INIT;
+        SCOPED_BUF others = {};
         buf_addf(&others, ALLOW(NOT_TO("%s") ON("*")), need->action);
         expect_with_and_without_lock(need, REFUSED,
                                      (struct row){.name = "all other actions", .aws = others.data});
@@ -191,7 +191,7 @@ TEST(each_request_needs_the_action_that_minio_checks_under_a_policy_from_minio)
             need, ALLOWED,
             (struct row){.name = "all of MinIO's actions", .minio = ALLOW(TO("*") ON("b/*"))});
 
-        SCOPED_BUF denial = BUF_INIT;
+        SCOPED_BUF denial = {};
         buf_addf(&denial, ALLOW_ALL_BUT("%s"), or_else(need->on_minio, need->action));
         expect_with_and_without_lock(
             need, REFUSED, (struct row){.name = "a Deny of MinIO's action", .minio = denial.data});
@@ -219,14 +219,14 @@ TEST(a_stranger_needs_exactly_the_listed_grant_on_the_bucket_or_the_object)
     FOR_EACH (need, needs) {
         FOR_EACH (grant, grants) {
             /* The grant is in the bucket's ACL. */
-            SCOPED_BUF acl = BUF_INIT;
+            SCOPED_BUF acl = {};
             buf_addf(&acl, "owner %s:stranger", *grant);
             bool suffices_on_bucket = !strcmp(*grant, or_else(need->on_bucket, ""));
             expect_need(need, suffices_on_bucket ? ALLOWED : REFUSED,
                         (struct row){.name = acl.data, .by = "stranger", .acl = acl.data});
 
             /* The grant is in the object's ACL. */
-            SCOPED_BUF object = BUF_INIT;
+            SCOPED_BUF object = {};
             buf_addf(&object, "Larder-Acl: %s\n", acl.data);
             bool suffices_on_object = !strcmp(*grant, or_else(need->on_object, ""));
             expect_need(need, suffices_on_object ? ALLOWED : REFUSED,

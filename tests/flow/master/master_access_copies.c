@@ -98,7 +98,7 @@ TEST(a_copy_reads_its_source_and_moves_its_tags)
 
     /* Each row has the same outcome for all three forms of a copy. */
     FOR_EACH (given, rows) {
-        SCOPED_BUF request = BUF_INIT;
+        SCOPED_BUF request = {};
         buf_addf(&request, PUT "?%s", given->request);
         struct row row = *given;
         row.request = request.data;

@@ -152,7 +152,7 @@ static void set_document(const char *document)
 
 static void set_table(const char *table)
 {
-    SCOPED_BUF text = BUF_INIT, document = BUF_INIT;
+    SCOPED_BUF text = {}, document = {};
     buf_adds(&text, table);
     ck_assert(accounts_encrypt(&document, settings.number, &text));
     set_document(document.data);
@@ -161,7 +161,7 @@ static void set_table(const char *table)
 /* Stores the pending change, if there is one, unless it is outdated or `st` is an error. */
 static void complete_change(enum status st)
 {
-    struct setting_error error = {0};
+    struct setting_error error = {};
     char **document = &pending.after.text[SETTING_ACCOUNTS];
     if (!*document)
         return;
@@ -178,7 +178,7 @@ static void stop(void)
 {
     accounts_free(&fake_master);
     free(settings.text[SETTING_ACCOUNTS]);
-    settings = (struct bucket_settings){0};
+    settings = (struct bucket_settings){};
     fake_master = (struct master){.config = &config};
 }
 
@@ -190,7 +190,7 @@ static void stop(void)
 static void restart_master(const char *table, enum flaw new_flaw, const char *file,
                            enum account_source role)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     char problem[SECRET_WHY];
     stop();
 
@@ -213,7 +213,7 @@ static void restart_master(const char *table, enum flaw new_flaw, const char *fi
 static void assert_in_force(const char *name, const char *expected)
 {
     static const char *const access_keys[] = {"a", "b", "gone", "own"};
-    SCOPED_BUF found = BUF_INIT;
+    SCOPED_BUF found = {};
     accounts_refresh(&fake_master);
     FOR_EACH (row, access_keys) {
         struct account *account;
@@ -366,7 +366,7 @@ TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
 
 TEST(a_reload_revokes_at_once)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     restart_master(NO_TABLE, INTACT, "a 1 read\n" OWN_FILE, SOURCE_SEPARATE);
 
     config.credentials = file_with(OWN_FILE);
@@ -543,7 +543,7 @@ TEST(a_revocation_succeeds_only_if_it_is_stored)
 static enum status rotate_all(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
 {
     for (struct account_entry *entry = table->first; entry; entry = entry->next) {
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         buf_addf(&line, "%s %032d%s", entry->name, 2,
                  entry->line + account_line_length(entry->line, ACCOUNT_SECRET));
         account_table_import(table, entry->name, buf_text(&line));
@@ -567,7 +567,7 @@ TEST(a_rotation_or_a_removal_may_use_the_reserve)
          .edit = revoke_account_a},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF table = BUF_INIT;
+        SCOPED_BUF table = {};
         buf_adds(&table, "1800000000000 0\n50 0 0 a 1 read\n");
         for (int i = 0; table.len < ACCOUNTS_TABLE_MAX * row->size_percent / 100; i++)
             buf_addf(&table, "1800000000000 0 0 user%d 1 read /%0300d\n", i, i);
@@ -621,8 +621,8 @@ TEST(the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_one)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
-        struct account_table table = {0};
+        SCOPED_BUF text = {};
+        struct account_table table = {};
         restart_master(NO_TABLE, INTACT, NO_FILE, row->role);
         fake_master.issuer =
             row->has_no_issuer ? NULL : (struct issuer *)&config; /* It is not used. */

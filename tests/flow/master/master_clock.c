@@ -324,10 +324,10 @@ TEST(the_median_time_of_the_volume_servers_limits_the_trusted_time)
         {.name = "a minority is wrong", .hours = {20, 1, 8}, .median = 8},
         {.name = "a tie", .hours = {9, 3, 9, 3}, .median = 3},
         {.name = "a removed volume", .hours = {5, 0, 0, 0, 1}, .median = 5},
-        {.name = "without a response, the previous row stays", .hours = {0}, .median = 5},
+        {.name = "without a response, the previous row stays", .hours = {}, .median = 5},
     };
 
-    struct check checks[VOLUME_COUNT] = {0};
+    struct check checks[VOLUME_COUNT] = {};
     struct check *list[VOLUME_COUNT];
     struct health_check health = {.worker = &fake_worker, .checks = list, .count = VOLUME_COUNT};
     start_master(DAY);

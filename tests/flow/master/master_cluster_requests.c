@@ -238,7 +238,7 @@ TEST(a_read_on_the_leader_waits_for_its_own_append)
 
     char both_slots[HEAD_TEXT];
     (void)snprintf(both_slots, sizeof both_slots, "%u.%u", slot, other_slot);
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     ck_assert(read_index_describe_slots(node, both_slots, &out));
     ck_assert_str_eq(buf_text(&out), "8 -.100");
 

@@ -546,7 +546,7 @@ TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
 
         /* The record shows the acknowledgement only if the request has succeeded. */
         expect_response_and_free_client(row->name, row->result);
-        SCOPED_RECORD rec = {0};
+        SCOPED_RECORD rec = {};
         const bool with_work_entry = true;
         ck_assert_int_eq(read_index(&rec, with_work_entry), ST_OK);
         ck_assert_msg(record_is_acknowledged_loss(&rec) == (row->result == ST_OK), "%s: %s",
@@ -705,7 +705,7 @@ TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
 {
     static struct meta meta;
     FOR_EACH (row, departures) {
-        struct last_replicas last = {0};
+        struct last_replicas last = {};
         (void)snprintf(last.leaving, sizeof last.leaving, "%s", row->leaving);
         set_scene(&row->scene);
         volume_at("v6:1")->state = VOLUME_DOWN; /* One row lets this dead volume leave. */

@@ -226,7 +226,7 @@ TEST(each_issuer_has_its_own_keys_and_grants)
         {.name = "the console", OF_CI("'aud':'larder'"), .is_console = true, INVALID("('iss')")},
     };
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     teardown(); /* The issuer is created again below, with the new options. */
     config.oidc.extra_issuers =
         (struct option_list)LIST("https://ci audience=builds subject=ann=p1 ca=a",
@@ -243,8 +243,8 @@ TEST(each_issuer_has_its_own_keys_and_grants)
 /* The master must not drop policies to make them fit, because one may have a Deny. */
 TEST(a_session_has_at_most_32_policies)
 {
-    SCOPED_BUF names = BUF_INIT;
-    SCOPED_BUF claims = BUF_INIT;
+    SCOPED_BUF names = {};
+    SCOPED_BUF claims = {};
     for (int i = 0; i < 32; i++)
         buf_addf(&names, "%sp%d", i ? "," : "", i);
 
@@ -273,8 +273,8 @@ TEST(a_session_has_at_most_32_policies)
 TEST(the_subject_and_the_session_policy_must_fit_into_a_session)
 {
     /* A subject may have 255 bytes, and a session policy 2048, but both together do not fit. */
-    SCOPED_BUF claims = BUF_INIT;
-    SCOPED_BUF policy = BUF_INIT;
+    SCOPED_BUF claims = {};
+    SCOPED_BUF policy = {};
     buf_addf(&claims, "'sub':'%255s'", "x");
     buf_addf(&policy, "%2048s", "{}");
     expect_exchange(&(struct row){.name = "the longest subject", .claims = claims.data});

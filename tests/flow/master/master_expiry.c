@@ -193,7 +193,7 @@ void catalog_start(struct catalog *page, struct worker *worker UNUSED,
     page->count = 0;
     buf_clear(&page->next);
     for (size_t i = 0; i < ITEMS_MAX && !page->next.len; i++) {
-        SCOPED_BUF position = BUF_INIT;
+        SCOPED_BUF position = {};
         buf_addf(&position, "%s %zu", keys[i].bytes, i);
         bool has_prefix = !strncmp(keys[i].bytes, page->prefix.data, page->prefix.len);
         bool is_before_start = strcmp(position.data, buf_text(&page->start)) < 0;
@@ -249,7 +249,7 @@ void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
 void stored_check_eager(struct worker *worker UNUSED, const struct key *key,
                         void (*found)(void *arg, enum status st), void *arg)
 {
-    size_t i = find_item(key->bytes, (struct version_id){0});
+    size_t i = find_item(key->bytes, (struct version_id){});
     if (row->later_obstacle != NONE)
         obstacle = row->later_obstacle;
     found(arg, i < ITEMS_MAX ? row->items[i].lookup_error : ST_NOT_FOUND);
@@ -330,7 +330,7 @@ void access_log_add(const struct access_entry *entry UNUSED)
 
 void removal_add(struct removal *removal UNUSED, const char *key, const char *match UNUSED)
 {
-    size_t i = find_item(key, (struct version_id){0});
+    size_t i = find_item(key, (struct version_id){});
     note("%s:%zu", row->items[i].kind == PART ? "part" : "upload", i);
 }
 
@@ -346,7 +346,7 @@ void removal_start(struct removal *removal)
 static void name_item(size_t i)
 {
     const struct item *item = &row->items[i];
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     if (item->kind == PART)
         buf_adds(&name, KEY_PARTS);
     else if (item->kind == UPLOAD)
@@ -395,7 +395,7 @@ static void run_jobs_and_check(const struct row *given, size_t entries_per_page)
     struct lifecycle *rules = new_rules();
     page_size = entries_per_page;
     obstacle = row->obstacle;
-    counts = (struct lifecycle_counts){0};
+    counts = (struct lifecycle_counts){};
     memset(keys, 0, sizeof keys);
     for (size_t i = 0; i < ITEMS_MAX && row->items[i].name; i++)
         name_item(i);

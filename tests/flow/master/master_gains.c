@@ -70,7 +70,7 @@ static struct account *find_ann(const struct buf *lines)
  * `inherited`. */
 static struct account *make_service_account(const char *inherited, const char *own_policy)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     add_policy_line(&lines, inherited);
     buf_adds(&lines,
              "\nbob" USER_LINE "\nann secret download " DETAILS_MARK " parent=bob document=");
@@ -226,7 +226,7 @@ TEST(the_samples_give_the_same_extent_as_trying_every_key)
     FOR_EACH (allowed, patterns)
         FOR_EACH (denied, patterns)
             FOR_EACH (narrowed, patterns) {
-                SCOPED_BUF inherited = BUF_INIT, own_policy = BUF_INIT;
+                SCOPED_BUF inherited = {}, own_policy = {};
                 buf_addf(&inherited, READ("%s") DENY_READ("%s"), *allowed, *denied);
                 buf_addf(&own_policy, READ("%s"), *narrowed);
 
@@ -267,7 +267,7 @@ TEST(the_state_of_an_access_key_says_why_it_does_not_work)
     };
 
     FOR_EACH (row, states) {
-        SCOPED_BUF lines = BUF_INIT;
+        SCOPED_BUF lines = {};
         buf_adds(&lines, row->credentials);
         struct account *ann = find_ann(&lines);
 
@@ -283,8 +283,8 @@ TEST(the_state_of_an_access_key_says_why_it_does_not_work)
 static enum status find_gains(struct reach reach, const char *before, const char *after,
                               struct buf *out)
 {
-    SCOPED_BUF line = BUF_INIT, document = BUF_INIT, edit = BUF_INIT;
-    struct account_table table = {0};
+    SCOPED_BUF line = {}, document = {}, edit = {};
+    struct account_table table = {};
     account_table_set(&table, POLICY_ENTRY "p", add_policy_line(&line, before));
     account_table_set(&table, "ann", "ann" USER_LINE);
     account_table_set(&table, "bob", "bob" USER_LINE);
@@ -295,7 +295,7 @@ static enum status find_gains(struct reach reach, const char *before, const char
     account_text_set(&request.wanted, DETAIL_DOCUMENT, add_policy(&document, after));
     account_request_format(&request, &edit);
 
-    struct access_report report = {0};
+    struct access_report report = {};
     struct access_question question = {.edit = edit.data, .group_edit = ""};
     enum status st = gains_find(reach, &table, &question, &report);
 
@@ -430,7 +430,7 @@ TEST(an_edit_reports_only_what_it_newly_allows)
     };
 
     FOR_EACH (row, edits) {
-        SCOPED_BUF gains = BUF_INIT;
+        SCOPED_BUF gains = {};
         ck_assert_int_eq(find_gains(without_deadline, row->before, row->after, &gains), ST_OK);
         ck_assert_msg(strcmp(buf_text(&gains), row->gains) == 0, "%s: %s", row->name,
                       buf_text(&gains));
@@ -439,7 +439,7 @@ TEST(an_edit_reports_only_what_it_newly_allows)
 
 TEST(a_report_ends_at_its_deadline)
 {
-    SCOPED_BUF gains = BUF_INIT;
+    SCOPED_BUF gains = {};
     const struct reach too_late = {.deadline_ms = 0};
 
     ck_assert_int_eq(find_gains(too_late, DENY_ALL_READS, READ("*"), &gains), ST_TIMEOUT);

@@ -347,14 +347,14 @@ TEST(a_shards_advice_to_give_up_a_volume_is_replaced)
 
 TEST(the_worst_comes_first)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     verdict.count = 0;
     health_add(&verdict, HEALTH_WARNING, NULL, "a");
     health_add(&verdict, HEALTH_WRITES, "Do it", "\"%s\"", "b");
     health_add(&verdict, HEALTH_WARNING, NULL, "c");
 
     /* The refusal becomes the verdict, and precedes the warnings. */
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     health_fill_status(&verdict, false, &status);
     ck_assert(!status.ready);
     ck_assert_str_eq(status.verdict, "writes are refused: \"b\"");

@@ -524,7 +524,7 @@ TEST(another_loss_does_not_wait_for_a_long_round)
     pool_runs(); /* This counts the queue. */
     one_is_done(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.under_way, AT_ONCE);
-    struct buf metrics = BUF_INIT;
+    struct buf metrics = {};
     janitor_metrics(janitor, &metrics);
     ck_assert_ptr_nonnull(strstr(buf_text(&metrics), "\nlarder_repair_queue 100\n"));
     ck_assert_ptr_nonnull(strstr(buf_text(&metrics), "\nlarder_repairs_total 1\n"));

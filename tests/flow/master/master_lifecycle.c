@@ -86,7 +86,7 @@ static void add_version(enum versioning versioning)
 {
     struct record rec;
     world.settings.versioning = versioning;
-    ck_assert_int_eq(run(&put_flow, (struct edit_operation){0}), ST_OK);
+    ck_assert_int_eq(run(&put_flow, (struct edit_operation){}), ST_OK);
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
 
     /* The new version goes to the front of the listing. */
@@ -153,7 +153,7 @@ static uint64_t finish_job(void)
     uint64_t removed = counts->removed[LIFECYCLE_CURRENT] + counts->removed[LIFECYCLE_NONCURRENT];
     xml_free(job.rules->document);
     free(job.rules);
-    job = (struct job){0};
+    job = (struct job){};
     return removed;
 }
 
@@ -314,7 +314,7 @@ TEST(the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version)
     start_job_that_would_remove_the_oldest_of_four();
 
     world.settings.versioning = VERSIONING_SUSPENDED;
-    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){0}), ST_OK);
+    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){}), ST_OK);
 
     ck_assert_uint_eq(finish_job(), 0);
 }

@@ -259,7 +259,7 @@ static void run_and_check(const struct row *next)
 /* The part of PutObject that turns the request's headers into stored headers. */
 static void put_object(struct s3 *s3)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     if (s3_collect_lock(s3, &lines))
         note("%sstored", buf_text(&lines));
 }
@@ -267,7 +267,7 @@ static void put_object(struct s3 *s3)
 /* The part of CreateBucket that chooses the initial settings. */
 static void create_bucket(struct s3 *s3)
 {
-    struct settings_change change = {0};
+    struct settings_change change = {};
     if (s3_initial_lock(s3, &change))
         note("%s%screated", change.text[SETTING_VERSIONING] ? "versioned " : "",
              change.text[SETTING_OBJECT_LOCK] ? "locked " : "");
@@ -625,7 +625,7 @@ static void announce_expiry(struct s3 *s3)
     struct setting_error error;
     struct key marker;
     char id[UPLOAD_ID + 1];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text,
              "<" LIFECYCLE_ROOT
              "><Rule><ID>a b</ID><Status>Enabled</Status>%s</Rule></" LIFECYCLE_ROOT ">",

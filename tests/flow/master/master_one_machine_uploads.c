@@ -65,7 +65,7 @@ static enum one_machine_verdict judge(struct one_machine_upload *upload,
 
 TEST(an_upload_on_two_machines_is_published_at_once)
 {
-    struct one_machine_upload upload = {0};
+    struct one_machine_upload upload = {};
 
     ck_assert_int_eq(judge(&upload, on_a_and_c), ONE_MACHINE_PUBLISH);
 
@@ -74,7 +74,7 @@ TEST(an_upload_on_two_machines_is_published_at_once)
 
 TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
 {
-    struct one_machine_upload upload = {0};
+    struct one_machine_upload upload = {};
 
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
 
@@ -85,7 +85,7 @@ TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
 
 TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
 {
-    struct one_machine_upload upload = {0};
+    struct one_machine_upload upload = {};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now += 45000;
 
@@ -107,7 +107,7 @@ TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
 /* The reply may have come from "b", whose own failing probe does not keep it from being wiped. */
 TEST(a_reply_counts_only_for_the_machine_of_its_warning)
 {
-    struct one_machine_upload upload_on_a = {0}, upload_on_b = {0};
+    struct one_machine_upload upload_on_a = {}, upload_on_b = {};
     ck_assert_int_eq(judge(&upload_on_a, on_a), ONE_MACHINE_WAIT);
     one_machine_note_reply(LONG_ENOUGH_MS);
 
@@ -130,7 +130,7 @@ TEST(a_reply_counts_only_for_the_machine_of_its_warning)
 /* The machine is back before the upload is judged again, so it is never seen offline. */
 TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 {
-    struct one_machine_upload upload = {0};
+    struct one_machine_upload upload = {};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
 
     /* Both disks of "a" are replaced, and their volumes are up. */
@@ -150,7 +150,7 @@ TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
 /* Masters of earlier releases do not reply. */
 TEST(a_warning_without_a_reply_counts_after_38_seconds)
 {
-    struct one_machine_upload upload = {0};
+    struct one_machine_upload upload = {};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now += REQUIRED_FAILURE_MS - 1;
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);

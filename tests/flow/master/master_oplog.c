@@ -50,7 +50,7 @@ static void usurp(void)
     const struct fake_key *head = fake_key_find(keys.head);
     uint64_t first = strtoull(head->value, NULL, 10) + 1;
     struct entry entry = {.first = first, .count = 1, .term = 99, .ops = "", .ops_len = 0};
-    struct buf bytes = BUF_INIT;
+    struct buf bytes = {};
     char key[OPLOG_KEY_MAX];
     char text[24];
     struct fake_key *writer = fake_key_find(keys.leader);
@@ -176,7 +176,7 @@ TEST(a_claim_that_ends_leaves_what_is_in_doubt_unknown)
 /* Tries every combination of faults in four requests, with and without retries. */
 TEST(what_is_told_is_what_came_of_it)
 {
-    unsigned outcomes[3] = {0};
+    unsigned outcomes[3] = {};
     for (unsigned n = 0; n < FAULTS * FAULTS * FAULTS * FAULTS * 2; n++) {
         struct entry entry;
         unsigned rest = n / 2;

@@ -83,7 +83,7 @@ static void setup(void)
     memset(&questions, 0, sizeof questions);
     calls_forget();
     ends = 0;
-    counts = (struct orphans_progress){0};
+    counts = (struct orphans_progress){};
 }
 
 static void teardown(void)

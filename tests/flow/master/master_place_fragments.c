@@ -182,7 +182,7 @@ static void load_record(const char *value, const char *work)
 
 static void expect_record(const char *expected)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     ck_assert(record_encode(&rec, &fake_key, &text));
     ck_assert_str_eq(buf_text(&text), expected);
     buf_free(&text);

@@ -617,7 +617,7 @@ TEST(only_removed_volumes_are_forgotten)
     start_purge(CAREFUL);
     complete_empty_batch();
 
-    SCOPED_BUF work = BUF_INIT;
+    SCOPED_BUF work = {};
     ck_assert(record_encode_work(&rec, &work));
     ck_assert_str_eq(work.data,
                      "W1\ntombstone 7\ngarbage 7 larder v2:1\nholder v4:1\nmaybe v6:1\n");

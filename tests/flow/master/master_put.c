@@ -281,7 +281,7 @@ TEST(refuses_with_too_few_volumes)
 /* Otherwise, a client that keeps overwriting one key could make its record grow without limit. */
 TEST(refuses_a_key_with_too_much_garbage)
 {
-    struct buf work = BUF_INIT;
+    struct buf work = {};
     buf_adds(&work, "W1;due 1700003000;");
     for (int i = 0; i <= 2000; i++)
         buf_addf(&work, "garbage %d larder v1:1;", i);
@@ -388,7 +388,7 @@ TEST(a_large_object_avoids_disks_that_lack_the_space)
 TEST(parts_are_joined_on_one_machine_only_if_the_others_are_full)
 {
     const char *const holders[] = {"v1:1", "v2:1", "v3:1", "v5:1"};
-    struct record parts_at = {0};
+    struct record parts_at = {};
     machines_are_unequal(VOLUME_FULL);
     plan.op = (struct put_operation){.parts = "", .parts_at = &parts_at, .joins_parts = true};
     ck_assert_int_eq(record_set_replicas(&parts_at, holders, 3), ST_OK);

@@ -53,7 +53,7 @@ static void begin_write(int64_t length)
 /* Asks whether the current write may proceed. */
 static enum status admit(void)
 {
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     enum status st = quota_admit(&edit, &why);
     ck_assert_int_eq(why.len > 0, st == ST_QUOTA); /* Only a refusal has a reason. */
     buf_free(&why);
@@ -70,7 +70,7 @@ static void begin_overwrite(int64_t length, uint64_t replaced)
 
 static void assert_waits_for_other_writes(void)
 {
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     ck_assert_int_eq(quota_admit(&edit, &why), ST_BUSY);
     ck_assert(strstr(buf_text(&why), "uploads in progress"));
     buf_free(&why);

@@ -557,8 +557,8 @@ static const struct move {
 static void play_move(const struct move *row)
 {
     static struct meta meta = {.headers = ""};
-    SCOPED_RECORD rec = {0};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_RECORD rec = {};
+    SCOPED_BUF text = {};
     volumes_are(row->volumes ? row->volumes : FAKE_VOLUMES);
     fake_volumes[0].state = row->first ? row->first : VOLUME_UP;
     fake_volumes[0].discounted = row->first == VOLUME_DRAINING;

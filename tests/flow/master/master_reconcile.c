@@ -193,7 +193,7 @@ TEST(begin_waits_for_unchecked_volumes)
 
 TEST(long_labels_fit_into_a_log_entry)
 {
-    SCOPED_BUF headers = BUF_INIT, body = BUF_INIT;
+    SCOPED_BUF headers = {}, body = {};
     buf_addf(&headers, STORED_ENCRYPTED ": 1\n" INDEXED_LABEL ": %0130000d\nExpires: 0\n", 1);
     const struct meta meta = {.headers = headers.data};
     fake_index.meta = &meta;

@@ -103,9 +103,9 @@ static void setup(void)
     members_begin();
     member_is("v1:1", ID_A, "");
     message_count = 0;
-    first = (struct submission){0};
-    second = (struct submission){0};
-    third = (struct submission){0};
+    first = (struct submission){};
+    second = (struct submission){};
+    third = (struct submission){};
 }
 
 static void teardown(void)

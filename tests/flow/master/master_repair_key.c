@@ -496,7 +496,7 @@ TEST(garbage_is_removed_even_if_the_repair_of_replicas_fails)
  * than 200 garbage files. */
 static void index_holds_201_garbage_files(void)
 {
-    SCOPED_BUF work = BUF_INIT;
+    SCOPED_BUF work = {};
     buf_adds(&work, "W1;");
     for (int generation = 0; generation < 201; generation++)
         buf_addf(&work, "garbage %d larder v1:1;", generation);

@@ -111,7 +111,7 @@ static bool is_sidecar(const struct key *key)
 
 static struct meta sidecar_meta(void)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     properties_select(&body, row->sidecar);
     return (struct meta){.stored_size = body.len, .headers = row->only_in_body ? "" : row->sidecar};
 }
@@ -284,7 +284,7 @@ static void check_and_reset_outcome(void)
     ck_assert_msg(strcmp(lines, expected_lines) == 0, "%s: %s", row->name, lines);
 
     buf_free(&outcome.lines);
-    outcome = (struct outcome){0};
+    outcome = (struct outcome){};
 }
 
 static struct edit new_edit(void)
@@ -582,7 +582,7 @@ TEST(a_property_changes_only_as_the_lock_allows)
         row = next;
         struct edit *edit = calloc(1, sidecar_flow.size);
         struct sidecar_operation change = row->change;
-        SCOPED_BUF import = BUF_INIT;
+        SCOPED_BUF import = {};
         /* An import's header has the new stamp, and a hash of the stamp and value that it saw. */
         if (row->import_saw)
             buf_addf(&import, NEXT_STAMP "%016" PRIx64,

@@ -236,10 +236,10 @@ static void respond_to_all_heads(void)
 
 TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
 {
-    struct master master = {0};
+    struct master master = {};
     struct worker worker = {.master = &master};
     FOR_EACH (row, rows) {
-        struct stored object = {0};
+        struct stored object = {};
         enum status st = ST_INTERNAL;
         current = row;
         has_tried_to_save = false;

@@ -232,7 +232,7 @@ static void send_request(struct credentials *credentials, const struct row *row)
     /* Any pointer other than NULL serves as the issuer. */
     struct master master = {.issuer = row->has_issuer ? (void *)credentials : NULL};
     struct worker worker = {.master = &master};
-    struct http_request req = {0};
+    struct http_request req = {};
     struct s3 s3 = {.worker = &worker,
                     .req = &req,
                     .head = &req.head,
@@ -252,15 +252,15 @@ static void send_request(struct credentials *credentials, const struct row *row)
 
 TEST(a_session_gets_no_more_than_was_requested_and_is_allowed)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     struct credentials *credentials = credentials_new(NULL);
     buf_adds(&lines, ACCOUNTS);
     ck_assert(credentials_replace(credentials, &lines, NULL));
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF policy = BUF_INIT;
+        SCOPED_BUF policy = {};
         current = row;
-        result = (struct result){0};
+        result = (struct result){};
         if (row->policy)
             add_policy(&policy, row->policy);
         if (row->policy_len)

@@ -126,7 +126,7 @@ TEST(only_new_undeclared_volumes_are_kept_out)
     static struct master master;
     FOR_EACH (row, rows) {
         current = row;
-        struct disk_owner owner = {0};
+        struct disk_owner owner = {};
         if (row->is_owned)
             owner.owner.store[0] = 's'; /* Any store's ID will do. */
         struct volume_report report = {

@@ -183,8 +183,8 @@ static void check_current_version(const struct versions *found)
 /* Reads the versions from the index, and checks all invariants. */
 static struct versions read_and_check_index(void)
 {
-    struct versions found = {0};
-    struct file_uses uses = {0};
+    struct versions found = {};
+    struct file_uses uses = {};
     struct key key;
     size_t sidecars = 0;
     for (size_t i = 0; i < world.entry_count; i++) {

@@ -48,7 +48,7 @@ static void teardown(void)
 
 static void put(const char *key, uint64_t sequence)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     changes_encode(&text, CHANGES_PUT, 5, "");
     changes_stage(fake_master.changes, key, strlen(key), text.data, text.len);
     changes_publish(fake_master.changes, sequence);

@@ -147,7 +147,7 @@ static inline void add_op(struct index_change *change, const char *prefix, const
 void index_change_record(struct index_change *change, const struct key *key,
                          const struct record *rec)
 {
-    struct buf value = BUF_INIT, work = BUF_INIT;
+    struct buf value = {}, work = {};
     ck_assert_uint_eq(record_violations(rec, key), 0);
     add_op(change, "", key, &value, record_encode(rec, key, &value));
     add_op(change, INDEX_WORK, key, &work, record_encode_work(rec, &work));
@@ -156,7 +156,7 @@ void index_change_record(struct index_change *change, const struct key *key,
 void index_change_meta(struct index_change *change, const struct key *key, const struct record *rec,
                        const struct meta *meta)
 {
-    struct buf value = BUF_INIT;
+    struct buf value = {};
     if (meta)
         meta_encode(&value, meta, rec->generation, rec->md5);
     add_op(change, INDEX_META, key, &value, meta != NULL);
@@ -209,7 +209,7 @@ bool index_restored(const struct index *index UNUSED)
 /* Writes a record without an edit, and frees it. */
 static inline void store_record(const struct key *key, struct record *rec)
 {
-    struct index_change change = {0};
+    struct index_change change = {};
     index_change_record(&change, key, rec);
     apply(&change.ops);
     index_change_free(&change);
@@ -308,7 +308,7 @@ bool volume_copy_asked(const struct volume_copy *copy UNUSED, size_t candidate U
 static inline size_t file_at(const struct key *key, uint64_t generation, enum naming naming,
                              const char *location)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     unsigned left = memory.left;
     size_t i = 0;
     memory.left = 0;
@@ -370,7 +370,7 @@ static inline void start(const struct edit_flow *flow, struct edit_operation op)
         op.put = &empty;
     world.ended = false;
     world.event = -1;
-    world.result = (struct version_result){0};
+    world.result = (struct version_result){};
     trace[0] = 0;
     enum status st = edit_submit_eager(&fake_worker, &fake_key, flow, &op);
     if (st)

@@ -97,8 +97,8 @@ static inline void arrange_volumes(const struct plan *plan)
  * first machine as the leader ("writer"). */
 static inline struct buf *arrange_status(const struct plan *plan)
 {
-    SCOPED_BUF masters = BUF_INIT;
-    SCOPED_BUF etcds = BUF_INIT;
+    SCOPED_BUF masters = {};
+    SCOPED_BUF etcds = {};
     for (size_t i = 0; i < record.roster->count; i++) {
         const struct roster_machine *entry = &record.roster->machines[i];
         char letter = entry->id[0];

@@ -135,7 +135,7 @@ FAKE(enum status, client_send, struct client *client UNUSED,
 
 FAKE(struct json *, client_json, const struct client *client UNUSED)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, "{\"lineage\":[");
     for (const char *at = world.store.members; *at && !has("no-lineage"); at++) {
         const struct fake_shard *shard = &world.store.shards[*at - '1'];
@@ -213,7 +213,7 @@ static inline void send_event(const char *event, const char *path)
 {
     if (!world.stream || has("events-lost"))
         return;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "{\"key\":\"%s\",\"size\":1}", path);
     SCOPED_JSON *json = json_parse(text.data, text.len, NULL);
     buf_clear(&world.stream->event);

@@ -125,14 +125,14 @@ FAKE(bool, users_export_read, struct users_export *file, const char *path UNUSED
                                  current->groups,           current->service_accounts,
                                  current->user_policies,    current->group_policies,
                                  current->external_policies};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     FOR_EACH (part, parts) {
         add_json(&text, "{");
         add_json(&text, or_else(*part, ""));
         add_json(&text, "}\n");
     }
 
-    SCOPED_BUF archive = BUF_INIT;
+    SCOPED_BUF archive = {};
     pack_lines(&archive, text.data);
     return users_export_parse(file, archive.data, archive.len, why);
 }
@@ -190,14 +190,14 @@ static inline void record_request(const struct json *request)
 
 static inline struct json *list_stored_entries(void)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "{'accounts':[%s],'policies':[%s]", or_else(current->old_keys, ""),
              or_else(current->old_policies, ""));
     buf_addf(&text, ",'groups':[%s]", current->old_groups ? current->old_groups : "");
     buf_addf(&text, ",'removed':[%s],'knows_all_removals':%s}", or_else(current->removed, ""),
              current->has_forgotten ? "false" : "true");
 
-    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF json = {};
     add_json(&json, text.data);
     return json_parse(json.data, json.len, NULL);
 }

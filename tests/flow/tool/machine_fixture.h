@@ -60,7 +60,7 @@ static struct buf *respond(const char *pattern, int status, const char *body)
 {
     ck_assert_uint_lt(reply_count, sizeof replies / sizeof *replies);
     struct reply *reply = &replies[reply_count++];
-    *reply = (struct reply){.status = status, .body = BUF_INIT};
+    *reply = (struct reply){.status = status, .body = {}};
     (void)snprintf(reply->pattern, sizeof reply->pattern, "%s", pattern);
     buf_adds(&reply->body, body);
     return &reply->body;
@@ -230,7 +230,7 @@ static struct roster *new_roster(const char *text)
 
 static void expect_roster(const char *name, const struct roster *roster, const char *expected)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "%s %.1s %.1s%.1s%.1s ", roster_mode_name(roster->mode), roster->founder,
              *roster->seats[0] ? roster->seats[0] : "-", roster->seats[1], roster->seats[2]);
     for (size_t i = 0; i < roster->count; i++)
@@ -241,7 +241,7 @@ static void expect_roster(const char *name, const struct roster *roster, const c
 static void put_file(const char *name, const char *text)
 {
     for (const char *slash = name; (slash = strchr(slash + 1, '/'));) {
-        SCOPED_BUF parent = BUF_INIT;
+        SCOPED_BUF parent = {};
         buf_add(&parent, name, (size_t)(slash - name));
         (void)mkdirat(home->fd, buf_text(&parent), 0700);
     }

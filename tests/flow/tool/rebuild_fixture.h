@@ -59,9 +59,9 @@ static inline int rebuild(const char *more)
 /* Returns the index's entry for a key, or "" if there is none. */
 static inline struct buf read_index(const char *key)
 {
-    const struct ldb_options options = {0};
+    const struct ldb_options options = {};
     struct ldb *index;
-    struct buf value = BUF_INIT;
+    struct buf value = {};
     ck_assert_int_eq(ldb_open(&index, db, &options, NULL), ST_OK);
     enum status st = ldb_get(index, key, strlen(key), &value);
     ck_assert(st == ST_OK || st == ST_NOT_FOUND);

@@ -58,7 +58,7 @@ static inline void replace_all(char *text, char from, char to)
 /* `path` continues `base`. */
 static inline struct fake_entry *respond(const char *base, const char *path, const char *body)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_addf(&url, "http://%s%s", base, path);
     struct fake_entry *entry = fake_answer(buf_text(&url), 200, body ? body : "");
     replace_all(entry->body, '\'', '"');
@@ -100,7 +100,7 @@ static inline void add_attributes(struct buf *out, const char *clause, const str
 static inline void add_to_list(const char *list, const struct scan_file *file, const char *path,
                                const char *attributes)
 {
-    SCOPED_BUF url = BUF_INIT, body = BUF_INIT;
+    SCOPED_BUF url = {}, body = {};
     buf_addf(&url, "http://%s/admin/%s?place=/", file->location, list);
     const char *before = fake_find(NULL, buf_text(&url))->body;
     buf_addf(&body, "%.*s%s{'path':'%s','generation':%" PRIu64 ",'size':%" PRIu64 "%s}]}",
@@ -113,7 +113,7 @@ static inline void serve_file(const struct stored_key *stored, const char *claus
 {
     const struct key key = key_of(stored->key);
     const struct scan_file file = file_of(clause, slot);
-    SCOPED_BUF path = BUF_INIT, url = BUF_INIT, attributes = BUF_INIT;
+    SCOPED_BUF path = {}, url = {}, attributes = {};
     bool is_tombstone = has(clause, "tombstone");
     OK(name_path(&path, &key, is_tombstone ? 0 : file.generation, file.naming, file.label));
     add_attributes(&attributes, clause, &file);
@@ -153,7 +153,7 @@ static inline void write_files(const char *base, const char *text)
     for (size_t i = 0; i < group.files.count; i++) {
         const struct scan_file *file = &group.files.items[i];
         const struct timespec time = {.tv_sec = (time_t)(file->modified / 1000)};
-        SCOPED_BUF path = BUF_INIT, name = BUF_INIT;
+        SCOPED_BUF path = {}, name = {};
         OK(name_path(&name, &group.key, file->generation, file->naming, file->label));
         buf_addf(&path, "%s/%c%s", base, *file->location, buf_text(&name));
         int fd = create_file(path.data, "xxxxxxxxxx", file->size);
@@ -200,10 +200,10 @@ static inline void add_record_json(struct buf *out, const struct key *key, const
 static inline void serve_records(const struct stored_key *keys, const char *start,
                                  const char *query)
 {
-    SCOPED_BUF page = BUF_INIT, url = BUF_INIT;
+    SCOPED_BUF page = {}, url = {};
     buf_adds(&page, "{'next':'','records':[");
     for (size_t i = 0, count = 0; i < KEYS_MAX; i++) {
-        SCOPED_BUF json = BUF_INIT, path = BUF_INIT;
+        SCOPED_BUF json = {}, path = {};
         const struct key key = key_of(keys[i].key);
         if (!keys[i].record || strcmp(key.bytes, start) < 0)
             continue;
@@ -224,7 +224,7 @@ static inline void describe_sent_record(const struct json *json)
     const char *value = json_text(json_member(json, "value")),
                *work = json_text(json_member(json, "work"));
     static const char *const members[] = {"reread", "known", "meta"};
-    SCOPED_RECORD record = {0};
+    SCOPED_RECORD record = {};
     OK(record_decode(&record, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0));
     buf_addf(&changes, " %s", json_text(json_member(json, "key")));
     for (size_t i = 0; i < COUNT(members); i++)
@@ -303,7 +303,7 @@ static inline void begin_store(const struct stored_key keys[KEYS_MAX],
  * matches a double one. */
 static inline void match_row(const char *name, const char *actual, const char *pattern)
 {
-    SCOPED_BUF escaped = BUF_INIT;
+    SCOPED_BUF escaped = {};
     for (const char *at = pattern; at && *at; at++)
         if (*at == '\'')
             buf_adds(&escaped, "['\"]");
@@ -323,7 +323,7 @@ static inline void match_changes(const char *name, const char *pattern)
 static inline void run_row(const char *name, int (*command)(int argc, char **argv),
                            const char *arguments, int status, const char *says)
 {
-    SCOPED_BUF actual = BUF_INIT, pattern = BUF_INIT;
+    SCOPED_BUF actual = {}, pattern = {};
     char text[8192] = "";
     (void)fflush(stdout);
     int file = memfd_create("output", MFD_CLOEXEC), out = dup(STDOUT_FILENO),

@@ -24,7 +24,7 @@ enum {
  * master does not respond. */
 static void decide_after(unsigned ms, const struct buf *text)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (text)
         ck_assert(store_status_take(&status, json_parse(text->data, text->len, NULL)));
     now_ms += ms;
@@ -258,8 +258,7 @@ TEST(the_planner_pauses_between_attempts_to_form_a_cluster)
 
 TEST(a_seat_moves_only_after_an_uninterrupted_outage)
 {
-    SCOPED_BUF healthy =
-        BUF_INIT; /* This is a copy, because the next arrange() frees the status. */
+    SCOPED_BUF healthy = {}; /* This is a copy, because the next arrange() frees the status. */
     buf_adds(&healthy, buf_text(arrange(&(struct plan){.before = CLUSTER_OF_5})));
     const struct buf *outage = arrange(&(struct plan){.before = CLUSTER_OF_5, .etcd_down = "cd"});
     decide_after(0, outage);

@@ -94,7 +94,7 @@ TEST(the_roster_gives_the_role)
             set_obstacle(record.roster->machines[0].no_master, true);
 
         choose_master();
-        SCOPED_BUF masters = BUF_INIT;
+        SCOPED_BUF masters = {};
         role_list_masters(&self, "", &masters);
 
         ck_row(role_of(&record) == row->role);

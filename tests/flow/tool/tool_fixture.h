@@ -107,8 +107,8 @@ static UNUSED char *fake_url(const char *location, const char *key_text, uint64_
                              enum naming naming)
 {
     struct key key;
-    struct buf path = BUF_INIT;
-    struct buf url = BUF_INIT;
+    struct buf path = {};
+    struct buf url = {};
     ck_assert_int_eq(key_from_bytes(&key, key_text, strlen(key_text)), ST_OK);
     ck_assert_int_eq(name_path(&path, &key, generation, naming, REPLICA_LABEL), ST_OK);
     buf_addf(&url, "http://%s", location);
@@ -147,7 +147,7 @@ static UNUSED void fake_clear(void)
 
 static bool fake_listed(const struct buf *list, const char *name, size_t len)
 {
-    struct buf mark = BUF_INIT;
+    struct buf mark = {};
     buf_adds(&mark, "\"name\":\"");
     buf_add(&mark, name, len);
     buf_adds(&mark, "\"");

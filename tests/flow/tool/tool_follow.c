@@ -540,7 +540,7 @@ static const char *advance(void)
 /* Compares this outcome and the objects in TARGET with the expected word. */
 static void check_outcome(const char *outcome)
 {
-    SCOPED_BUF found = BUF_INIT;
+    SCOPED_BUF found = {};
     buf_addf(&found, "%s:", outcome);
     for (int i = 0; i < KEYS; i++)
         if (world.target[i].content)
@@ -623,7 +623,7 @@ static void run_command(const char *word)
     (void)snprintf(line, sizeof line, "follow -m 127.0.0.1:1 --stamp stamp %s %s store:b vault:b",
                    play.is_service ? "" : "--once", play.option ? play.option : "");
     play.option = NULL;
-    char *argv[10] = {0};
+    char *argv[10] = {};
     int argc = 0;
     char *rest = NULL;
     for (char *argument = strtok_r(line, " ", &rest); argument;
@@ -647,7 +647,7 @@ enum staging { WITHOUT_STAGING, WITH_STAGING };
 
 static void play_story(const struct story *story, enum staging staging)
 {
-    SCOPED_BUF words = BUF_INIT;
+    SCOPED_BUF words = {};
     buf_adds(&words, story->words);
     memset(&world, 0, sizeof world);
     memset(&play, 0, sizeof play);
@@ -801,7 +801,7 @@ TEST(keys_are_classified_by_what_rclone_can_do)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF prefix = BUF_INIT;
+        SCOPED_BUF prefix = {};
         buf_adds(&prefix, row->prefix);
         ck_row(source_classify(&prefix, row->rest, row->size) == row->kind);
     }

@@ -291,12 +291,12 @@ TEST(a_removed_name_is_not_created_again)
 TEST(a_user_in_too_many_groups_gets_their_policies)
 {
     enum { GROUPS = 33 };
-    SCOPED_BUF groups = BUF_INIT;
+    SCOPED_BUF groups = {};
     for (int i = 1; i <= GROUPS; i++)
         buf_addf(&groups, "%s" GROUP("g%d", "enabled", "ann"), i > 1 ? "," : "", i);
 
     /* All groups are created. Only the last has a policy, which ann gets directly. */
-    SCOPED_BUF expected = BUF_INIT;
+    SCOPED_BUF expected = {};
     for (int i = 1; i < GROUPS; i++)
         buf_addf(&expected, "add g%d; ", i);
     buf_adds(&expected, "add g33 +p; add ann +p");

@@ -134,7 +134,7 @@ static void expect_stored(const char *statements)
         ck_assert_msg(stored.len == 0, "%s: %s", current.name, buf_text(&stored));
         return;
     }
-    SCOPED_BUF expected = BUF_INIT;
+    SCOPED_BUF expected = {};
     add_policy(&expected, statements);
     ck_assert_msg(users_canonical_equal(buf_text(&stored), buf_text(&expected)), "%s: %s",
                   current.name, buf_text(&stored));
@@ -146,7 +146,7 @@ static void fill_record(struct import *import, const struct row *row)
     if (row->unrecorded)
         return;
 
-    SCOPED_BUF policy = BUF_INIT;
+    SCOPED_BUF policy = {};
     const char *statements = or_else(row->imported, row->before);
     if (*statements)
         add_policy(&policy, statements);

@@ -322,13 +322,13 @@ TEST(a_malformed_file_is_refused)
 /* Makes a dry run in which ann has this many policies. `error` is NULL if it must succeed. */
 static void import_user_with_policies(int count, const char *error)
 {
-    SCOPED_BUF policies = BUF_INIT;
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF policies = {};
+    SCOPED_BUF names = {};
     for (int i = 1; i <= count; i++) {
         buf_addf(&policies, "%s'p%d':" READING, i > 1 ? "," : "", i);
         buf_addf(&names, "p%d,", i);
     }
-    SCOPED_BUF user_policies = BUF_INIT;
+    SCOPED_BUF user_policies = {};
     buf_addf(&user_policies, POLICIES_OF("ann", "%s"), names.data);
 
     import_and_check(&(struct row){.name = "many policies",
@@ -366,18 +366,18 @@ TEST(the_size_limit_counts_new_and_stored_entries)
     };
 
     /* "%0*d" writes a run of zeros with the given length. */
-    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF stored = {};
     for (int i = 0; i < STORED_POLICIES; i++)
         buf_addf(&stored, POLICY("p%d", "'document':'%0*d'"), i, STORED_POLICY_BYTES, 0);
 
     FOR_EACH (row, rows) {
         char secret[255] = "";
         memset(secret, row->secret_filler, sizeof secret - 1);
-        SCOPED_BUF users = BUF_INIT;
+        SCOPED_BUF users = {};
         for (int i = 0; i < NEW_USERS; i++)
             buf_addf(&users, "%s'u%d':{'status':'on','secretKey':'a%sz'}", i > 0 ? "," : "", i,
                      secret);
-        SCOPED_BUF policy = BUF_INIT;
+        SCOPED_BUF policy = {};
         buf_addf(&policy, "'new':{'Sid':'%0*d'}", row->new_policy_bytes, 0);
 
         import_and_check(&(struct row){.name = row->name,

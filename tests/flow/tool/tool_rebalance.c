@@ -3,7 +3,7 @@
 #include "tests/flow/tool/tool_fixture.h"
 #include "tools/larder/terminal/commands.h"
 
-static struct buf page = BUF_INIT;
+static struct buf page = {};
 static size_t records;
 static unsigned status_requests;
 
@@ -25,7 +25,7 @@ static void teardown(void)
  * reports the same. */
 static void add_key(const char *key, const char *state, const char *volumes, const char *wanted)
 {
-    struct buf record = BUF_INIT;
+    struct buf record = {};
     char url[100];
     buf_addf(&record,
              "{\"key\":\"%s\",\"state\":\"%s\",\"generation\":0,\"naming\":\"larder\",\"md5\":\"\","
@@ -40,7 +40,7 @@ static void add_key(const char *key, const char *state, const char *volumes, con
 
 static int rebalance(const char *more)
 {
-    struct buf body = BUF_INIT;
+    struct buf body = {};
     char arguments[100];
     buf_addf(&body, "{\"next\":\"\",\"records\":[%s]}", buf_text(&page));
     (void)fake_answer("http://m:1/admin/keys?limit=1000&start=/", 200, buf_text(&body));

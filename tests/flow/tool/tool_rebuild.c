@@ -188,7 +188,7 @@ TEST(listings_that_came_along_are_not_asked_for)
 TEST(a_deleted_key_stays_deleted)
 {
     struct key key;
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     char tombstones[300];
     ck_assert_int_eq(key_from_bytes(&key, "/dead", 5), ST_OK);
     ck_assert_int_eq(name_path(&path, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
@@ -250,7 +250,7 @@ static void old_index(void)
 /* Creates an old index with a volume that is not on the command line. */
 static void old_index_has(const char *volume)
 {
-    const struct ldb_options options = {0};
+    const struct ldb_options options = {};
     struct ldb *index;
     struct ldb_batch *batch = ldb_batch_new();
     char key[100];

@@ -97,9 +97,9 @@ static void check_entries(const struct row *row)
     if (row->record) {
         SCOPED_BUF value = read_index("/b/k");
         SCOPED_BUF work = read_index("!w/b/k");
-        SCOPED_RECORD record = {0};
+        SCOPED_RECORD record = {};
         OK(record_decode(&record, value.data, value.len, work.data, work.len));
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         describe_record(&text, &record);
         compare_row(row->name, buf_text(&text), row->record);
     }
@@ -125,7 +125,7 @@ static void rebuild_and_check(const struct row *row)
     begin_store(row->keys, row->responses);
     if (row->old.key)
         write_old_index(&row->old);
-    SCOPED_BUF arguments = BUF_INIT;
+    SCOPED_BUF arguments = {};
     buf_addf(&arguments, "--db %s --volumes a:1,b:1 -r 2 -s 1 -t 1 %s", db,
              row->options ? row->options : "");
 
@@ -564,7 +564,7 @@ END_TEST
 static void rewrite_owner(const char *method UNUSED, const char *url UNUSED)
 {
     static unsigned number;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, STORE " " EPOCH " %u b:1 m:1", ++number);
     (void)respond("b:1", "/.larder/owner", buf_text(&line));
 }
@@ -686,7 +686,7 @@ static void report_shard(const char *method UNUSED, const char *url)
     if (state == OLD_INDEX)
         report.map->shards[2].incarnation--;
 
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     json_begin(&body);
     shard_report_write(&report, &body);
     json_close_object(&body);
@@ -712,7 +712,7 @@ static void check_shard_index(const struct shard_row *row)
         if (is_held)
             held++;
 
-        SCOPED_BUF work = BUF_INIT;
+        SCOPED_BUF work = {};
         buf_addf(&work, "!w%s", key);
         match_entry(row->name, buf_text(&work), is_held && row->gets_keys ? "W1\nfew 1\n" : "");
     }
@@ -724,9 +724,9 @@ static void check_shard_index(const struct shard_row *row)
     free(map);
 
     /* The bucket's settings belong to another shard. The entry "!b" says that they are awaited. */
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     struct ldb *index;
-    OK(ldb_open(&index, db, &(struct ldb_options){0}, NULL));
+    OK(ldb_open(&index, db, &(struct ldb_options){}, NULL));
     bool awaits_settings = ldb_get(index, "!b", strlen("!b"), &value) == ST_OK;
     ldb_close(index);
     ck_assert_msg(awaits_settings == row->gets_keys, "%s: wrong mark for settings", row->name);
@@ -749,7 +749,7 @@ START_TEST(a_shard_gets_its_keys_if_all_others_are_current)
         (void)fake_copy("a:1", B_SETTINGS, 0, 5, NULL, "");
 
         /* These files are bare. */
-        SCOPED_BUF arguments = BUF_INIT;
+        SCOPED_BUF arguments = {};
         buf_addf(&arguments, "--db %s --join m:1 -t 1 --allow-loss %s", db,
                  row->options ? row->options : "");
         run_row(row->name, rebuild_run, buf_text(&arguments), row->status, row->says);
@@ -850,18 +850,18 @@ START_TEST(a_server_skips_only_the_volumes_that_are_lost)
     FOR_EACH (row, rows) {
         const struct server_options options = {.volume_port = 3001, .allow_loss = row->allow_loss};
         struct machine machine = {.options = &options, .members = &members};
-        struct child child = {0};
+        struct child child = {};
         volumes[1] = row->other;
 
         giving_up_find_running(&machine);
         programs_rebuild(&machine, &child);
 
         /* Each of the child's arguments ends with a NUL. */
-        SCOPED_BUF actual = BUF_INIT;
+        SCOPED_BUF actual = {};
         for (size_t at = 0; at < child.arguments.len; at += strlen(child.arguments.data + at) + 1)
             buf_addf(&actual, "%s ", child.arguments.data + at);
 
-        SCOPED_BUF expected = BUF_INIT;
+        SCOPED_BUF expected = {};
         buf_addf(
             &expected,
             "* rebuild --db=/new/index --replicas=2 --subvolumes=1 --volumes=http://here:3002,%s",

@@ -106,7 +106,7 @@ static void receive_announcement(const char *method, const char *url)
 
 static int create_in_base(const char *name, const char *text)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/%s", base, name);
     return create_file(path.data, text, strlen(text));
 }
@@ -115,8 +115,8 @@ static int create_in_base(const char *name, const char *text)
 static struct buf path_on(char disk)
 {
     const struct key key = key_of(NULL);
-    struct buf path = BUF_INIT;
-    SCOPED_BUF name = BUF_INIT;
+    struct buf path = {};
+    SCOPED_BUF name = {};
     const uint64_t generation = 5;
     const struct label second_fragment = {.code = {2, 1}, .number = 2};
     OK(name_path(&name, &key, generation, NAMING_LARDER,
@@ -139,7 +139,7 @@ static int prepare_disks(void)
     (void)close(create_in_base("c/.larder/id", OTHER_STORE));
     (void)close(create_in_base("c/.larder/owner", row->old_owner ? row->old_owner : ""));
 
-    SCOPED_BUF health = BUF_INIT;
+    SCOPED_BUF health = {};
     buf_addf(&health,
              "{'server':'larder-volume','dir':'%s/a','subvolumes':{'':{'id':'" EPOCH
              "'," OWNER("7 a:1 m:1") "}}}",
@@ -155,7 +155,7 @@ static int prepare_disks(void)
 static void check_copy(void)
 {
     SCOPED_BUF path = path_on('a');
-    struct stat copy = {0};
+    struct stat copy = {};
     bool exists = !stat(path.data, &copy);
     ck_assert_msg(copy.st_size == row->size, "%s: the file has %d bytes", row->name,
                   (int)copy.st_size);
@@ -184,7 +184,7 @@ static void recover_and_check(const struct row *next)
     fake_before = receive_announcement;
     int lock = prepare_disks();
 
-    SCOPED_BUF arguments = BUF_INIT;
+    SCOPED_BUF arguments = {};
     buf_addf(&arguments, "-m m:1 %s %s/c", row->options ? row->options : "", base);
     run_row(row->name, recover_run, buf_text(&arguments), row->status, row->says);
 

@@ -73,9 +73,9 @@ static void restore_setup(void)
 
 static bool has_key(const char *key)
 {
-    const struct ldb_options options = {0};
+    const struct ldb_options options = {};
     struct ldb *db;
-    struct buf value = BUF_INIT;
+    struct buf value = {};
     ck_assert_int_eq(ldb_open(&db, dir, &options, NULL), ST_OK);
     enum status st = ldb_get(db, key, strlen(key), &value);
     ck_assert(st == ST_OK || st == ST_NOT_FOUND);

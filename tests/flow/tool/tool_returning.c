@@ -58,7 +58,7 @@ static void put_in_index(const char *keys, const char *value)
 /* A `value` of NULL stands for a missing key. */
 static bool index_has(const char *key, const char *value)
 {
-    SCOPED_BUF found = BUF_INIT;
+    SCOPED_BUF found = {};
     struct ldb *db = open_index();
     enum status st = ldb_get(db, key, strlen(key), &found);
     ldb_close(db);
@@ -186,7 +186,7 @@ static void prepare_announcement(const struct announcement *row)
         announced->store[0] = '1';
 
     /* A volume server stores an announced roster in this file. */
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     roster_format(announced, NULL, &text);
     put_file("volume/.larder/roster", buf_text(&text));
 

@@ -246,20 +246,20 @@ static void add_object(struct ldb_batch *batch, const char *name, const struct o
     struct key key;
     ck_row(key_from_bytes(&key, name, strlen(name)) == ST_OK);
 
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     ck_row(record_encode(&object, &key, &value));
     ldb_batch_put(batch, key.bytes, key.len, value.data, value.len);
 
     /* The index keeps an object's pending work in a separate entry. */
-    SCOPED_BUF work = BUF_INIT;
+    SCOPED_BUF work = {};
     if (record_encode_work(&object, &work)) {
-        SCOPED_BUF work_name = BUF_INIT;
+        SCOPED_BUF work_name = {};
         buf_addf(&work_name, INDEX_WORK "%s", name);
         ldb_batch_put(batch, work_name.data, work_name.len, work.data, work.len);
     }
 
     if (row->has_local_file) {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_adds(&path, "volume");
         ck_row(name_path(&path, &key, object.generation, object.naming, REPLICA_LABEL) == ST_OK);
         put_file(buf_text(&path), "x");
@@ -275,7 +275,7 @@ static void write_index(const struct object_row *row)
     add_object(batch, "/k", row);
     add_object(batch, "/z", &safe);
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/index", home->path);
     struct ldb *db;
     char *error = NULL;

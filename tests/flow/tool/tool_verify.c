@@ -48,8 +48,8 @@ static void add_record(struct buf *out_text, const char *key, const char *md5, c
 /* Gives the index these keys, each with two replicas. The list ends with NULL. */
 static void index_has(const char *const *keys, const char *md5, const char *more)
 {
-    struct buf page = BUF_INIT;
-    struct buf record = BUF_INIT;
+    struct buf page = {};
+    struct buf record = {};
     char url[100];
     buf_adds(&page, "{\"next\":\"\",\"records\":[");
     for (size_t i = 0; keys[i]; i++) {
@@ -85,7 +85,7 @@ static int verify(const char *more)
 /* Returns the command's output. The caller frees it. */
 static struct buf output(void)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     char piece[4096];
     size_t n;
     rewind(stdout);
@@ -228,7 +228,7 @@ TEST(a_value_written_after_the_scan_is_no_fault)
 TEST(a_value_deleted_after_the_scan_is_no_fault)
 {
     static const char *const one_key[] = {"/a", NULL};
-    struct buf list = BUF_INIT;
+    struct buf list = {};
     index_has(one_key, MD5_A, "");
     both_copies("/a", MD5_A);
     (void)fake_copy("a:1/sv00", "/gone", 0, 5, MD5_A, "");
@@ -256,7 +256,7 @@ static void change_record(const char *method UNUSED, const char *url)
 {
     if (strcmp(url, "http://m:1/a?record") != 0)
         return;
-    struct buf record = BUF_INIT;
+    struct buf record = {};
     char more[100];
     (void)snprintf(more, sizeof more,
                    ",\"garbage\":[{\"generation\":%u,\"naming\":\"larder\",\"volume\":\"x:1\"}]",

@@ -78,12 +78,12 @@ FAKE(bool, wait_for_count, struct client *client UNUSED, uint64_t timeout_ms UNU
 static void verify_and_check(const struct row *row)
 {
     begin_store(row->keys, row->responses);
-    SCOPED_BUF arguments = BUF_INIT;
+    SCOPED_BUF arguments = {};
     buf_addf(&arguments, "-m m:1 --threads 1 --scratch %s %s", dir,
              row->options ? row->options : "");
     if (row->old_disk) {
         static unsigned old_disks; /* Each row gets a new directory. */
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_addf(&path, "%s/%u", dir, old_disks++);
         write_files(buf_text(&path), row->old_disk);
         buf_addf(&arguments, " --old-disk %s", buf_text(&path));

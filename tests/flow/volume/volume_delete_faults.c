@@ -18,7 +18,7 @@ static void make_names(void)
 {
     static const char text[] = "/a key";
     struct key key;
-    struct buf name = BUF_INIT;
+    struct buf name = {};
     ck_assert_int_eq(key_from_bytes(&key, text, sizeof text - 1), ST_OK);
     ck_assert_int_eq(name_path(&name, &key, 0, NAMING_LARDER, label), ST_OK);
     (void)snprintf(path, sizeof path, "/sv00%s", buf_text(&name));
@@ -326,7 +326,7 @@ START_TEST(test_batch_shares_a_sync)
 {
     bool fired = true, sync_failed = false;
     for (unsigned k = 1; fired; k++) {
-        struct buf batch = BUF_INIT;
+        struct buf batch = {};
         begin();
         prepare_batch(&batch);
         faults_reset();

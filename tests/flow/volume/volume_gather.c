@@ -181,7 +181,7 @@ LOOP_TEST(test_a_failed_allocation_affects_only_its_request, ROW_COUNT(goals))
     const struct goal *row = &goals[_i];
     is_client = true;
     start_empty_volume();
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     store_object_without_first_fragment(&url);
     buf_adds(&url, row->query);
 
@@ -225,7 +225,7 @@ TEST(test_a_slow_disk_is_avoided_for_a_while)
     };
     fake_ms = loop_now_ms() + HOUR_MS; /* This also postpones the real timeouts. */
     start_empty_volume();
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     store_object_without_first_fragment(&url);
     /* The slow disk gets fragment 1. */
     ck_assert_int_eq(ask("PUT", "/sv01/54/a9/L2s=.1of2+1", object, FRAGMENT_SIZE, NULL), 201);
@@ -255,7 +255,7 @@ TEST(test_a_failure_to_gather_from_replicas_speaks_of_replicas)
 {
     start_empty_volume();
     /* The code 1-0 says that the sources are replicas. The only replica is missing. */
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, PATH "?gather=1-0-%d&md5=%s", OBJECT_SIZE,
              md5_of(object, OBJECT_SIZE, object_md5));
     list_fragment(&path, 1, "sv01", object, OBJECT_SIZE);
@@ -272,7 +272,7 @@ TEST(test_a_failure_to_gather_from_fragments_speaks_of_fragments)
 {
     start_empty_volume();
     /* The object needs two fragments, but only fragment 2 exists. */
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, PATH "?gather=2-1-%d&md5=%s", OBJECT_SIZE,
              md5_of(object, OBJECT_SIZE, object_md5));
     list_fragment(&path, 1, "sv01", object, OBJECT_SIZE);

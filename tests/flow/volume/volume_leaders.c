@@ -32,7 +32,7 @@ static void begin(void)
     static const char text[] = "/a key";
     static struct disk disk;
     struct key key;
-    struct buf name = BUF_INIT;
+    struct buf name = {};
     ck_assert_int_eq(key_from_bytes(&key, text, sizeof text - 1), ST_OK);
     ck_assert_int_eq(name_path(&name, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     (void)snprintf(path, sizeof path, "/sv00%s", buf_text(&name));

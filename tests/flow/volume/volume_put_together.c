@@ -85,7 +85,7 @@ static bool has_no_temp_files(void)
 static void put_all(unsigned count, enum status results[VALUES])
 {
     struct store_op where[VALUES];
-    struct writing_end ends[VALUES] = {0};
+    struct writing_end ends[VALUES] = {};
     struct writing_item list[VALUES];
     unsigned whose[VALUES];
     unsigned n = 0;

@@ -88,7 +88,7 @@ static const struct {
 
 LOOP_TEST(equal_parts_form_a_run, ROW_COUNT(parts))
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     import_claim_add_parts(&text, parts[_i].etag, parts[_i].ends);
     ck_assert_str_eq(buf_text(&text), parts[_i].text);
 }
@@ -96,7 +96,7 @@ LOOP_TEST(equal_parts_form_a_run, ROW_COUNT(parts))
 /* Every part has another size, so the runs would be too long for a header. */
 TEST(too_many_runs_claim_no_etag)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     uint64_t ends[1000];
     for (uint64_t i = 0; i < 1000; i++)
         ends[i] = i * i;

@@ -30,7 +30,7 @@ TEST(an_acl_document_grants_what_it_says)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT, acl = BUF_INIT;
+        SCOPED_BUF text = {}, acl = {};
         SCOPED_XML *root = NULL;
         struct setting_error error;
         buf_addf(&text, "<AccessControlPolicy>%s</AccessControlPolicy>", row->content);
@@ -78,7 +78,7 @@ TEST(a_malformed_acl_is_invalid_and_grants_nothing)
 
 TEST(an_acl_may_have_100_grants)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     acl_begin(&text, "ann");
     for (int count = 1; count <= 100; count++) {
         acl_add(&text, ACL_READ, ACL_ACCOUNT, "bob");
@@ -102,8 +102,8 @@ TEST(grants_in_headers_reach_their_grantees)
 
     for (int round = 0; round < 500; round++) {
         /* Add up to three headers. Each gives one of the four permission bits to two grantees. */
-        unsigned given[GRANTEES] = {0};
-        SCOPED_BUF text = BUF_INIT;
+        unsigned given[GRANTEES] = {};
+        SCOPED_BUF text = {};
         acl_begin(&text, "owner");
         for (int left = random_below(4); left > 0; left--) {
             int first = random_below(GRANTEES);

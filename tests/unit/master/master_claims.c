@@ -22,7 +22,7 @@ enum verdict { NO, UNDECIDED, YES };
 static bool statement_applies(enum dialect dialect, const char *statement,
                               const struct policy_request *request)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     add_policy(&text, statement);
     char why[POLICY_WHY];
     struct policy *policy =
@@ -48,11 +48,11 @@ static enum verdict verdict(enum dialect dialect, const char *members, const cha
         .len = strlen(key),
         .head = &head};
 
-    SCOPED_BUF deny = BUF_INIT;
+    SCOPED_BUF deny = {};
     buf_addf(&deny, DENY(TO("*") "%s"), members);
     bool deny_applies = statement_applies(dialect, deny.data, &request);
 
-    SCOPED_BUF allow = BUF_INIT;
+    SCOPED_BUF allow = {};
     buf_addf(&allow, ALLOW(TO("*") "%s"), members);
     bool allow_applies = statement_applies(dialect, allow.data, &request);
 
@@ -154,7 +154,7 @@ static void assert_group_verdicts(enum dialect dialect, const char *comparison,
         {"groups=", expected.empty},
         {"", expected.absent},
     };
-    SCOPED_BUF members = BUF_INIT;
+    SCOPED_BUF members = {};
     buf_addf(&members, IF("%s", "jwt:groups", "true"), comparison);
 
     FOR_EACH (row, rows)
@@ -282,11 +282,11 @@ TEST(a_value_that_does_not_fit_is_left_out)
         {16, "groups=a%26%2A,*"},
         {18, "groups=a%26%2A,b"},
     };
-    SCOPED_BUF groups = BUF_INIT;
+    SCOPED_BUF groups = {};
     buf_add(&groups, "a&*\0b", sizeof "a&*\0b"); /* The two groups "a&*" and "b". */
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         claim_text_add(&text, CLAIM_GROUPS, &groups, row->max_bytes);
         ck_assert_str_eq(buf_text(&text), row->text);
     }
@@ -295,7 +295,7 @@ TEST(a_value_that_does_not_fit_is_left_out)
 TEST(a_value_that_is_too_long_leaves_a_condition_undecided)
 {
     const char *ends_in_0 = IF("StringLike", "jwt:sub", "*0");
-    SCOPED_BUF claims = BUF_INIT;
+    SCOPED_BUF claims = {};
 
     buf_addf(&claims, "sub=%0*d", CLAIM_VALUE_SIZE - 1, 0); /* The longest value, all zeros. */
     ck_assert_int_eq(verdict(AWS, ends_in_0, claims.data, "/b/x"), YES);

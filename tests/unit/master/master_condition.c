@@ -40,7 +40,7 @@ static bool parse(struct condition *condition, const char *comparison, const cha
                   const char *values)
 {
     char why[POLICY_WHY];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addc(&text, '[');
     add_json(&text, values);
     buf_addc(&text, ']');
@@ -54,12 +54,12 @@ static enum truth evaluate(enum dialect dialect, const char *comparison, const c
                            const char *value, const char *sent, struct policy_request request)
 {
     struct condition condition = {.is_minio = dialect == MINIO, .is_stored = true};
-    SCOPED_BUF quoted = BUF_INIT;
+    SCOPED_BUF quoted = {};
     buf_addf(&quoted, "'%s'", value);
     ck_assert_msg(parse(&condition, comparison, key, quoted.data), "%s %s", comparison, key);
 
     struct http_head head;
-    SCOPED_BUF bytes = BUF_INIT;
+    SCOPED_BUF bytes = {};
     parse_request(&head, &bytes, sent);
     request.head = &head;
     request.key = head.path;
@@ -199,7 +199,7 @@ TEST(a_boolean_is_compared_in_any_letter_case)
 
 TEST(a_header_of_more_than_4095_bytes_leaves_the_condition_undecided)
 {
-    SCOPED_BUF sent = BUF_INIT;
+    SCOPED_BUF sent = {};
     buf_addf(&sent, GET "\nReferer: %04095d", 0);
     ck_assert(evaluate(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == YES);
 
@@ -211,7 +211,7 @@ TEST(special_characters_in_the_value_of_a_variable_are_escaped)
 {
     const char *user_name = "$?";
     const char *no_claims = NULL;
-    SCOPED_BUF pattern = BUF_INIT;
+    SCOPED_BUF pattern = {};
     variables_mark(&pattern, "a/${aws:username}/${aws:userid}");
 
     char space[EXPANDED_MAX];
@@ -226,7 +226,7 @@ TEST(an_expansion_fails_if_the_escaped_text_does_not_fit)
     const char *user_name = "**";
     const char *no_claims = NULL;
     const int escaped_len = (int)strlen("${*}${*}");
-    SCOPED_BUF pattern = BUF_INIT;
+    SCOPED_BUF pattern = {};
     buf_addf(&pattern, "%0*d", EXPANDED_MAX - escaped_len, 0); /* The final NUL will not fit. */
     variables_mark(&pattern, "${aws:username}");
 
@@ -251,7 +251,7 @@ TEST(only_a_small_network_is_not_public)
                 {"'10.0.0.1','0.0.0.0/0'", false}};
 
     FOR_EACH (row, rows) {
-        struct condition condition = {0};
+        struct condition condition = {};
         ck_assert_msg(parse(&condition, "IpAddress", "aws:SourceIp", row->networks), "%s",
                       row->networks);
         ck_assert_msg(condition_limits_network(&condition) == row->is_small, "%s", row->networks);
@@ -559,7 +559,7 @@ TEST(minio_has_one_set_of_tags_for_both_keys)
 
 static void assert_since_1_4(const char *key, bool expected)
 {
-    struct condition condition = {0};
+    struct condition condition = {};
     ck_assert_msg(parse(&condition, "Null", key, "true"), "%s", key);
     ck_assert_msg(condition.is_since_1_4 == expected, "%s", key);
     condition_free(&condition);
@@ -622,7 +622,7 @@ TEST(an_unsuitable_value_is_refused)
     };
 
     FOR_EACH (row, rows) {
-        struct condition condition = {0};
+        struct condition condition = {};
         ck_assert_msg(parse(&condition, row->comparison, row->key, row->values) == row->is_valid,
                       "%s %s", row->comparison, row->values);
         condition_free(&condition);

@@ -61,7 +61,7 @@ TEST(a_request_gets_the_first_rule_that_matches)
         random_word(header);
 
         int expected_id = NO_RULE;
-        SCOPED_BUF document = BUF_INIT;
+        SCOPED_BUF document = {};
         buf_adds(&document, "<CORSConfiguration>");
         for (int id = 0; id < RULES; id++) {
             bool matches = add_random_rule(&document, id, origin, header);

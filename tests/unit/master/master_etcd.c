@@ -58,7 +58,7 @@ static void setup(void)
 {
     static char *const members[] = {"a", "b"};
     log_set_level(LOG_ERROR);
-    reply_of_a = (struct reply){0};
+    reply_of_a = (struct reply){};
     client = etcd_new(members, 2, NULL, waiting_ms);
     ck_assert_ptr_nonnull(client);
     ck_assert_int_eq(etcd_range(client, &(struct etcd_range){.key = "k"}, TIMEOUT_MS), ST_OK);
@@ -189,7 +189,7 @@ TEST(a_change_is_repeated_only_if_it_had_no_effect)
         ck_row(etcd_command(client, ETCD_GRANT, TTL_SECONDS, TIMEOUT_MS) == row->change);
 
         prepare_request(row);
-        ck_row(etcd_txn(client, &(struct etcd_txn){0}, TIMEOUT_MS) == row->change);
+        ck_row(etcd_txn(client, &(struct etcd_txn){}, TIMEOUT_MS) == row->change);
         ck_row(strcmp(buf_text(&asked), row->asked) == 0);
 
         /* A full etcd still accepts deletions, so a successful one does not end that state. */

@@ -18,7 +18,7 @@ static bool test_is_due_at(struct etcd_return *state, uint64_t seconds, enum own
 
 TEST(a_member_in_use_needs_no_test)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
     ck_assert(!test_is_due_at(&state, 5000, OWN_IN_USE));
@@ -26,7 +26,7 @@ TEST(a_member_in_use_needs_no_test)
 
 TEST(the_pause_begins_with_the_last_commit_through_the_member)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
     ck_assert(!test_is_due_at(&state, 109, OWN_HEALTHY));
@@ -35,7 +35,7 @@ TEST(the_pause_begins_with_the_last_commit_through_the_member)
 
 TEST(the_pause_of_a_sick_member_begins_when_it_has_recovered)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(!test_is_due_at(&state, 100, OWN_SICK));
     ck_assert(!test_is_due_at(&state, 5000, OWN_SICK));
@@ -45,7 +45,7 @@ TEST(the_pause_of_a_sick_member_begins_when_it_has_recovered)
 
 TEST(a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
     ck_assert(!test_is_due_at(&state, 110, OWN_PROBED));
@@ -54,7 +54,7 @@ TEST(a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause)
 
 TEST(each_failed_test_doubles_the_pause)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(test_is_due_at(&state, 100, OWN_HEALTHY));
     ck_assert(!test_is_due_at(&state, 119, OWN_HEALTHY));
@@ -65,7 +65,7 @@ TEST(each_failed_test_doubles_the_pause)
 
 TEST(the_pause_stays_doubled_if_the_member_fails_soon_after_its_test)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(test_is_due_at(&state, 100, OWN_HEALTHY));
     ck_assert(!test_is_due_at(&state, 700, OWN_IN_USE));
@@ -75,7 +75,7 @@ TEST(the_pause_stays_doubled_if_the_member_fails_soon_after_its_test)
 
 TEST(a_member_that_has_worked_for_long_gets_the_short_pause_again)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     ck_assert(test_is_due_at(&state, 100, OWN_HEALTHY));
     ck_assert(test_is_due_at(&state, 120, OWN_HEALTHY));
@@ -85,7 +85,7 @@ TEST(a_member_that_has_worked_for_long_gets_the_short_pause_again)
 
 TEST(the_pause_never_exceeds_640_seconds)
 {
-    struct etcd_return state = {0};
+    struct etcd_return state = {};
 
     for (uint64_t test = 1; test < 100; test++)
         ck_assert(test_is_due_at(&state, test * 640, OWN_HEALTHY));

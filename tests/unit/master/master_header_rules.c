@@ -113,7 +113,7 @@ FAKE(void, s3_refuse, struct s3 *s3, enum s3_error error, const char *why)
 TEST(each_header_is_kept_dropped_or_refused)
 {
     FOR_EACH (row, rows) {
-        struct http_request req = {0};
+        struct http_request req = {};
         struct s3 s3 = {.req = &req, .head = &req.head, .sent = &req.head};
         parse_request(&req.head, &req.bytes, row->name);
         ck_row(!s3_read_path(&s3.key, &s3.bucket_len, req.head.path, req.head.path_len));

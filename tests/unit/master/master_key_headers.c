@@ -42,7 +42,7 @@ static const struct key_kind {
 static struct http_head head_with(const struct key_kind *kind, const char *algorithm,
                                   const char *key, const char *md5)
 {
-    struct http_head head = {0};
+    struct http_head head = {};
     add(&head, kind->algorithm_header, algorithm);
     add(&head, kind->key_header, key);
     add(&head, kind->md5_header, md5);
@@ -76,7 +76,7 @@ TEST(absent_or_empty_headers_give_no_key_and_no_error)
 {
     FOR_EACH (kind, kinds) {
         struct client_key key;
-        struct http_head absent = {0};
+        struct http_head absent = {};
         ck_assert_int_eq(parse_and_check_other_kind(&absent, kind, &key).error, S3_OK);
         ck_assert(!key.is_set);
 
@@ -200,7 +200,7 @@ TEST(only_a_trusted_proxy_reports_the_scheme)
     ck_assert_ptr_null(refusal);
 
     FOR_EACH (row, rows) {
-        struct http_head head = {0};
+        struct http_head head = {};
         add(&head, "X-Forwarded-Proto", row->first);
         add(&head, "x-forwarded-proto", row->second);
         const char *scheme = http_proxies_find_scheme(row->peer, &head);

@@ -121,7 +121,7 @@ TEST(the_earliest_matching_rule_decides)
         subject.headers = random_below(2) ? "" : NULL;
 
         uint64_t earliest = LIFECYCLE_NEVER;
-        struct buf text = BUF_INIT;
+        struct buf text = {};
         buf_adds(&text, "<" LIFECYCLE_ROOT ">");
         for (unsigned left = 1 + random_below(6); left > 0; left--) {
             const struct model_rule model = random_rule();
@@ -177,9 +177,9 @@ TEST(the_earliest_matching_rule_decides)
  * that is "". The caller frees the result in both cases. */
 static struct lifecycle *parse_expecting(const char *name, const char *rules, const char *code)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, XML(LifecycleConfiguration, "%s"), rules);
-    struct setting_error error = {0};
+    struct setting_error error = {};
     void *parsed = NULL;
 
     bool is_accepted = lifecycle_kind.parse("b", text.data, text.len, &parsed, &error);
@@ -267,7 +267,7 @@ TEST(invalid_rules_are_refused)
 
 TEST(a_document_may_have_1000_rules)
 {
-    SCOPED_BUF rules = BUF_INIT;
+    SCOPED_BUF rules = {};
     for (int i = 0; i < 1000; i++)
         buf_adds(&rules, RULE("", DAYS(1)));
     assert_accepted("1000 rules", rules.data);
@@ -279,10 +279,10 @@ TEST(a_document_may_have_1000_rules)
 /* Each character here has two bytes. */
 TEST(an_id_may_have_255_characters)
 {
-    SCOPED_BUF id = BUF_INIT;
+    SCOPED_BUF id = {};
     for (int i = 0; i < 255; i++)
         buf_adds(&id, "\xc3\xbc");
-    SCOPED_BUF rule = BUF_INIT;
+    SCOPED_BUF rule = {};
     buf_addf(&rule, RULE("", XML(ID, "%s") DAYS(1)), id.data);
     assert_accepted("255 characters", rule.data);
 
@@ -294,10 +294,10 @@ TEST(an_id_may_have_255_characters)
 
 TEST(a_prefix_may_have_1024_bytes)
 {
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     for (int i = 0; i < 1024; i++)
         buf_adds(&prefix, "a");
-    SCOPED_BUF rule = BUF_INIT;
+    SCOPED_BUF rule = {};
     buf_addf(&rule, RULE(PREFIX("%s"), DAYS(1)), prefix.data);
     assert_accepted("1024 bytes", rule.data);
 
@@ -309,10 +309,10 @@ TEST(a_prefix_may_have_1024_bytes)
 
 TEST(a_filter_may_have_10_tags)
 {
-    SCOPED_BUF tags = BUF_INIT;
+    SCOPED_BUF tags = {};
     for (int i = 0; i < 10; i++)
         buf_addf(&tags, TAG("%c", "1"), 'a' + i);
-    SCOPED_BUF rule = BUF_INIT;
+    SCOPED_BUF rule = {};
     buf_addf(&rule, RULE(XML(And, "%s"), DAYS(1)), tags.data);
     assert_accepted("10 tags", rule.data);
 
@@ -434,7 +434,7 @@ TEST(an_object_must_match_every_term)
 
 static struct lifecycle *parse_five_rules(void)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, RULE(PREFIX("ab"), DAYS(3)));
     buf_adds(&text, RULE(PREFIX("abc"), DAYS(2)));
     buf_adds(&text, RULE(PREFIX("abd"), DAYS(1)));

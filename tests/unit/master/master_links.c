@@ -46,7 +46,7 @@ static void commit(void)
 static void forget_list(void)
 {
     wire_memory_free(&list.memory);
-    list = (struct link_list){0};
+    list = (struct link_list){};
 }
 
 static void clear(void)
@@ -94,7 +94,7 @@ static enum status revoke_auditor(uint64_t expires_ms)
 /* Returns the accounts that a master would build from the table. */
 static struct credentials *build_accounts(void)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     struct credentials *set = credentials_new(NULL);
     account_table_add_lines(&table, false, &lines);
     ck_assert(credentials_replace(set, &lines, NULL));
@@ -140,7 +140,7 @@ static bool auditor_works(void)
 
 static bool auditor_may(enum action action, const char *key, const char *query)
 {
-    SCOPED_ACCOUNT_TEXT link = {0};
+    SCOPED_ACCOUNT_TEXT link = {};
     ck_assert_int_eq(account_request_find(&table, AUDITOR, &link), ST_OK);
     struct policy *policy = parse_document(OF_KEY, link.details[DETAIL_DOCUMENT]);
     ck_assert_ptr_nonnull(policy);
@@ -216,7 +216,7 @@ TEST(the_signature_covers_the_key_and_not_its_spelling)
     ck_assert_int_eq(add("auditor", "/b/x/%281%29%2B%2541", ""), ST_OK);
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF query = BUF_INIT;
+        SCOPED_BUF query = {};
         buf_addf(&query, "%s%s", query_of_new_link(), row->more_query);
         ck_row(authenticate(row->path, buf_text(&query), row->header) == row->expected);
     }
@@ -274,8 +274,8 @@ TEST(an_invalid_request_adds_nothing)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF body = BUF_INIT;
-        struct wire_memory memory = {0};
+        SCOPED_BUF body = {};
+        struct wire_memory memory = {};
         struct link_change change;
         for (const char *at = row->body; *at; at++)
             buf_addc(&body, *at == '\'' ? '"' : *at);
@@ -385,7 +385,7 @@ TEST(links_are_limited_and_take_no_space_from_access_keys)
 
 TEST(no_file_revives_a_revoked_link)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     add_auditor();
     account_table_add_lines(&table, false, &file);
     ck_assert_int_eq(revoke_auditor(0), ST_OK);
@@ -405,7 +405,7 @@ TEST(a_mirror_ends_links_only_if_it_replaces_the_table)
     } rows[] = {{"the table is current", false}, {"the table has missed changes", true}};
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF mirror = BUF_INIT;
+        SCOPED_BUF mirror = {};
         reset();
         add_auditor();
         buf_addf(&mirror, "%s\n%s\n" REVISION_LINE_PREFIX "%" PRIu64 "\n", ADMIN, ANN,
@@ -419,7 +419,7 @@ TEST(a_mirror_ends_links_only_if_it_replaces_the_table)
 
 TEST(an_export_has_no_link)
 {
-    SCOPED_BUF export = BUF_INIT;
+    SCOPED_BUF export = {};
     add_auditor();
 
     account_export(&table, "", &export);
@@ -430,7 +430,7 @@ TEST(an_export_has_no_link)
 
 TEST(a_rotation_of_all_secret_keys_removes_the_links)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     add_auditor();
     buf_addf(&body,
              "{\"" ROTATION_REVISION "\":%" PRIu64 ",\"" ROTATION_SECRET_KEYS

@@ -30,8 +30,8 @@ struct sample {
 static struct sample encrypt_random_text(unsigned round)
 {
     struct sample sample = {.key = {.suite = round % MC_SUITES, .bytes = {(unsigned char)round}},
-                            .text = BUF_INIT,
-                            .message = BUF_INIT};
+                            .text = {},
+                            .message = {}};
     long fragments = (long)random_below(3);
     long deviation = (long)random_below(3) - 1;
     for (long i = 0; i < fragments * MC_FRAGMENT + deviation; i++)
@@ -50,7 +50,7 @@ TEST(an_intact_message_is_decrypted)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         struct sample sample = encrypt_random_text(round);
-        SCOPED_BUF decrypted = BUF_INIT;
+        SCOPED_BUF decrypted = {};
 
         ck_assert(mc_decrypt(&sample.key, &sample.message, &decrypted));
 
@@ -63,7 +63,7 @@ TEST(a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         struct sample sample = encrypt_random_text(round);
-        SCOPED_BUF decrypted = BUF_INIT;
+        SCOPED_BUF decrypted = {};
 
         for (size_t start = HEADER; start < sample.message.len; start += MC_FRAGMENT + TAG) {
             struct buf truncated = sample.message;
@@ -83,7 +83,7 @@ TEST(a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused)
         size_t position = NONCE_AT + random_below(sample.message.len - NONCE_AT);
         sample.message.data[position] ^= 1;
 
-        SCOPED_BUF decrypted = BUF_INIT;
+        SCOPED_BUF decrypted = {};
         ck_assert(!mc_decrypt(&sample.key, &sample.message, &decrypted));
         free_sample(&sample);
     }
@@ -94,8 +94,8 @@ TEST(a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused)
 TEST(a_corrupt_body_never_loses_its_restrictions)
 {
     for (unsigned round = 0; round < 5000; round++) {
-        struct buf text = BUF_INIT, why = BUF_INIT;
-        struct mc_body body = {0};
+        struct buf text = {}, why = {};
+        struct mc_body body = {};
         buf_adds(&text, "{\"policy\":{\"Statement\":[{}]},\"expiration\":\"2030-01-01T00:00:00Z\","
                         "\"status\":\"off\",\"name\":null}");
 

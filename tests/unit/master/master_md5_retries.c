@@ -23,7 +23,7 @@ static struct key key_numbered(unsigned number)
 
 TEST(a_failure_delays_only_its_key)
 {
-    struct md5_retries retries = {0};
+    struct md5_retries retries = {};
 
     /* The keys fail one after another, a millisecond apart. */
     for (unsigned i = 0; i < KEYS; i++) {
@@ -76,8 +76,8 @@ static const unsigned job_ms[] = {10, 1000, 30000};
 /* One job runs at a time, and every job fails, after one of the times above. */
 LOOP_TEST(every_key_is_retried, ROW_COUNT(job_ms))
 {
-    struct md5_retries retries = {0};
-    unsigned tries[KEYS] = {0};
+    struct md5_retries retries = {};
+    unsigned tries[KEYS] = {};
     uint64_t now = START_MS;
 
     for (unsigned i = 0; i < KEYS; i++) {

@@ -20,7 +20,7 @@
 static const char *configure(struct bucket_settings *settings, const char *content)
 {
     static struct setting_error error;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "<ObjectLockConfiguration>%s</ObjectLockConfiguration>", content);
     void **parsed = &settings->parsed[SETTING_OBJECT_LOCK];
     return object_lock_kind.parse("b", text.data, text.len, parsed, &error) ? "" : error.code;
@@ -51,7 +51,7 @@ TEST(invalid_documents_are_refused)
     };
 
     FOR_EACH (row, rows) {
-        struct bucket_settings settings = {0};
+        struct bucket_settings settings = {};
         const char *code = configure(&settings, row->content);
         ck_assert_msg(!strcmp(code, row->code), "%s: '%s'", row->name, code);
         free(settings.parsed[SETTING_OBJECT_LOCK]);
@@ -75,8 +75,8 @@ TEST(a_default_retention_lasts_its_period)
     };
 
     FOR_EACH (row, rows) {
-        struct bucket_settings settings = {0};
-        SCOPED_BUF lines = BUF_INIT;
+        struct bucket_settings settings = {};
+        SCOPED_BUF lines = {};
         buf_adds(&lines, PROPERTY_LEGAL_HOLD ": ON\n");
 
         /* The default is added, and the legal hold stays. */
@@ -97,7 +97,7 @@ TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
 {
     const char *one_day = RULE("COMPLIANCE", "<Days>1</Days>");
     const char *own_retention = PROPERTY_RETENTION ": GOVERNANCE 5\n";
-    SCOPED_BUF nearly_full = BUF_INIT;
+    SCOPED_BUF nearly_full = {};
     buf_addf(&nearly_full, "X-Amz-Meta-A: %0*d\n", STORED_HEADERS_MAX - 20, 0);
     const struct row {
         const char *name;
@@ -132,10 +132,10 @@ TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
     };
 
     FOR_EACH (row, rows) {
-        struct bucket_settings settings = {0};
+        struct bucket_settings settings = {};
         if (row->lock)
             ck_assert_str_eq(configure(&settings, row->lock), "");
-        SCOPED_BUF headers = BUF_INIT;
+        SCOPED_BUF headers = {};
         buf_adds(&headers, row->headers);
 
         enum status result = object_lock_add_default(&settings, &headers, row->now_ms);
@@ -149,7 +149,7 @@ TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
 TEST(object_lock_and_versioning_are_permanent)
 {
     char lock; /* The checks only test whether the setting exists, so any address serves. */
-    const struct bucket_settings plain = {0};
+    const struct bucket_settings plain = {};
     const struct bucket_settings enabled = {.versioning = VERSIONING_ENABLED};
     const struct bucket_settings suspended = {.versioning = VERSIONING_SUSPENDED};
     const struct bucket_settings locked = {.versioning = VERSIONING_ENABLED,

@@ -54,7 +54,7 @@ static void check_with_random_changes(bool (*check_input)(const char *text), con
 
 TEST(tokens_that_are_changed_after_encoding_are_parsed_safely)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     add_part(&token, HEADER, strlen(HEADER));
     add_part(&token, CLAIMS(VALID_TIMES), strlen(CLAIMS(VALID_TIMES)));
     buf_adds(&token, signed_token.signature);
@@ -126,7 +126,7 @@ TEST(changed_session_tokens_are_parsed_safely)
 TEST(no_subject_can_change_the_other_words_of_a_session)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
-        char subject[OIDC_SUBJECT_MAX + 1] = {0};
+        char subject[OIDC_SUBJECT_MAX + 1] = {};
         size_t len = 1 + random_below(OIDC_SUBJECT_MAX);
         for (size_t i = len; i > 0; i--)
             subject[i - 1] = (char)(1 + random_below(255));
@@ -157,8 +157,8 @@ TEST(malformed_tokens_are_refused)
     };
 
     FOR_EACH (row, rows) {
-        struct token token = {0};
-        SCOPED_BUF why = BUF_INIT;
+        struct token token = {};
+        SCOPED_BUF why = {};
         ck_assert(!token_parse(&token, row->text, &why));
         assert_cause(row->name, why.data, "not a signed JSON Web Token");
         token_free(&token);
@@ -207,7 +207,7 @@ TEST(only_a_suitable_key_verifies_a_token)
 
     ck_assert(check_key_set(KEY_SET));
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_adds(&text, KEY_SET);
         replace(&text, row->from, row->to);
         SCOPED_JSON *keys = json_of(text.data);
@@ -219,7 +219,7 @@ TEST(only_a_suitable_key_verifies_a_token)
 
 static bool rsa_key_is_usable(int base64_digits)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "{'keys':[{},{'kty':'RSA','n':'%0*d'}]}", base64_digits, 0);
     SCOPED_JSON *keys = json_of(text.data);
     return jws_has_usable_key(keys);
@@ -250,7 +250,7 @@ TEST(a_discovery_document_needs_the_same_issuer_and_secure_urls)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF quoted = BUF_INIT, text = BUF_INIT;
+        SCOPED_BUF quoted = {}, text = {};
         buf_addf(&quoted, "{'issuer':'%s',%s}", row->issuer, row->members);
         add_json(&text, quoted.data);
         ck_assert_msg(check_discovery(text.data) == row->is_accepted, "%s", row->name);
@@ -281,7 +281,7 @@ TEST(invalid_options_are_refused_with_their_cause)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         struct oidc_options options = {
             .issuer = strdup(or_else(row->issuer, ISSUER)),
             .admin = strdup(or_else(row->admin, " ")),
@@ -337,7 +337,7 @@ TEST(invalid_extra_issuers_are_refused_with_their_cause)
 
     FOR_EACH (row, rows) {
         struct oidc_options options = oidc;
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         ck_assert(options_list_add(&options.extra_issuers, row->items));
 
         bool is_accepted = oidc_extra_parse(&options, &why);

@@ -171,8 +171,8 @@ static bool drop_event_at(int position)
 TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
 {
     enum { KEYS = 24, STEPS_WITH_NEW_EVENTS = 100000, BACKLOG_MAX = 200 };
-    struct pending_event *sending[KEYS] = {0};
-    uint64_t last_accepted[KEYS] = {0};
+    struct pending_event *sending[KEYS] = {};
+    uint64_t last_accepted[KEYS] = {};
     uint64_t dropped = 0;
     size_t most_at_once = 0;
     unsigned seed = 1;
@@ -248,9 +248,9 @@ static void expect_drain(struct drain drain)
     enum { EVENTS = 150 };
     for (uint64_t key = 0; key < EVENTS; key++)
         add(key);
-    struct pending_event *sending[EVENTS] = {0};
-    uint64_t response_ms[EVENTS] = {0};
-    uint64_t busy_until_ms[PACE_MAX] = {0};
+    struct pending_event *sending[EVENTS] = {};
+    uint64_t response_ms[EVENTS] = {};
+    uint64_t busy_until_ms[PACE_MAX] = {};
     size_t posts = 0;
 
     const uint64_t deadline = now + SECOND * drain.within_seconds;

@@ -117,7 +117,7 @@ TEST(a_deny_wins_and_every_element_must_match)
     request.account = "ann";
 
     for (int round = 0; round < 1000; round++) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         enum policy_effect expected = POLICY_SILENT;
         for (int left = 1 + random_below(4); left > 0; left--) {
             enum policy_effect effect = add_random_statement(&text);

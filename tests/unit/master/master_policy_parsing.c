@@ -182,7 +182,7 @@ TEST(each_kind_of_policy_accepts_only_the_statements_that_it_enforces)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF document = BUF_INIT;
+        SCOPED_BUF document = {};
         add_policy(&document, row->text);
         assert_outcomes(document.data, row);
     }
@@ -204,7 +204,7 @@ TEST(a_document_needs_a_known_version_and_known_members)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF document = BUF_INIT;
+        SCOPED_BUF document = {};
         add_json(&document, row->text);
         assert_outcomes(document.data, row);
     }
@@ -212,7 +212,7 @@ TEST(a_document_needs_a_known_version_and_known_members)
 
 TEST(a_policy_may_have_20_kib)
 {
-    SCOPED_BUF document = BUF_INIT;
+    SCOPED_BUF document = {};
     add_policy(&document, DENY(EVERYTHING));
     buf_addf(&document, "%*s", 20 * 1024 - (int)document.len, "");
     assert_outcomes(document.data, &(struct outcomes){"20 KiB", .session = ACCEPTED,
@@ -279,7 +279,7 @@ TEST(a_policy_is_summarized_from_all_statements)
 
 TEST(the_allowed_folders_are_listed)
 {
-    SCOPED_BUF statements = BUF_INIT;
+    SCOPED_BUF statements = {};
     /* Each allowed resource gives its folder once, up to the first wildcard. */
     buf_adds(&statements, ALLOW(TO("*") ON("a")));
     buf_adds(&statements, ALLOW(TO("*") ON("a/*")));
@@ -291,7 +291,7 @@ TEST(the_allowed_folders_are_listed)
     buf_adds(&statements, ALLOW(TO("*") NOT_ON("z")));
     struct policy *policy = parse_as(OF_KEY, statements.data);
 
-    SCOPED_BUF folders = BUF_INIT;
+    SCOPED_BUF folders = {};
     policy_add_folders(policy, "ann", NULL, &folders);
 
     static const char expected[] = "/a/\0/b/ann/\0/c/d/"; /* A NUL follows each folder. */

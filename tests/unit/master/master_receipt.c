@@ -20,7 +20,7 @@ static void fill_at_random(struct receipt *receipt, unsigned *seed)
     /* The shift gives lengths of every magnitude. */
     receipt->body.length = INT64_MAX >> (rand_r(seed) % 63);
 
-    struct checksum sum = {0};
+    struct checksum sum = {};
     ck_assert_int_eq(checksum_begin(&sum, (unsigned)rand_r(seed) % CHECKSUM_ALGORITHMS), ST_OK);
     checksum_add(&sum, receipt->id, DEPOSIT_ID);
     ck_assert_int_eq(checksum_end(&sum, &receipt->checksum), ST_OK);
@@ -39,8 +39,8 @@ TEST(a_receipt_is_parsed_as_it_was_encoded)
 {
     unsigned seed = 7;
     for (int round = 0; round < 1000; round++) {
-        struct receipt sent = {0};
-        struct buf text = BUF_INIT;
+        struct receipt sent = {};
+        struct buf text = {};
         fill_at_random(&sent, &seed);
         receipt_encode(&text, &sent);
 
@@ -64,9 +64,9 @@ TEST(a_truncated_receipt_is_refused)
 {
     unsigned seed = 7;
     for (int round = 0; round < 1000; round++) {
-        struct receipt sent = {0};
+        struct receipt sent = {};
         fill_at_random(&sent, &seed);
-        struct buf text = BUF_INIT;
+        struct buf text = {};
         receipt_encode(&text, &sent);
 
         buf_truncate(&text, (size_t)rand_r(&seed) % text.len);

@@ -179,9 +179,9 @@ static void assert_round_trip(enum which_part which, uint64_t generation, struct
     part->meta = meta;
     ck_assert_int_eq(record_add_file(&part->rec, replica_at("a:1")), ST_OK);
 
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     revival_write(&body, &key, &sent);
-    struct revival received = {0};
+    struct revival received = {};
     ck_assert(revival_read(&received, buf_text(&body), body.len));
 
     ck_assert_str_eq(part_of(&received, which)->meta.headers, meta.headers);
@@ -196,7 +196,7 @@ TEST(any_headers_are_read_back)
     unsigned seed = 1;
     for (unsigned round = 0; round < 200; round++) {
         /* The header has random bytes from the space upwards. */
-        SCOPED_BUF headers = BUF_INIT;
+        SCOPED_BUF headers = {};
         buf_adds(&headers, "x-amz-meta-a: ");
         for (int left = rand_r(&seed) % 50; left > 0; left--)
             buf_addc(&headers, (char)(' ' + rand_r(&seed) % (256 - ' ')));

@@ -83,7 +83,7 @@ static void set_facts(size_t volume, const char *zone, struct disk_facts whole)
 
 static void move_to_zone(size_t volume, const char *zone)
 {
-    set_facts(volume, zone, (struct disk_facts){0});
+    set_facts(volume, zone, (struct disk_facts){});
 }
 
 /* Each key draws one of 100 variants, and all but these are ordinary. */
@@ -141,7 +141,7 @@ static enum key_kind make_key(unsigned *seed, struct record_view *view, struct r
 /* Makes the same keys again, counts each by itself, and compares the sums with `counts`. */
 static void assert_counts_are_right(void)
 {
-    struct census_count expected[KEY_KINDS] = {0};
+    struct census_count expected[KEY_KINDS] = {};
     unsigned seed = 1;
     for (int n = 0; n < KEYS; n++) {
         struct record_view view;

@@ -8,7 +8,7 @@
 
 static struct record record_of(const char *value, const char *work)
 {
-    struct record rec = {0};
+    struct record rec = {};
     ck_assert_int_eq(
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0),
         ST_OK);

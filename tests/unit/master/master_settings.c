@@ -19,7 +19,7 @@ static struct setting_error error; /* The error of the last decode(). */
 /* Decodes the settings, and checks that `error` is set exactly if they are unknown. */
 static struct bucket_settings *decode(const char *json, size_t len)
 {
-    error = (struct setting_error){0};
+    error = (struct setting_error){};
     struct bucket_settings *settings = settings_decode("b", json, len, &error);
     ck_assert_ptr_nonnull(settings);
     ck_assert(settings->unknown == (error.code[0] != 0));
@@ -52,7 +52,7 @@ TEST(only_enabled_and_suspended_are_versioning_states)
     };
 
     FOR_EACH (row, cases) {
-        struct buf xml = BUF_INIT, json = BUF_INIT;
+        struct buf xml = {}, json = {};
         buf_addf(&xml, "<VersioningConfiguration>%s</VersioningConfiguration>", row->content);
         const char *documents[SETTING_COUNT] = {[SETTING_VERSIONING] = xml.data};
         const uint64_t number = 1;
@@ -118,7 +118,7 @@ static void assert_unknown_or_complete(const char *json, size_t len)
 TEST(settings_are_encoded_as_one_line_and_decoded_unchanged)
 {
     for (int round = 0; round < ROUNDS; round++) {
-        SCOPED_BUF json = BUF_INIT, tags = BUF_INIT;
+        SCOPED_BUF json = {}, tags = {};
         uint64_t number = (uint64_t)rand_r(&seed) + 1;
         encode_random_settings(&json, number, &tags);
         ck_assert_ptr_null(strchr(json.data, '\n'));
@@ -135,7 +135,7 @@ TEST(settings_are_encoded_as_one_line_and_decoded_unchanged)
 TEST(truncation_or_a_changed_byte_never_loses_a_setting_silently)
 {
     for (int round = 0; round < ROUNDS; round++) {
-        SCOPED_BUF json = BUF_INIT, tags = BUF_INIT;
+        SCOPED_BUF json = {}, tags = {};
         uint64_t number = (uint64_t)rand_r(&seed) + 1;
         encode_random_settings(&json, number, &tags);
 

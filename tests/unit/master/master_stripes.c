@@ -32,7 +32,7 @@ TEST(only_a_long_read_that_waits_for_its_disk_gets_stripes)
 
 TEST(the_wait_for_the_first_byte_does_not_count)
 {
-    struct stripes_meter meter = {0};
+    struct stripes_meter meter = {};
     ck_assert(!stripes_measure(&meter, 0, 100ULL * MIB, 900, START_MS));
     ck_assert(!stripes_measure(&meter, 3ULL * MIB, 100ULL * MIB, 902, START_MS + 3));
 }

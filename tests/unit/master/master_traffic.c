@@ -52,7 +52,7 @@ static void refuse(const char *claimed, const char *client, const char *key)
 /* Reads the last minutes into `report`, by way of its JSON, as happens between masters. */
 static void read_report(unsigned minutes)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     wire_memory_free(&report.memory);
     traffic_read(&report, minutes, now);
     traffic_report_write(&report, &text);
@@ -214,10 +214,10 @@ TEST(the_metrics_count_all_minutes_escape_the_bucket_and_show_no_access_key)
     const char *access_key = long_access_key();
     count_one_request_per_minute(access_key, "a \"b\"");
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     traffic_metrics(&text);
 
-    SCOPED_BUF expected = BUF_INIT;
+    SCOPED_BUF expected = {};
     buf_adds(&expected, "\nlarder_bucket_sent_bytes_total{bucket=\"a%20%22b%22\"}");
     buf_addf(&expected, " %d\n", BUSY_MINUTES * SENT_BYTES);
     ck_assert_ptr_nonnull(strstr(text.data, expected.data));

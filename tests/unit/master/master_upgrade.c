@@ -146,7 +146,7 @@ static enum status check(const struct store *row, const char *needed, struct buf
 TEST(the_server_with_the_worst_release_is_named)
 {
     FOR_EACH (row, stores) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
 
         ck_row(check(row, LARDER_VERSION, &why) == row->st);
         ck_row(*row->why ? strstr(buf_text(&why), row->why) != NULL : !why.len);
@@ -156,7 +156,7 @@ TEST(the_server_with_the_worst_release_is_named)
 TEST(no_server_blocks_a_feature_of_the_previous_release)
 {
     FOR_EACH (row, stores) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
 
         ck_row(check(row, RELEASE_PREVIOUS, &why) == ST_OK);
     }
@@ -167,7 +167,7 @@ TEST(a_report_has_the_flags_that_the_previous_release_needs)
     static const char *const flags[] = {"versions", "fragments",   "client_keys", "conditions",
                                         "if_match", "key_reserve", "caller_arns"};
     struct shard_report report = {.map = two_shards(), .worst_release = RELEASE_BEHIND};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     json_begin(&text);
     shard_report_write(&report, &text);

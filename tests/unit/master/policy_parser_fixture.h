@@ -43,7 +43,7 @@ static inline struct policy *parse_document(enum kind kind, const char *text)
 
 static inline struct policy *parse_as(enum kind kind, const char *statements)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     return parse_document(kind, add_policy(&text, statements));
 }
 

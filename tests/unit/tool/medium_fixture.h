@@ -52,7 +52,7 @@ static inline void add(const char *name, const char *text)
 
 static inline bool delete_file(const char *name)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     buf_add(&names, name, strlen(name) + 1);
     return medium_delete(medium, &names);
 }

@@ -201,7 +201,7 @@ static inline void add_clause(struct record *record, const char *clause)
 static inline struct record record_from(const char *text)
 {
     if (!text)
-        return (struct record){0};
+        return (struct record){};
     struct record record = {
         .state = KEY_DELETED, .generation = number_of(text, "", 0), .naming = naming_of(text)};
     while (record.state != KEY_ABSENT && !has(text, key_state_text(record.state)))

@@ -55,7 +55,7 @@ static enum alert_event take_step(struct alert_history *history, const struct st
 
 static void restart(struct alert_history *history)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     alert_history_write(history, &text);
     SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
     alert_history_read(history, json);
@@ -139,7 +139,7 @@ TEST(each_event_causes_one_message)
     };
 
     FOR_EACH (row, rows) {
-        struct alert_history history = {0};
+        struct alert_history history = {};
         for (const struct step *step = row->steps; step->found; step++) {
             if (strcmp(step->found, "restart") == 0)
                 restart(&history);
@@ -184,7 +184,7 @@ TEST(the_heartbeat_stops_when_trouble_lasts)
     };
 
     FOR_EACH (row, rows) {
-        struct alert_history history = {0};
+        struct alert_history history = {};
         for (size_t i = 0; row->steps[i].found; i++) {
             const struct step step = {row->steps[i].minute, row->steps[i].found, QUIET};
             if (strcmp(step.found, "restart") == 0)
@@ -212,12 +212,12 @@ static enum alert_event decide_on(struct alert_history *history, const struct tr
                                      .refuses_text = "",
                                      .subject = "",
                                      .cause = ""};
-    const struct volume_list volumes = {0};
+    const struct volume_list volumes = {};
     struct store_status status = {.problems = {&problem, 1}};
     status.census.whole = true;
     status.census.unreadable = trouble->unreadable;
 
-    struct alert_findings findings = {0};
+    struct alert_findings findings = {};
     alert_findings_collect(&findings, &status, &volumes);
     buf_free(&findings.text);
     return alert_rule_decide(history, &findings.check, now_ms);
@@ -245,7 +245,7 @@ TEST(a_problem_is_recognized_in_the_next_check)
     };
 
     FOR_EACH (row, rows) {
-        struct alert_history history = {0};
+        struct alert_history history = {};
         if (decide_on(&history, &row->first, 0))
             alert_rule_note_message(&history, 0);
         ck_row(decide_on(&history, &row->later, ALERT_AFTER_MS) == row->expected);
@@ -298,7 +298,7 @@ TEST(only_usable_urls_are_accepted)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         ck_row(delivery_check_url(row->url, true, &why) == !row->fault);
         ck_row(!row->fault || strstr(buf_text(&why), row->fault));
         ck_row(!strstr(buf_text(&why), "hush"));
@@ -307,7 +307,7 @@ TEST(only_usable_urls_are_accepted)
 
 TEST(a_heartbeat_cannot_go_by_mail)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     ck_assert(!delivery_check_url("smtp://mail.example?to=a@b.c", false, &why));
     ck_assert_str_eq(buf_text(&why), "the scheme must be https or http");
 }
@@ -324,7 +324,7 @@ TEST(a_chat_shows_a_path_as_text)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF out = BUF_INIT;
+        SCOPED_BUF out = {};
         escape_chat_text(&out, row->text);
         ck_row(strcmp(buf_text(&out), row->expected) == 0);
     }
@@ -343,7 +343,7 @@ TEST(a_subject_is_encoded_if_necessary)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF out = BUF_INIT;
+        SCOPED_BUF out = {};
         escape_mail_subject(&out, row->text);
         ck_row(strcmp(buf_text(&out), row->expected) == 0);
     }
@@ -365,7 +365,7 @@ TEST(a_quoted_response_reveals_no_secret)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF out = BUF_INIT;
+        SCOPED_BUF out = {};
         escape_response(&out, row->response, url);
         ck_row(strcmp(buf_text(&out), row->expected) == 0);
     }

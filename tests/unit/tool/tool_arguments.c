@@ -71,7 +71,7 @@ TEST(the_longest_key)
 
 TEST(prefixes_may_be_empty)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert(arguments_prefix("", false, &out));
     ck_assert_str_eq(buf_text(&out), "/");
     buf_clear(&out);

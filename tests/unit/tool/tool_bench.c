@@ -99,7 +99,7 @@ TEST(what_is_no_size)
 
 TEST(there_are_sixteen_parts_at_most)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct benchsize size;
     for (int i = 0; i < BENCHSIZE_PARTS; i++)
         buf_adds(&text, i ? ",1K" : "1K");
@@ -278,7 +278,7 @@ TEST(the_md5_is_that_of_the_bytes)
 
 static void check_url(const char *url, const char *host, const char *base)
 {
-    struct benchplan plan = {0};
+    struct benchplan plan = {};
     ck_assert_msg(benchplan_url(&plan, url) == NULL, "%s", url);
     ck_assert_str_eq(plan.host, host);
     ck_assert_int_eq(plan.base_len, (int)strlen(base));
@@ -294,7 +294,7 @@ TEST(urls)
     check_url("http://a:1/", "a:1", "");
     check_url("http://[::1]:80/x/y//", "[::1]:80", "/x/y");
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct benchplan plan = {0};
+        struct benchplan plan = {};
         ck_assert_msg(benchplan_url(&plan, bad[i]) != NULL, "%s", bad[i]);
     }
 }
@@ -303,7 +303,7 @@ TEST(keys_sort_as_their_numbers)
 {
     char prefix[] = "/p/";
     struct benchplan plan = {.op = BENCH_GET, .prefix = prefix};
-    struct buf key = BUF_INIT;
+    struct buf key = {};
     benchplan_key(&plan, 42, &key);
     ck_assert_str_eq(buf_text(&key), "/p/0000000042");
     plan.op = BENCH_MISSING;

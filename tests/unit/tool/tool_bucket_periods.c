@@ -63,25 +63,25 @@ TEST(a_period_reaches_the_document_and_comes_back)
 
     FOR_EACH (row, rows) {
         struct bucket_values values = earlier_values;
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         ck_assert_msg(bucket_values_parse(&values, row->field, row->typed, &why), "%s", row->typed);
 
-        struct bucket_document document = {0};
-        SCOPED_BUF xml = BUF_INIT;
+        struct bucket_document document = {};
+        SCOPED_BUF xml = {};
         bucket_document_write(&xml, &document, "b", row->field, &values);
         ck_assert_msg(strstr(buf_text(&xml), row->written), "%s: %s", row->typed, buf_text(&xml));
 
         /* Read the document, and format the period as larder shows it. */
         ck_assert(bucket_document_parse(&document, row->field, &xml));
-        struct bucket_values read = {0};
+        struct bucket_values read = {};
         bucket_document_read(&document, row->field, &read);
-        SCOPED_BUF shown = BUF_INIT;
+        SCOPED_BUF shown = {};
         bucket_values_format(&shown, &read, row->field);
 
         /* The shown text can be typed again, and gives the same document. */
-        struct bucket_values retyped = {0};
+        struct bucket_values retyped = {};
         ck_assert(bucket_values_parse(&retyped, row->field, buf_text(&shown), &why));
-        SCOPED_BUF second_xml = BUF_INIT;
+        SCOPED_BUF second_xml = {};
         bucket_document_write(&second_xml, &document, "b", row->field, &retyped);
         ck_assert_str_eq(buf_text(&second_xml), xml.data);
         bucket_document_free(&document);
@@ -107,7 +107,7 @@ TEST(an_invalid_period_is_refused)
 
     FOR_EACH (row, invalid) {
         struct bucket_values values = earlier_values;
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         ck_row(!bucket_values_parse(&values, row->field, row->typed, &why));
     }
 }
@@ -236,19 +236,19 @@ TEST(an_expiry_replaces_only_the_plain_rules)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_addf(&text, "<LifecycleConfiguration>%s</LifecycleConfiguration>", row->before);
         SCOPED_XML *rules = NULL;
         ck_assert_int_eq(xml_parse(&rules, text.data, text.len), ST_OK);
 
         ck_row(expiry_rules_read(rules, row->field) == row->shown_days);
 
-        SCOPED_BUF after = BUF_INIT;
+        SCOPED_BUF after = {};
         expiry_rules_write(&after, rules, row->field, row->wanted_days);
         const char *expected = row->after ? row->after : row->before;
         ck_assert_msg(!strcmp(buf_text(&after), expected), "%s: %s", row->name, buf_text(&after));
 
-        SCOPED_BUF obstacles = BUF_INIT;
+        SCOPED_BUF obstacles = {};
         expiry_rules_describe(&obstacles, rules, row->field, RULES_IN_THE_WAY, row->wanted_days);
         ck_row((obstacles.len > 0) == row->has_obstacle);
     }

@@ -99,7 +99,7 @@ TEST(a_valid_setting_gives_the_uri_and_its_path)
     };
 
     FOR_EACH (row, rows) {
-        struct callback callback = {0};
+        struct callback callback = {};
         const char *refusal =
             callback_locate(&callback, row->setting, row->browser_host, row->browser_uses_tls);
 
@@ -132,7 +132,7 @@ TEST(an_invalid_setting_is_refused)
     };
 
     FOR_EACH (row, rows) {
-        struct callback callback = {0};
+        struct callback callback = {};
         const bool browser_uses_tls = false;
         const char *refusal = callback_locate(&callback, row->setting, "a", browser_uses_tls);
 

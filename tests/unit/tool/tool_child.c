@@ -16,7 +16,7 @@ TEST(the_parents_handler_does_not_swallow_a_signal_for_a_new_child)
     ck_assert(signal(SIGTERM, swallow) != SIG_ERR);
 
     for (int i = 0; i < 100; i++) {
-        struct child child = {0};
+        struct child child = {};
         child_set_path(&child, "sleep", "sleep");
         child_add(&child, "20");
         ck_assert(child_start(&child));

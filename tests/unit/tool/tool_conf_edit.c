@@ -118,7 +118,7 @@ TEST(an_edit_changes_only_its_lines)
     };
 
     FOR_EACH (row, cases) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_adds(&text, row->before);
 
         row->edit(&text, row->option, row->value);
@@ -134,7 +134,7 @@ TEST(a_value_cannot_add_items_or_lines)
     static const char *const values[] = {"",    "/a,/b", "/a\nallow-loss", "/a\r", "/a\"",
                                          "/a ", "'/a'"};
     FOR_EACH (value, values) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         conf_edit_add(&text, "dir", *value);
         ck_assert_msg(!buf_ok(&text), "'%s' was accepted", *value);
     }
@@ -144,7 +144,7 @@ TEST(a_mark_is_added_once_and_removed_without_touching_a_longer_one)
 {
     static const char *const paths[] = {"/disk1", "/a b", "/a #b", "/it's", "/a=b"};
     FOR_EACH (path, paths) {
-        SCOPED_BUF marks = BUF_INIT;
+        SCOPED_BUF marks = {};
         unfinished_set(&marks, UNFINISHED_REPLACE, "/disk10", true);
 
         unfinished_set(&marks, UNFINISHED_REPLACE, *path, true);
@@ -163,7 +163,7 @@ TEST(a_mark_is_added_once_and_removed_without_touching_a_longer_one)
 
 TEST(the_marks_of_release_1_8_are_read)
 {
-    SCOPED_BUF marks = BUF_INIT;
+    SCOPED_BUF marks = {};
     buf_adds(&marks, "replace = /a b\n"
                      "remove = /a\n"
                      "old-machine = 2001:db8::1\n"
@@ -194,7 +194,7 @@ TEST(the_comments_of_earlier_releases_become_marks)
          "secrets = 0123abcd\n"},
     };
     FOR_EACH (row, cases) {
-        SCOPED_BUF conf = BUF_INIT, marks = BUF_INIT;
+        SCOPED_BUF conf = {}, marks = {};
         buf_addf(&conf, "# Unfinished business\r\n# %s\r\ndir = /a\r\n", row->comment);
 
         unfinished_read_comments(&marks, &conf);
@@ -219,14 +219,14 @@ TEST(the_parser_agrees_after_random_edits)
 {
     static const char *const paths[] = {"/a", "/a b", "/a #b", "/it's", "/a=b"};
     enum { PATHS = ROW_COUNT(paths) };
-    struct option_list dirs = {0};
+    struct option_list dirs = {};
     const struct option_spec spec = {
         .name = "dir", .kind = OPTION_LIST, .target = &dirs, .argument = "DIR"};
     const struct option_program program = {.name = "test", .options = &spec, .count = 1};
     unsigned seed = 1;
 
     for (unsigned round = 0; round < 50; round++) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_adds(&text, "dir = \"/a,/a b, /a #b,/it's,/a=b\" # disks");
         bool is_removed[PATHS] = {false};
 

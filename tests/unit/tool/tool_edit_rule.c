@@ -158,7 +158,7 @@ TEST(only_an_edit_changes_the_value)
 {
     for (int history = 0; history < HISTORIES; history++) {
         struct store store = {.is_remembered = random_below(2)};
-        struct edit published[MACHINES] = {0};
+        struct edit published[MACHINES] = {};
 
         for (int step = 0; step < STEPS; step++) {
             size_t machine = random_below(MACHINES);

@@ -431,7 +431,7 @@ TEST(files_give_their_findings)
         const struct version_records records = {.home = &record};
         OK(examine_compare(inventory, records, &found, &findings));
 
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         describe_findings(&text, &record);
         const char *description = buf_text(&text);
         if (description[0] == ' ')

@@ -111,7 +111,7 @@ static void finish_and_expect(const char *entries)
 /* Decodes a record as the index stores it: "L1 STATE GENERATION NAMING MD5 LOCATION". */
 static struct record decode_record(const char *text)
 {
-    struct record record = {0};
+    struct record record = {};
     ck_assert_int_eq(record_decode(&record, text, strlen(text), NULL, 0), ST_OK);
     return record;
 }

@@ -116,7 +116,7 @@ static struct lifecycle *parse_rules(const char *rule)
     if (!rule)
         return NULL;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, DOCUMENT("%s"), rule);
     struct xml *root;
     ck_assert_int_eq(xml_parse(&root, text.data, text.len), ST_OK);
@@ -182,8 +182,8 @@ LOOP_TEST(a_rule_is_imported_unchanged_or_reported_as_refused, ROW_COUNT(selecti
     SCOPED_XML *root = NULL;
     ck_assert_int_eq(xml_parse(&root, row->source, strlen(row->source)), ST_OK);
 
-    SCOPED_BUF imported = BUF_INIT;
-    SCOPED_BUF refused = BUF_INIT;
+    SCOPED_BUF imported = {};
+    SCOPED_BUF refused = {};
     expiry_select_rules(root, &imported, &refused);
 
     ck_assert_str_eq(buf_text(&imported), row->imported);

@@ -13,7 +13,7 @@ static void check_random_key(unsigned *seed, size_t len, bool may_have_nul)
     char key[KEY_MAX + 8] = "";
     for (size_t i = 0; i < len; i++)
         key[i] = (char)(lowest_byte + rand_r(seed) % 255);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>");
     key_encode(&text, key, len);
     buf_adds(&text,

@@ -102,7 +102,7 @@ TEST(a_restart_is_refused_last_and_only_once)
     ck_assert(job_request_accept(dir, JOB_REQUEST_RESTART, ""));
     ck_assert(job_requests_refuse());
 
-    SCOPED_BUF written = BUF_INIT;
+    SCOPED_BUF written = {};
     read_names(watch, &written);
     (void)close(watch);
     job_request_withdraw(dir, JOB_REQUEST_RESTART);
@@ -116,7 +116,7 @@ TEST(a_waiting_request_is_replaced_only_on_demand)
     char path[] = "/tmp/larder-requests.XXXXXX";
     ck_assert_ptr_nonnull(mkdtemp(path));
     int dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    SCOPED_BUF long_text = BUF_INIT, found = BUF_INIT;
+    SCOPED_BUF long_text = {}, found = {};
     buf_addf(&long_text, "%*s", 2 * PATH_MAX, "new");
 
     /* The waiting request is a link, as in release 1.8.0. */

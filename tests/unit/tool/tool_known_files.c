@@ -128,7 +128,7 @@ TEST(every_break_ends_the_proof)
     FOR_EACH (row, rows) {
         const struct owner owner = {.store = "s",
                                     .epoch = {.id = "e", .number = row->disk_sequence}};
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_addf(&text,
                  "{\"store\":\"%s\",\"epoch\":\"%s\",\"sequence\":%" PRIu64 ",\"reached\":%" PRIu64
                  ",\"created\":%" PRIu64 ",\"reconciled\":%" PRIu64 ",\"restored\":%s}",

@@ -60,7 +60,7 @@ TEST(a_lineage_breaks_unless_each_shard_has_only_advanced)
         SCOPED_JSON *before = parse(row->before);
         SCOPED_JSON *now = parse(row->now);
         struct lineage_step step;
-        ck_row(lineage_compare(&(struct lineage_source){0}, before, now, &step));
+        ck_row(lineage_compare(&(struct lineage_source){}, before, now, &step));
 
         ck_row(step.is_broken == row->is_broken);
         ck_row(step.has_same_shards == row->has_same_shards);

@@ -50,7 +50,7 @@ TEST(a_search_replaces_the_earlier_results)
     ck_assert_int_eq(setenv("LARDER_CONFIG_DIR", dir, 1), 0);
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_addf(&path, "%s/%s", dir, row->file);
         write_file(buf_text(&path), row->text);
 

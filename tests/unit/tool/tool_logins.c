@@ -11,7 +11,7 @@ enum { ALICE, BOB }; /* The numbers of two access keys. */
 /* Signs in with the access key that has this number. */
 static struct login sign_in(struct logins *logins, unsigned key, uint64_t now_ms)
 {
-    struct login login = {0};
+    struct login login = {};
     (void)snprintf(login.key.name, sizeof login.key.name, "key%u", key);
     ck_assert(logins_add(logins, &login, now_ms));
     return login;

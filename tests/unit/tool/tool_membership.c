@@ -168,7 +168,7 @@ TEST(a_record_is_read_back_as_it_was_written)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct membership *record = random_record();
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         membership_format(record, record->disks[0].id, &text);
 
         char disk_id[IDENTITY_SIZE + 1];
@@ -187,7 +187,7 @@ TEST(a_truncated_record_is_refused)
 {
     for (int round = 0; round < ROUNDS; round++) {
         struct membership *record = random_record();
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         membership_format(record, record->disks[0].id, &text);
 
         char disk_id[IDENTITY_SIZE + 1];
@@ -227,10 +227,10 @@ TEST(a_token_is_read_back_as_it_was_written)
     for (int round = 0; round < ROUNDS; round++) {
         struct token token;
         random_token(&token);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         token_format(&token, &text);
 
-        struct token parsed = {0};
+        struct token parsed = {};
         const char *refusal = token_parse(&parsed, text.data, text.len);
 
         ck_assert_pstr_eq(refusal, NULL);
@@ -257,10 +257,10 @@ TEST(a_truncated_token_is_refused)
     for (int round = 0; round < ROUNDS; round++) {
         struct token token;
         random_token(&token);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         token_format(&token, &text);
 
-        struct token parsed = {0};
+        struct token parsed = {};
         const char *refusal = token_parse(&parsed, text.data, random_truncated_len(&text));
 
         ck_assert_ptr_nonnull(refusal);
@@ -274,14 +274,14 @@ TEST(a_token_is_found_between_other_lines_of_output)
     for (int round = 0; round < ROUNDS; round++) {
         struct token token;
         random_token(&token);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         token_format(&token, &text);
         char greeting[DISK_PATH_SIZE];
         random_text(greeting);
-        SCOPED_BUF output = BUF_INIT;
+        SCOPED_BUF output = {};
         buf_addf(&output, "Hello %s\n%slogout\n", greeting, buf_text(&text));
 
-        struct token parsed = {0};
+        struct token parsed = {};
         const char *refusal = token_parse(&parsed, output.data, output.len);
 
         ck_assert_pstr_eq(refusal, NULL);
@@ -327,7 +327,7 @@ TEST(incomplete_and_newer_tokens_are_refused)
 
     FOR_EACH (row, rows) {
         struct token token;
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         random_token(&token);
         token_format(&token, &text);
         token_free(&token);

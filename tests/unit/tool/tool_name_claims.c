@@ -40,7 +40,7 @@ TEST(a_second_key_is_refused_only_if_it_would_share_a_file)
     };
     FOR_EACH (row, rows) {
         struct name_claims claims = {.rules = *row->rules};
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         ck_row(name_claims_add(&claims, row->first, &why));
         ck_row(name_claims_add(&claims, row->second, &why) == !row->shares);
         name_claims_clear(&claims);

@@ -10,7 +10,7 @@ enum { WORDS_MAX = 8 };
 /* Parses and checks arguments that are separated by '|'. */
 static bool parse_and_check(struct new_settings *settings, const char *arguments)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     char *words[WORDS_MAX];
     size_t count = 0;
     buf_adds(&copy, arguments);
@@ -47,8 +47,8 @@ TEST(each_spelling_gives_the_same_lines)
          .lines = "webhooks=/a #b;"},
     };
     FOR_EACH (row, rows) {
-        struct new_settings settings = {0};
-        SCOPED_BUF lines = BUF_INIT;
+        struct new_settings settings = {};
+        SCOPED_BUF lines = {};
         ck_row(parse_and_check(&settings, row->arguments));
 
         for (size_t i = 0; i < settings.count; i++)
@@ -96,7 +96,7 @@ TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
         {"a setting of the volumes' own file", "volume-max-value|1G"},
     };
     FOR_EACH (row, rows) {
-        struct new_settings settings = {0};
+        struct new_settings settings = {};
         ck_row(!parse_and_check(&settings, row->arguments));
         new_settings_free(&settings);
     }
@@ -144,7 +144,7 @@ TEST(a_harmful_change_needs_confirmation)
          .needs_confirmation = false},
     };
     FOR_EACH (row, rows) {
-        struct new_settings settings = {0};
+        struct new_settings settings = {};
         ck_row(parse_and_check(&settings, row->arguments));
 
         const char *risk = new_setting_risk(&settings.items[0], REPLICAS, row->has_other_machines);

@@ -106,7 +106,7 @@ TEST(a_file_is_named_after_its_key_as_far_as_windows_allows)
     const struct file_tag tag = parsed_tag(TAG);
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         const struct key key = key_of(row->name);
         tag_name_file(&file, &key, &tag, row->is_encrypted);
         ck_row(!strcmp(file.data, row->file));
@@ -142,7 +142,7 @@ TEST(a_line_is_refused_unless_it_is_complete)
         {"a retired file without a night", "{\"retired\":\"" TAG "\"}", REFUSED},
     };
 
-    struct list_record record = {0};
+    struct list_record record = {};
     FOR_EACH (row, rows) {
         bool is_parsed = line_parse(&record, row->text, strlen(row->text));
         ck_row((is_parsed ? (int)record.kind : REFUSED) == row->kind);
@@ -155,7 +155,7 @@ TEST(a_head_is_read_back)
     SCOPED_JSON *buckets = json_parse("[{\"bucket\":\"b\"}]", 16, NULL);
     struct night_summary nights[] = {{1, 2, 3, 4, 5, 6, 7}, {.number = 8}};
     struct hold_summary hold = {.number = 4, .lost = 9};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     head_format(&text, &(struct list_head){.follows = 7,
                                            .lines = 11,
                                            .scrubbed = 29,
@@ -165,7 +165,7 @@ TEST(a_head_is_read_back)
                                            .holds = &hold,
                                            .hold_count = 1});
 
-    struct list_head head = {0};
+    struct list_head head = {};
     ck_assert(head_parse(&head, text.data, text.len));
     ck_assert(head.follows == 7 && head.lines == 11 && head.scrubbed == 29);
     ck_assert_ptr_nonnull(json_find(head.buckets, "bucket", "b"));
@@ -201,14 +201,14 @@ TEST(a_line_finds_its_file_by_its_tag_unless_it_names_one)
         {"a missing name that looks tagged", "c~" TAG, 1, ""},
         {"a missing name", "other", 1, ""},
     };
-    struct file_table table = {0};
+    struct file_table table = {};
     ck_assert(file_table_add(&table, "a~" TAG, 1)->is_ours);
     ck_assert(file_table_add(&table, "moved/b~" TAG ".jpg", 2)->is_ours);
     ck_assert(!file_table_add(&table, "plain", 3)->is_ours);
     ck_assert(file_table_flush(&table));
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         const struct line line = line_of(row->file, row->size);
         const struct copy_file *file = file_table_find(&table, &line);
         ck_row(!file || file_table_name(&table, file, &name));
@@ -220,8 +220,8 @@ TEST(a_line_finds_its_file_by_its_tag_unless_it_names_one)
 TEST(a_grown_table_finds_names_of_every_length_until_they_are_gone)
 {
     enum { COUNT = 1500 };
-    struct file_table table = {0};
-    SCOPED_BUF name = BUF_INIT, found = BUF_INIT;
+    struct file_table table = {};
+    SCOPED_BUF name = {}, found = {};
     for (size_t i = 0; i < COUNT; i++) {
         buf_addc(&name, 'x');
         ck_assert_ptr_nonnull(file_table_add(&table, name.data, i));
@@ -286,7 +286,7 @@ static void fill_catalog(struct catalog *catalog)
 
 TEST(numbers_order_the_lists)
 {
-    struct catalog catalog = {0};
+    struct catalog catalog = {};
     fill_catalog(&catalog);
 
     ck_assert_uint_eq(catalog_list_up_to(&catalog, CATALOG_LATEST)->number, 6);
@@ -328,7 +328,7 @@ TEST(a_date_or_a_minute_means_its_start)
 
     uint64_t now_ms;
     struct night night;
-    struct catalog catalog = {0};
+    struct catalog catalog = {};
     const struct nights old = {.items = &night, .count = 1};
     ck_assert(iso_time_parse("2030-02-02T12:00:00Z", &now_ms));
     ck_assert(night_parse("2030-01-10T03:00:05Z-incomplete", &night));

@@ -36,7 +36,7 @@ static struct line line_of(const struct sketch *sketch)
 
 static struct key_lines lines_of(const struct sketch *sketches)
 {
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     for (; sketches->content; sketches++) {
         const struct line line = line_of(sketches);
         ck_assert(key_lines_add(&lines, &line));
@@ -160,7 +160,7 @@ TEST(a_summary_counts_current_objects)
 
     FOR_EACH (row, rows) {
         struct key_lines before = lines_of(row->before), now = lines_of(row->now);
-        struct night_summary summary = {0};
+        struct night_summary summary = {};
         key_rules_count(&summary, &now, &before);
 
         ck_row(!memcmp(&summary, &row->expected, sizeof summary));

@@ -34,7 +34,7 @@ FAKE(ssize_t, read, int file, void *to, size_t max)
 
 static void open_medium(void)
 {
-    struct offsite_target target = {0};
+    struct offsite_target target = {};
     buf_addf(&target.path, "%s/target", home);
     medium_close(medium);
     medium = medium_open(&target);
@@ -156,7 +156,7 @@ TEST(a_new_name_avoids_the_files_that_are_in_the_way_of_its_folders)
     (void)listing("");
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         buf_adds(&name, row->name);
         medium_avoid_files(medium, &name);
         ck_assert_str_eq(buf_text(&name), row->avoided);

@@ -38,7 +38,7 @@ static void parse_line(void *arg, const char *line)
 static bool parse_text(struct parsed *parsed, const char *text, size_t len, size_t step)
 {
     buf_free(&parsed->entries);
-    *parsed = (struct parsed){0};
+    *parsed = (struct parsed){};
 
     struct old_lines lines = {.each = parse_line, .arg = parsed};
     bool is_text = true;
@@ -77,13 +77,13 @@ TEST(a_list_is_read_back_unless_it_is_cut_or_changed)
 {
     for (unsigned seed = 1; seed <= 20; seed++) {
         unsigned state = seed;
-        SCOPED_BUF entries = BUF_INIT, text = BUF_INIT;
+        SCOPED_BUF entries = {}, text = {};
         add_random_entries(&entries, &state);
         buf_addf(&text, "larder-list 1 %u %s\n%s", seed, seed % 2 ? "complete" : "incomplete",
                  entries.data);
         add_checksum(&text);
 
-        struct parsed parsed = {0};
+        struct parsed parsed = {};
         ck_assert(parse_text(&parsed, text.data, text.len, (size_t)seed * seed));
         ck_assert_str_eq(buf_text(&parsed.entries), entries.data);
         ck_assert(parsed.list.time_ms == seed);
@@ -153,7 +153,7 @@ TEST(a_name_that_rclone_has_spelt_is_decoded)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF spelt = BUF_INIT, decoded = BUF_INIT;
+        SCOPED_BUF spelt = {}, decoded = {};
         rclone_spell(&spelt, row->key);
         old_name_decode(&decoded, spelt.data);
         ck_row(!strcmp(decoded.data, row->key));
@@ -303,7 +303,7 @@ TEST(metadata_becomes_the_headers_that_the_object_had)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF lines = BUF_INIT;
+        SCOPED_BUF lines = {};
         ck_row(translate(&lines, "/b/k", row->metadata, row->style) == !row->is_incomplete);
         ck_row(!strcmp(buf_text(&lines), row->headers));
     }
@@ -314,7 +314,7 @@ TEST(a_label_marks_only_its_own_object_as_encrypted)
     const struct key key = {4, "/b/k"};
     const struct client_key client_key = {.is_set = true};
     struct cipher_label label;
-    SCOPED_BUF line = BUF_INIT, metadata = BUF_INIT, own = BUF_INIT, other = BUF_INIT;
+    SCOPED_BUF line = {}, metadata = {}, own = {}, other = {};
     ck_assert(cipher_label_make(&label, &client_key, &key, NULL, false));
     cipher_label_add(&line, &label);
 

@@ -209,7 +209,7 @@ static struct catalog catalog_of(const struct judged_entry *entries, uint64_t no
         [NIGHT] = LIST_NIGHT,         [INCOMPLETE_NIGHT] = LIST_INCOMPLETE_NIGHT,
         [CORRUPT_NIGHT] = LIST_NIGHT, [CHANGES] = LIST_CHANGES,
         [CHECKPOINT] = LIST_CHANGES,  [HOLD] = LIST_HOLD};
-    struct catalog catalog = {0};
+    struct catalog catalog = {};
     uint32_t number = 0;
     for (; entries->kind; entries++) {
         number += entries->kind != HOLD;

@@ -61,7 +61,7 @@ static void set_up(void)
 /* Puts a shell script in rclone's place. */
 static void replace_rclone(const char *script)
 {
-    SCOPED_BUF text = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF text = {}, path = {};
     buf_addf(&text, "#!/bin/sh\n%s\n", script);
     write_file("rclone", text.data);
     ck_assert_int_eq(chmod("rclone", 0700), 0);
@@ -80,7 +80,7 @@ static const char *repeated(size_t len)
 
 static size_t count_paths(const char *pattern)
 {
-    glob_t found = {0};
+    glob_t found = {};
     size_t count = glob(pattern, 0, NULL, &found) ? 0 : found.gl_pathc;
     globfree(&found);
     return count;
@@ -102,7 +102,7 @@ TEST(small_large_and_atomic_files_read_back)
     ck_assert_str_eq(content("b/missing"), status_text(ST_NOT_FOUND));
 
     /* The prefetched files need no further run. */
-    SCOPED_BUF wanted = BUF_INIT;
+    SCOPED_BUF wanted = {};
     buf_add(&wanted, names, sizeof names - 1);
     ck_assert(medium_prefetch(medium, &wanted));
     replace_rclone("exit 1");
@@ -171,7 +171,7 @@ TEST(a_remote_that_fails_or_has_vanished_does_not_look_empty)
         {"a missing bucket", "exit 3"},
         {"a crash", "kill -9 $$"},
     };
-    SCOPED_BUF listed = BUF_INIT, names = BUF_INIT;
+    SCOPED_BUF listed = {}, names = {};
     buf_add(&names, "file", sizeof "file");
     open_remote("secret:");
 
@@ -218,12 +218,12 @@ TEST(only_the_files_that_have_arrived_are_confirmed)
         {"a failure that leaves other bytes",
          "printf text >target/a; printf hole >target/b; exit 1", "a"},
     };
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, getenv("PATH"));
     open_remote("plain:");
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF script = BUF_INIT;
+        SCOPED_BUF script = {};
         buf_addf(&script,
                  "case \" $* \" in *' copy '*) rm -f target/?; %s; exit; esac\n"
                  "PATH='%s' exec rclone \"$@\"",
@@ -290,7 +290,7 @@ TEST(the_next_process_deletes_the_objects_that_a_killed_one_has_spooled)
 
 static bool find_rclone(void)
 {
-    struct child child = {0};
+    struct child child = {};
     child_set_path(&child, "rclone", "rclone");
     child_add(&child, "version");
     bool is_found = strstr(child_read_output(&child, 60 * 1000), "rclone v") != NULL;

@@ -17,7 +17,7 @@
 
 static bool parses(const char *text, size_t len)
 {
-    struct offsite_token token = {0};
+    struct offsite_token token = {};
     const char *why = offsite_token_parse(&token, text, len);
     offsite_token_free(&token);
     return !why;
@@ -35,8 +35,8 @@ TEST(a_token_survives_pasting_but_not_truncation)
             buf_addc(&token.ca, (char)(1 + rand_r(&state) % 127));
 
         /* The pasted token follows a greeting, and has line breaks at random places. */
-        SCOPED_BUF text = BUF_INIT;
-        SCOPED_BUF pasted = BUF_INIT;
+        SCOPED_BUF text = {};
+        SCOPED_BUF pasted = {};
         offsite_token_format(&token, &text);
         buf_adds(&pasted, "Welcome to store1.\r\n" OFFSITE_TOKEN_PREFIX);
         for (size_t i = strlen(OFFSITE_TOKEN_PREFIX); i < text.len; i++) {
@@ -45,7 +45,7 @@ TEST(a_token_survives_pasting_but_not_truncation)
                 buf_adds(&pasted, "\r\n ");
         }
 
-        struct offsite_token parsed = {0};
+        struct offsite_token parsed = {};
         const char *refusal = offsite_token_parse(&parsed, pasted.data, pasted.len);
         ck_assert_msg(!refusal, "seed %u", seed);
         ck_assert_str_eq(parsed.store, STORE);
@@ -112,8 +112,8 @@ TEST(a_token_needs_valid_members)
     };
 
     FOR_EACH (row, cases) {
-        SCOPED_BUF json = BUF_INIT;
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF json = {};
+        SCOPED_BUF text = {};
         buf_addf(
             &json,
             "{\"store\":\"%s\",\"masters\":\"%s\",\"access_key\":\"%s\",\"secret_key\":\"%s\"}",
@@ -143,7 +143,7 @@ TEST(a_target_has_one_spelling)
     };
 
     FOR_EACH (row, cases) {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         bool is_accepted = offsite_target_normalize(row->typed, &path);
 
         ck_row(is_accepted == (row->normalized[0] != 0));
@@ -168,8 +168,8 @@ TEST(a_target_has_parents_up_to_its_root)
     };
 
     FOR_EACH (row, cases) {
-        SCOPED_BUF path = BUF_INIT;
-        SCOPED_BUF parents = BUF_INIT;
+        SCOPED_BUF path = {};
+        SCOPED_BUF parents = {};
         buf_adds(&path, row->path);
 
         while (offsite_path_remove_last(&path))
@@ -206,7 +206,7 @@ TEST(a_passphrase_file_may_come_from_any_editor)
     };
 
     FOR_EACH (row, cases) {
-        SCOPED_BUF passphrase = BUF_INIT;
+        SCOPED_BUF passphrase = {};
         const char *refusal = passphrase_parse(&passphrase, row->content, row->len);
 
         ck_row(!refusal == (row->passphrase[0] != 0));
@@ -218,7 +218,7 @@ TEST(a_long_passphrase_is_refused_and_never_cut)
 {
     char content[PASSPHRASE_MAX + 1];
     memset(content, 'x', sizeof content);
-    SCOPED_BUF passphrase = BUF_INIT;
+    SCOPED_BUF passphrase = {};
 
     ck_assert_ptr_nonnull(passphrase_parse(&passphrase, content, PASSPHRASE_MAX + 1));
     ck_assert_ptr_null(passphrase_parse(&passphrase, content, PASSPHRASE_MAX));

@@ -24,7 +24,7 @@ FAKE(int, syncfs, int file)
 
 static void reopen(void)
 {
-    struct offsite_target target = {0};
+    struct offsite_target target = {};
     buf_adds(&target.path, home);
     copy_close(&copy);
     ck_assert(copy_open(&copy, &target));
@@ -63,7 +63,7 @@ static void name_key(struct key_lines *lines, size_t key)
 
 static void add_random_line(struct key_lines *lines, unsigned *state)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     char md5[MD5_HEX + 1];
     key_encode(&key, lines->key.bytes, lines->key.len);
     (void)snprintf(md5, sizeof md5, "%032x", (unsigned)rand_r(state));
@@ -106,7 +106,7 @@ static void describe(struct buf *out, const struct key_lines *lines)
 /* Changes some keys of the store, and adds a list. */
 static void add_random_list(struct key_lines store[KEYS], enum list_kind kind, unsigned *state)
 {
-    struct list_writer writer = {0};
+    struct list_writer writer = {};
     for (size_t key = 0; key < KEYS; key++) {
         bool changes = rand_r(state) % 3 == 0;
         if (changes) {
@@ -117,13 +117,13 @@ static void add_random_list(struct key_lines store[KEYS], enum list_kind kind, u
         if (kind == LIST_CHANGES ? changes : store[key].count > 0)
             ck_assert(list_write_key(&writer, &store[key]));
     }
-    ck_assert(copy_add_list(&copy, kind, &writer, &(struct list_head){0}));
+    ck_assert(copy_add_list(&copy, kind, &writer, &(struct list_head){}));
 }
 
 /* Describes the rest of a state, and unless `night` is NULL, its night alone. */
 static void read_state(struct state *state, struct buf *all, struct buf *night)
 {
-    struct key_lines lines = {0}, of_night = {0};
+    struct key_lines lines = {}, of_night = {};
     enum list_step step;
     while ((step = state_next(state, &lines, night ? &of_night : NULL)) == LIST_GOT_ONE) {
         describe(all, &lines);
@@ -136,8 +136,8 @@ static void read_state(struct state *state, struct buf *all, struct buf *night)
 LOOP_TEST(every_state_is_read_back_as_the_store_had_it, 10)
 {
     unsigned seed = (unsigned)_i + 1;
-    struct key_lines store[KEYS] = {0};
-    struct buf expected[LISTS + 1] = {0};
+    struct key_lines store[KEYS] = {};
+    struct buf expected[LISTS + 1] = {};
     for (size_t key = 0; key < KEYS; key++)
         name_key(&store[key], key);
 
@@ -151,8 +151,8 @@ LOOP_TEST(every_state_is_read_back_as_the_store_had_it, 10)
     reopen();
 
     for (uint32_t number = 1; number <= LISTS; number++) {
-        SCOPED_BUF first = BUF_INIT, second = BUF_INIT, night = BUF_INIT;
-        struct state state = {0};
+        SCOPED_BUF first = {}, second = {}, night = {};
+        struct state state = {};
         ck_assert(state_open(&state, &copy, number));
         ck_assert(!state.has_gap && state.last.number == number);
 
@@ -182,11 +182,11 @@ static const char *name_of(uint32_t number)
 /* Adds a list whose head has its own number as the lineage, and perhaps as the settings. */
 static void add_numbered_list(enum list_kind kind, bool has_buckets)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "[%u]", copy_next_number(&copy));
     SCOPED_JSON *number = json_parse(text.data, text.len, NULL);
     const struct list_head head = {.lineage = number, .buckets = has_buckets ? number : NULL};
-    ck_assert(copy_add_list(&copy, kind, &(struct list_writer){0}, &head));
+    ck_assert(copy_add_list(&copy, kind, &(struct list_writer){}, &head));
 }
 
 static const struct gap {
@@ -220,7 +220,7 @@ LOOP_TEST(a_state_skips_a_lost_list_and_reports_the_gap, ROW_COUNT(gaps))
     ck_row(!row->truncated || !truncate(name_of(row->truncated), 20));
     reopen();
 
-    struct state state = {0};
+    struct state state = {};
     ck_row(state_open(&state, &copy, CATALOG_LATEST));
     ck_row(state.night.number == row->state.night && state.last.number == row->state.last);
     ck_row(state.has_gap == row->state.has_gap);
@@ -236,8 +236,8 @@ static enum list_verdict judge(const void *bytes, size_t len)
     FILE *file = tmpfile();
     ck_assert(file && fwrite(bytes, 1, len, file) == len && !fflush(file));
 
-    struct list_reader reader = {0};
-    struct list_head head = {0};
+    struct list_reader reader = {};
+    struct list_head head = {};
     enum list_verdict verdict = list_open(&reader, file, &head);
     list_reader_free(&reader);
     head_free(&head);
@@ -247,9 +247,9 @@ static enum list_verdict judge(const void *bytes, size_t len)
 
 TEST(a_list_is_corrupt_wherever_it_is_cut)
 {
-    struct list_writer writer = {0};
+    struct list_writer writer = {};
     ck_assert(list_write_retired(&writer, &(struct file_tag){{1}}, 1));
-    FILE *file = list_finish(&writer, &(struct list_head){0});
+    FILE *file = list_finish(&writer, &(struct list_head){});
     char bytes[1000];
     ck_assert(file && !fseek(file, 0, SEEK_SET));
     size_t len = fread(bytes, 1, sizeof bytes, file);
@@ -300,8 +300,8 @@ TEST(a_forged_night_is_skipped_or_refused)
 
     FOR_EACH (row, rows) {
         write_night(row->text, row->filler);
-        struct state state = {0};
-        struct key_lines lines = {0};
+        struct state state = {};
+        struct key_lines lines = {};
 
         enum list_step step = state_open(&state, &copy, 1) ? LIST_GOT_ONE : LIST_BROKE;
         while (step == LIST_GOT_ONE)

@@ -106,7 +106,7 @@ static void add_machine(struct buf *text, const struct store *store, int machine
 static struct json *status_of(const struct store *store)
 {
     const char *survives = store->survives ? store->survives : "'known':true,'volumes':1,'disks':1";
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_addf(&text, "{'ready':true,'restored':%s,", bool_text(store->restored));
     buf_addf(&text, "'takeover':%s,", bool_text(store->takeover));
     buf_addf(&text, "'problems':[%s],", store->problems);
@@ -130,7 +130,7 @@ static struct json *status_of(const struct store *store)
 
 static struct json *volumes_of(const struct store *store)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_adds(&text, "{'volumes':");
     for (int i = 0; i < DISKS; i++) {
         const char *state = store->volumes[i] ? store->volumes[i] : "up";
@@ -166,9 +166,9 @@ struct expected_text {
 /* Returns whether there is a text. */
 static bool compose(struct outage_text *text, const struct store *store)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     ck_assert(store_status_take(&status, status_of(store)));
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     ck_assert(volume_list_read(&volumes, volumes_of(store)));
 
     return outage_text_compose(text, &status, &volumes, NOW);

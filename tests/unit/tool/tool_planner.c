@@ -90,7 +90,7 @@ static struct roster *random_roster(struct member_volumes *volumes)
 /* Returns the status of the leader, in which a quarter of the members of etcd are unhealthy. */
 static struct json *random_status(void)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_adds(&text, "{\"ready\":true,\"cluster\":{\"role\":\"writer\","
                     "\"members\":[{\"address\":\"m0:3000\",\"role\":\"writer\"}],\"etcd\":[");
     for (unsigned i = 0; i < MACHINES; i++)
@@ -117,12 +117,12 @@ TEST(any_readable_roster_leads_to_a_readable_one)
         if (!old)
             continue;
 
-        SCOPED_STATUS status = {0};
+        SCOPED_STATUS status = {};
         ck_assert(store_status_take(&status, random_status()));
         struct roster *next = roster_copy(old);
         ck_assert(next);
 
-        struct planner planner = {0};
+        struct planner planner = {};
         planner_decide(&planner, &machine, &status, next);
 
         /* A copy succeeds only if the roster can be read back. */

@@ -37,16 +37,16 @@ struct row {
 
 static void expect_translation(const struct row *row)
 {
-    SCOPED_BUF from = BUF_INIT;
+    SCOPED_BUF from = {};
     add_policy(&from, row->from);
 
-    struct policy_translation out = {0};
+    struct policy_translation out = {};
     ck_row(policy_translate(&from, row->trusts_source_ip, &out));
 
     const char *policy = buf_text(&out.policy);
     const char *statements = or_else(row->to, row->from);
     if (statements[0]) {
-        SCOPED_BUF expected = BUF_INIT;
+        SCOPED_BUF expected = {};
         add_policy(&expected, statements);
         ck_assert_msg(users_canonical_equal(policy, buf_text(&expected)), "%s: %s", row->name,
                       policy);
@@ -134,8 +134,8 @@ TEST(a_deny_gains_actions_and_an_allow_loses_them)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF from = BUF_INIT;
-        SCOPED_BUF to = BUF_INIT;
+        SCOPED_BUF from = {};
+        SCOPED_BUF to = {};
         buf_addf(&from, ALLOW(ANYONE "%s" OBJECTS) DENY(ANYONE "%s" OBJECTS), row->actions,
                  row->actions);
         if (row->allowed)
@@ -185,8 +185,8 @@ TEST(a_wildcard_allows_only_what_minio_has)
                                            "EncryptionConfiguration",
                                            "ReplicationConfiguration"};
 
-    SCOPED_BUF list = BUF_INIT;
-    SCOPED_BUF to = BUF_INIT;
+    SCOPED_BUF list = {};
+    SCOPED_BUF to = {};
     buf_adds(&list, "DeleteBucketPolicy");
     FOR_EACH (name, names)
         buf_addf(&list, AND "%s", *name);
@@ -253,8 +253,8 @@ TEST(a_condition_keeps_minios_result_for_an_absent_key)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF from = BUF_INIT;
-        SCOPED_BUF to = BUF_INIT;
+        SCOPED_BUF from = {};
+        SCOPED_BUF to = {};
         buf_addf(&from, ALLOW(ANYONE_GETS OBJECTS WHEN("%s")), row->from);
         buf_addf(&to, ALLOW(ANYONE_GETS OBJECTS WHEN("%s")), or_else(row->to, row->from));
         expect_translation(&(struct row){
@@ -269,8 +269,8 @@ TEST(a_condition_on_the_senders_identity_is_limited_to_anonymous_clients)
                                                "s3:signatureAge",   "s3:authType"};
 
     FOR_EACH (key, about_sender) {
-        SCOPED_BUF from = BUF_INIT;
-        SCOPED_BUF to = BUF_INIT;
+        SCOPED_BUF from = {};
+        SCOPED_BUF to = {};
         buf_addf(&from,
                  ALLOW(ANYONE_GETS OBJECTS WHEN("'StringEquals':{'%s':'a'}," FOREIGN_COPY_SOURCE)),
                  *key);
@@ -489,7 +489,7 @@ enum { MOST_CONDITIONS = 31 };
 
 static void add_allow_with_conditions(struct buf *statement, int count)
 {
-    SCOPED_BUF keys = BUF_INIT;
+    SCOPED_BUF keys = {};
     for (int number = 1; number <= count; number++) {
         if (number > 1)
             buf_addc(&keys, ',');
@@ -501,7 +501,7 @@ static void add_allow_with_conditions(struct buf *statement, int count)
 TEST(an_allow_with_up_to_the_most_conditions_is_unchanged)
 {
     for (int count = 1; count <= MOST_CONDITIONS; count++) {
-        SCOPED_BUF from = BUF_INIT;
+        SCOPED_BUF from = {};
         add_allow_with_conditions(&from, count);
         expect_translation(&(struct row){.name = "many tags", .from = from.data});
     }
@@ -509,7 +509,7 @@ TEST(an_allow_with_up_to_the_most_conditions_is_unchanged)
 
 TEST(an_allow_with_too_many_conditions_is_left_out)
 {
-    SCOPED_BUF from = BUF_INIT;
+    SCOPED_BUF from = {};
     add_allow_with_conditions(&from, MOST_CONDITIONS + 1);
 
     expect_translation(
@@ -544,7 +544,7 @@ static void expect_warnings(const struct warnings *row, enum policy_owner owner)
     static const char *const topics[] = {"versions", "missing", "with tags", "tagged",
                                          "lock",     "ACLs",    "on tags",   "lack"};
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (owner == OF_USER) {
         /* A user has a list of policies. Here, an empty policy precedes the row's. */
         add_json(&text, "[{'Statement':[]},");
@@ -555,10 +555,10 @@ static void expect_warnings(const struct warnings *row, enum policy_owner owner)
     }
 
     const char *locked_buckets = "safe,vault,";
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     ck_assert(policy_name_refusals(&text, owner == OF_USER, locked_buckets, &lines));
 
-    SCOPED_BUF found = BUF_INIT;
+    SCOPED_BUF found = {};
     FOR_EACH (topic, topics)
         if (strstr(buf_text(&lines), *topic))
             buf_addf(&found, "%s%s", found.len ? ", " : "", *topic);

@@ -7,7 +7,7 @@
 
 static void check_number(uint64_t number, const char *expected)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     progress_number(&out, number);
     ck_assert_str_eq(buf_text(&out), expected);
     buf_free(&out);
@@ -24,7 +24,7 @@ TEST(numbers_have_commas)
 
 static void check_duration(uint64_t ms, const char *expected)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     progress_duration(&out, ms);
     ck_assert_str_eq(buf_text(&out), expected);
     buf_free(&out);
@@ -63,7 +63,7 @@ TEST(lines_of_progress)
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         progress_text(&out, &rows[i].figures);
         ck_assert_str_eq(buf_text(&out), rows[i].line);
         buf_free(&out);

@@ -21,7 +21,7 @@
 
 static struct json *parse(const char *statements)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     add_policy(&text, statements);
     struct json *policy = json_parse(text.data, text.len, NULL);
     ck_assert_msg(policy, "%s", statements);
@@ -34,14 +34,14 @@ enum change { CLOSE, OPEN };
 static void expect_change(const char *name, const struct json *policy, enum change change,
                           const char *statements)
 {
-    SCOPED_BUF written = BUF_INIT;
+    SCOPED_BUF written = {};
     public_policy_write(&written, policy, "b", change == OPEN);
 
     if (statements[0] == '\0') {
         ck_assert_msg(written.len == 0, "%s: %s", name, buf_text(&written));
         return;
     }
-    SCOPED_BUF expected = BUF_INIT;
+    SCOPED_BUF expected = {};
     add_policy(&expected, statements);
     ck_assert_msg(users_canonical_equal(buf_text(&written), buf_text(&expected)), "%s: %s", name,
                   buf_text(&written));
@@ -146,7 +146,7 @@ TEST(public_downloads_are_recognized_and_closed)
         expect_change(row->name, policy, CLOSE, or_else(row->after_closing, row->statements));
 
         /* Opening adds larder's statement, unless the bucket is public already. */
-        SCOPED_BUF after_opening = BUF_INIT;
+        SCOPED_BUF after_opening = {};
         buf_adds(&after_opening, row->statements);
         if (!row->is_public)
             buf_adds(&after_opening, LARDERS_STATEMENT);
@@ -199,7 +199,7 @@ TEST(a_deny_survives_closing_and_may_block_public_downloads)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF statements = BUF_INIT;
+        SCOPED_BUF statements = {};
         buf_addf(&statements, ALLOW_DOWNLOADS "%s", row->deny);
         SCOPED_JSON *policy = parse(statements.data);
 
@@ -265,7 +265,7 @@ TEST(the_statements_that_matter_are_described)
 
     FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         public_policy_describe(&text, policy, row->selection, row->wants_public);
         ck_assert_str_eq(buf_text(&text), row->text);
     }

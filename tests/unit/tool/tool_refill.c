@@ -11,7 +11,7 @@
 
 #define LATER "The store adds them as soon as another machine returns or joins.\n"
 
-static struct buf said = BUF_INIT;
+static struct buf said = {};
 
 static void record_output(enum output_kind kind, const char *text)
 {

@@ -90,7 +90,7 @@ LOOP_TEST(only_the_value_of_a_deleted_line_is_left_over, ROW_COUNT(cases))
 
     /* The previous report is stored as JSON between the two starts. */
     const struct setting_row written = row_of(&row->before);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     setting_row_write(&written, &text);
     SCOPED_JSON *stored = json_parse(buf_text(&text), text.len, NULL);
     const struct setting_row before = setting_row_read(stored);

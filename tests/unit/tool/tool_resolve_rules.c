@@ -574,11 +574,11 @@ static void check_row(const struct row *row)
     struct resolution got;
     OK(resolve(resolver, &group, has_index ? &known : NULL, &got));
 
-    SCOPED_BUF record = BUF_INIT;
+    SCOPED_BUF record = {};
     describe_record(&record, &got.record);
     compare_row(row->name, buf_text(&record), row->record);
 
-    SCOPED_BUF notes = BUF_INIT;
+    SCOPED_BUF notes = {};
     describe_notes(&notes, &got, has_index);
     const char *words = buf_text(&notes);
     if (*words == ' ')

@@ -16,7 +16,7 @@ enum { STORED_MS = 2345, NOW_MS = 9000 };
 
 static bool build(struct version_request *request, const char *lines, struct version_order order)
 {
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, lines, strlen(lines));
     const struct version_entry version = {.key = "/docs/x",
                                           .time_ms = STORED_MS,
@@ -74,7 +74,7 @@ TEST(saved_headers_become_those_of_an_upload)
     };
 
     FOR_EACH (row, rows) {
-        struct version_request request = {0};
+        struct version_request request = {};
         ck_row(build(&request, row->saved, row->order));
         ck_assert_msg(!strcmp(buf_text(&request.headers), row->sent), "row '%s' sends:\n%s",
                       row->name, buf_text(&request.headers));
@@ -97,7 +97,7 @@ TEST(a_place_drops_what_it_cannot_accept)
     };
 
     FOR_EACH (row, rows) {
-        struct version_request request = {0};
+        struct version_request request = {};
         ck_row(build(&request, "Larder-Tags: a=1\n" PUBLIC LOCK, into(row->place)));
 
         const char *sent = buf_text(&request.headers);
@@ -121,7 +121,7 @@ TEST(malformed_headers_are_refused)
     };
 
     FOR_EACH (row, rows) {
-        struct version_request request = {0};
+        struct version_request request = {};
         ck_row(!build(&request, row->saved, into(PLACE_LOCKED)));
         version_request_free(&request);
     }

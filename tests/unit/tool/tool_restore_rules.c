@@ -24,7 +24,7 @@
 /* Returns a bucket as it is saved if the store has this document for the setting `name`. */
 static struct json *bucket_with(const char *name, const char *document)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_begin(&text);
     json_put_text(&text, "bucket", "docs");
     restore_put_setting(&text, name, document);
@@ -70,7 +70,7 @@ TEST(a_policy_that_is_restored_without_tags_allows_nothing_more)
          .restored = POLICY(DENY_WITH(IF_MISSING("s3:RequestObjectTag/a")))},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF policy = BUF_INIT;
+        SCOPED_BUF policy = {};
         SCOPED_JSON *saved = bucket_with("policy", row->saved);
         restore_policy_without_tags(row->saved, &policy);
         ck_row(!strcmp(buf_text(&policy), row->restored));
@@ -115,7 +115,7 @@ TEST(missing_protection_is_found)
     FOR_EACH (row, rows) {
         SCOPED_JSON *saved = bucket_with(row->setting, row->saved);
         SCOPED_JSON *present = bucket_with(row->setting, row->present);
-        SCOPED_BUF missing = BUF_INIT;
+        SCOPED_BUF missing = {};
         restore_add_missing_protection(&missing, saved, present);
         ck_row((missing.len > 0) == row->is_missing);
     }
@@ -155,7 +155,7 @@ TEST(altered_files_keep_the_properties)
         bucket_with("policy", POLICY(ALLOW_WITH(IF_STORED_TAG) "," DENY_WITH(IF_STORED_TAG)));
     unsigned seed = 1;
     for (int round = 0; round < 3000; round++) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_addc(&text, '[');
         json_add_value(&text, saved);
         buf_addc(&text, ']');

@@ -39,10 +39,10 @@ TEST(the_prefix_and_32_more_characters_ask_for_a_new_ca)
 
 TEST(a_token_is_revoked_with_its_secret_or_its_ca)
 {
-    SCOPED_BUF old_ca = BUF_INIT;
-    SCOPED_BUF new_ca = BUF_INIT;
-    SCOPED_BUF no_ca = BUF_INIT;
-    SCOPED_BUF tls_keys = BUF_INIT;
+    SCOPED_BUF old_ca = {};
+    SCOPED_BUF new_ca = {};
+    SCOPED_BUF no_ca = {};
+    SCOPED_BUF tls_keys = {};
     ck_assert(certificates_create_ca(HEX_16, &old_ca, &tls_keys));
     ck_assert(certificates_create_ca(HEX_16, &new_ca, &tls_keys));
 
@@ -61,7 +61,7 @@ TEST(a_token_is_revoked_with_its_secret_or_its_ca)
 
     /* Each call revokes its second argument, unless that is the same as the third, which is the
      * current secret or CA. */
-    struct revocations list = {0};
+    struct revocations list = {};
     revocations_add(&list, &BUF_OF("old\n"), &BUF_OF("new"));
     revocations_add(&list, &BUF_OF("new\r\n"), &BUF_OF("new"));
     revocations_add_ca(&list, &old_ca, &new_ca);
@@ -78,9 +78,9 @@ TEST(a_token_is_revoked_with_its_secret_or_its_ca)
  * second merge must add nothing. */
 static void revoke_by_merging_twice(struct revocations *list, int number)
 {
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     buf_addf(&secret, "%d", number);
-    struct revocations other = {0};
+    struct revocations other = {};
     revocations_add(&other, &secret, &BUF_OF("new"));
 
     revocations_merge(list, &other);
@@ -90,7 +90,7 @@ static void revoke_by_merging_twice(struct revocations *list, int number)
 
 TEST(a_full_list_forgets_the_oldest_secret)
 {
-    struct revocations list = {0};
+    struct revocations list = {};
     for (int number = 0; number < REVOCATIONS_MAX; number++) {
         revoke_by_merging_twice(&list, number);
         ck_assert(revocations_have(&list, &BUF_OF("0")));
@@ -121,7 +121,7 @@ TEST(a_stored_list_must_consist_of_complete_fingerprints)
     };
 
     FOR_EACH (row, rows) {
-        struct revocations list = {0};
+        struct revocations list = {};
         SCOPED_JSON *json = json_parse(row->json, strlen(row->json), NULL);
         ck_row(revocations_read(&list, json) == row->is_valid);
         if (row->is_valid)

@@ -78,7 +78,7 @@ TEST(keys_come_in_bytewise_order_with_all_that_is_theirs)
     ck_assert_int_eq(scan_flush(scan), ST_OK);
 
     struct scan_reader *reader = scan_reader_new(scan);
-    struct scan_group group = {0};
+    struct scan_group group = {};
 
     /* A key's files are ordered by generation, and then by location. */
     expect(reader, &group, "/a", 3, 1);
@@ -114,7 +114,7 @@ TEST(everything_of_a_file_comes_back)
     ck_assert_int_eq(scan_flush(scan), ST_OK);
 
     struct scan_reader *reader = scan_reader_new(scan);
-    struct scan_group group = {0};
+    struct scan_group group = {};
     ck_assert_int_eq(scan_lookup(reader, &key, &group), ST_OK);
     ck_assert_uint_eq(group.files.count, 1);
 
@@ -136,7 +136,7 @@ TEST(everything_of_a_file_comes_back)
 /* Quarantined entries do not count as files, and the newest comes last. */
 TEST(what_is_in_quarantine)
 {
-    struct scan_group group = {0};
+    struct scan_group group = {};
     mark(SCAN_QUARANTINED, "/q", 7, 2);
     mark(SCAN_QUARANTINED, "/q", 300, 1);
     mark(SCAN_QUARANTINED, "/q", 5, 3);
@@ -164,7 +164,7 @@ TEST(a_lookup_finds_just_its_key)
     ck_assert_int_eq(scan_flush(scan), ST_OK);
 
     struct scan_reader *reader = scan_reader_new(scan);
-    struct scan_group group = {0};
+    struct scan_group group = {};
     struct key key = make_key("/a", 2);
     ck_assert_int_eq(scan_lookup(reader, &key, &group), ST_OK);
     ck_assert_uint_eq(group.files.count, 2);
@@ -195,7 +195,7 @@ TEST(many_keys)
     ck_assert_int_eq(scan_flush(scan), ST_OK);
 
     struct scan_reader *reader = scan_reader_new(scan);
-    struct scan_group group = {0};
+    struct scan_group group = {};
     struct key last = {.len = 0};
     size_t files = 0;
     while (scan_next(reader, &group) == ST_OK) {
@@ -230,7 +230,7 @@ TEST(suspects_are_a_list_of_their_own)
     scan_reader_free(reader);
 
     /* They do not appear among the files. */
-    struct scan_group group = {0};
+    struct scan_group group = {};
     reader = scan_reader_new(scan);
     expect(reader, &group, "/c", 1, 0);
     scan_group_free(&group);
@@ -270,7 +270,7 @@ TEST(an_interrupted_run_is_begun_anew)
     struct scan *again;
     ck_assert_int_eq(scan_open(&again, other, locations, LOCATIONS), ST_OK);
     struct scan_reader *reader = scan_reader_new(again);
-    struct scan_group group = {0};
+    struct scan_group group = {};
     ck_assert_int_eq(scan_next(reader, &group), ST_NOT_FOUND);
 
     scan_group_free(&group);

@@ -55,8 +55,8 @@ TEST(the_content_keeps_a_previous_secret_that_is_not_text)
                                                    .secret = BUF_OF(SECRET)},
                                          .previous_secret = BUF_OF("\xff\0binary"),
                                          .root_user = BUF_OF("owner")};
-    struct secrets_copy parsed = {0};
-    SCOPED_BUF content = BUF_INIT;
+    struct secrets_copy parsed = {};
+    SCOPED_BUF content = {};
 
     secrets_copy_format(&written, &content);
     ck_assert(secrets_copy_parse(&parsed, &content));
@@ -69,7 +69,7 @@ TEST(the_content_keeps_a_previous_secret_that_is_not_text)
 
 TEST(a_file_opens_only_intact_and_with_its_password)
 {
-    SCOPED_BUF file = BUF_INIT, content = BUF_INIT, ignored = BUF_INIT;
+    SCOPED_BUF file = {}, content = {}, ignored = {};
     ck_assert(secrets_copy_encrypt(&BUF_OF(SECRET), &BUF_OF("content"), PASSWORD, &file));
     ck_assert(secrets_copy_is_of(&file, &BUF_OF(SECRET)));
     ck_assert(!secrets_copy_is_of(&file, &BUF_OF("another secret")));

@@ -159,7 +159,7 @@ TEST(each_source_has_its_rank)
     FOR_EACH (row, rows) {
         const struct setting_spec *setting = settings_find(row->setting);
         enum recipient to = row->to ? row->to : setting->to;
-        struct server_options options = {0};
+        struct server_options options = {};
         struct machine machine = {.options = &options, .members = &members, .host_name = "host"};
         struct given **own_lines = to == TO_VOLUMES ? &machine.volume_lines : &machine.master_lines;
         add_source(&options.given, row->setting, setting->kind, row->line, "/server.conf");
@@ -168,7 +168,7 @@ TEST(each_source_has_its_rank)
         add_source(&machine.variables, row->setting, OPTION_TEXT, row->variable, NULL);
         describe_store(&members, &roster, row);
 
-        SCOPED_BUF scratch = BUF_INIT;
+        SCOPED_BUF scratch = {};
         struct setting_value value = setting_resolve(&machine, setting, to, &scratch);
 
         if (row->expected.text) {

@@ -42,7 +42,7 @@ static bool note_and_remove(void *arg, const struct tree_entry *entry)
 
 TEST(a_directory_sorts_like_the_paths_below_it)
 {
-    SCOPED_BUF visited = BUF_INIT;
+    SCOPED_BUF visited = {};
     ck_assert_int_eq(mkdirat(top_fd, "a", 0700), 0);
     create_file("\xff");
     create_file("a0");
@@ -59,7 +59,7 @@ TEST(a_directory_sorts_like_the_paths_below_it)
 TEST(a_directory_with_several_portions_is_walked_completely)
 {
     enum { NAME_BYTES = 255, FILES = 9000 }; /* These names exceed a portion of 2 MiB. */
-    SCOPED_BUF visited = BUF_INIT;
+    SCOPED_BUF visited = {};
     create_file("original");
     for (unsigned number = 0; number < FILES; number++) {
         char name[NAME_BYTES + 1];

@@ -35,16 +35,16 @@ static struct upload *begin_upload(const char *id, uint64_t size)
 
 static void end_with_http_status(struct upload *upload, int status)
 {
-    const struct buf empty_page = BUF_INIT;
+    const struct buf empty_page = {};
     upload_end(upload, status, &empty_page);
 }
 
 /* Sends "abc" as the piece at `offset`. If the piece is accepted, this waits until it is read. */
 static enum upload_outcome send_piece(const char *id, uint64_t offset)
 {
-    SCOPED_BUF piece = BUF_INIT;
+    SCOPED_BUF piece = {};
     buf_adds(&piece, "abc");
-    SCOPED_BUF page = BUF_INIT;
+    SCOPED_BUF page = {};
     int status;
     return uploads_feed(uploads, id, offset, &piece, &status, &page);
 }

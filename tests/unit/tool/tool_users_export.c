@@ -17,13 +17,13 @@ static unsigned random_below(size_t limit)
  * returns whether the archive is accepted, and appends its content in a canonical form. */
 TEST(corruption_is_refused_or_changes_nothing)
 {
-    SCOPED_BUF archive = BUF_INIT;
+    SCOPED_BUF archive = {};
     pack_lines(&archive, "{\"p\":{\"Statement\":[{\"Effect\":\"Deny\"}]}}\n"
                          "{\"ann\":{\"secretKey\":\"secret\",\"status\":\"enabled\"}}\n"
                          "{\"g\":{\"status\":\"disabled\",\"members\":[\"ann\"]}}\n"
                          "{\"k\":{\"parent\":\"ann\",\"groups\":null,\"sessionPolicy\":null}}\n"
                          "{}\n{\"g\":{\"policy\":\"p\"}}\n{}");
-    SCOPED_BUF expected = BUF_INIT;
+    SCOPED_BUF expected = {};
     ck_assert(check_archive(&archive, &expected));
 
     for (unsigned round = 0; round < ROUNDS; round++) {
@@ -31,7 +31,7 @@ TEST(corruption_is_refused_or_changes_nothing)
         char original = archive.data[offset];
         archive.data[offset] = (char)random_below(256);
 
-        SCOPED_BUF content = BUF_INIT;
+        SCOPED_BUF content = {};
         bool is_accepted = check_archive(&archive, &content);
         if (is_accepted)
             ck_assert(buf_equal(&content, &expected));
@@ -72,8 +72,8 @@ static unsigned write_random_policy(struct buf *text)
 TEST(policies_are_equal_if_their_actions_are)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
-        SCOPED_BUF first = BUF_INIT;
-        SCOPED_BUF second = BUF_INIT;
+        SCOPED_BUF first = {};
+        SCOPED_BUF second = {};
         unsigned first_actions = write_random_policy(&first);
         unsigned second_actions = write_random_policy(&second);
 

@@ -78,7 +78,7 @@ TEST(names_stay_in_their_folder)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF safe_name = BUF_INIT;
+        SCOPED_BUF safe_name = {};
         zip_add_safe_name(&safe_name, row->path, row->is_empty, /* is_taken */ false);
         ck_assert_msg(fnmatch(row->pattern, safe_name.data, FNM_PATHNAME) == 0, "%s: %s", row->name,
                       safe_name.data);
@@ -140,7 +140,7 @@ TEST(sizes_and_offsets_may_exceed_32_bits)
 
 TEST(an_entry_that_is_shorter_than_announced_fails_with_a_reason)
 {
-    struct zip_writer zip = {0};
+    struct zip_writer zip = {};
     begin_entry(&zip, "a", /* size */ 2);
     ck_assert(zip_writer_add(&zip, "x", 1));
 

@@ -38,7 +38,7 @@ static uint64_t random_number(unsigned *seed)
 static struct store_attributes parse(const char *text)
 {
     char copy[COMPACT_ATTRIBUTE_SIZE];
-    struct store_attributes attributes = {0};
+    struct store_attributes attributes = {};
     (void)snprintf(copy, sizeof copy, "%s", text);
     attribute_fields_parse(compact_attribute_split(copy), /* compact */ true, &attributes);
     return attributes;

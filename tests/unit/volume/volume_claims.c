@@ -116,7 +116,7 @@ static struct owner owner_on_disk(const char *subvolume)
 {
     char path[96];
     (void)snprintf(path, sizeof path, "%s/%s/.larder/owner", dir, subvolume);
-    struct owner owner = {0};
+    struct owner owner = {};
     FILE *file = fopen(path, "r");
     if (!file)
         return owner;

@@ -28,7 +28,7 @@ static const char *id_of(unsigned number)
 static enum status add_deposit(struct deposits *deposits, unsigned number)
 {
     const struct store_op op = at("upload");
-    struct deposited upload = {0};
+    struct deposited upload = {};
     ck_assert_int_eq(writing_begin(&upload.writing, &op), ST_OK);
     return deposits_add(deposits, id_of(number), &op, &upload);
 }
@@ -49,7 +49,7 @@ static size_t count_temp_files(void)
     ck_assert_int_eq(sem_wait(&idle), 0);
 
     char pattern[128];
-    glob_t found = {0};
+    glob_t found = {};
     (void)snprintf(pattern, sizeof pattern, "%s/sv00/.larder/tmp/*", dir);
     size_t count = glob(pattern, 0, NULL, &found) ? 0 : found.gl_pathc;
     globfree(&found);
@@ -77,7 +77,7 @@ TEST(a_deposit_expires_unless_it_is_being_adopted)
     ck_assert_uint_eq(count_temp_files(), 1);
 
     /* The adoption can still finish. */
-    struct writing_end end = {0};
+    struct writing_end end = {};
     ck_assert_int_eq(writing_finish(upload.writing, &end), ST_OK);
     ck_assert(exists("sv00/adopted"));
 

@@ -17,7 +17,7 @@ static enum status list(const char *file, enum listing_form form, struct buf *te
 {
     struct store_op where = at(file);
     struct listing *listing;
-    struct buf piece = BUF_INIT;
+    struct buf piece = {};
     bool more = true;
     enum status st = listing_begin(&listing, &where, form);
     if (st)
@@ -35,7 +35,7 @@ static enum status list(const char *file, enum listing_form form, struct buf *te
 
 static void check_list(const char *file, const char *expected)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     unsigned pieces;
     ck_assert_int_eq(list(file, LISTING_BASIC, &text, &pieces), ST_OK);
     ck_assert_str_eq(buf_text(&text), expected);
@@ -80,7 +80,7 @@ TEST(test_empty)
 
 TEST(test_missing)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     unsigned pieces;
     write_file("sv00/file", "x");
     ck_assert_int_eq(list("nothing", LISTING_BASIC, &text, &pieces), ST_NOT_FOUND);
@@ -98,7 +98,7 @@ TEST(test_links)
     ck_assert_int_eq(symlink("x", full), 0);
 
     /* A link to a directory is listed as a directory, and a link to a file as "other". */
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     unsigned pieces;
     ck_assert_int_eq(list("l", LISTING_BASIC, &text, &pieces), ST_OK);
     ck_assert_ptr_nonnull(strstr(buf_text(&text), "\"disk\", \"type\":\"directory\""));
@@ -108,7 +108,7 @@ TEST(test_links)
 
 TEST(test_meta)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     unsigned pieces;
     struct store_op where = at("m/two");
     ck_assert_int_eq(put("m/one", "hello"), ST_OK);
@@ -141,7 +141,7 @@ TEST(test_meta)
 TEST(test_numbers_too_large)
 {
     static const char much[] = "10000000000000000000";
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     unsigned pieces;
     char full[128];
 
@@ -174,7 +174,7 @@ TEST(test_many)
     }
 
     /* Every name is listed once, and the response comes in pieces. */
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     ck_assert_int_eq(list("many", LISTING_BASIC, &text, &pieces), ST_OK);
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     ck_assert_uint_eq(json_count(json), MANY);
@@ -202,7 +202,7 @@ static const struct json *entry_of(const struct json *list, const char *name)
 
 static struct json *list_json(const char *file, enum listing_form form)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     unsigned pieces;
     char error[200] = "";
     ck_assert_int_eq(list(file, form, &text, &pieces), ST_OK);
@@ -286,7 +286,7 @@ TEST(test_below_has_a_bound)
 /* Appends the next piece of a listing. The names of its run have been read already. */
 static void next_piece(struct listing *listing, struct buf *text, bool *more)
 {
-    struct buf piece = BUF_INIT;
+    struct buf piece = {};
     ck_assert_int_eq(listing_next(listing, &piece, more), ST_OK);
     buf_add(text, piece.data, piece.len);
     buf_free(&piece);
@@ -296,10 +296,10 @@ TEST(test_inode_order)
 {
     enum { FILES = 50 };
     char name[128];
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct listing *listing;
     struct store_op where = at("inodes");
-    struct stat info, previous = {0};
+    struct stat info, previous = {};
     for (unsigned i = 0; i < FILES; i++) {
         (void)snprintf(name, sizeof name, "sv00/inodes/%02u", i * 7 % FILES);
         write_file(name, "");
@@ -328,7 +328,7 @@ TEST(test_inode_order)
 TEST(test_changes_meanwhile)
 {
     char name[64], full[128];
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct listing *listing;
     struct store_op where = at("busy");
     bool more;

@@ -111,7 +111,7 @@ TEST(test_keys)
     struct key key, found;
     struct path path;
     size_t prefix;
-    struct buf raw = BUF_INIT;
+    struct buf raw = {};
     ck_assert_int_eq(key_from_bytes(&key, "/some key", 9), ST_OK);
     buf_adds(&raw, "/base/sv00");
     ck_assert_int_eq(name_path(&raw, &key, 17, NAMING_LARDER, REPLICA_LABEL), ST_OK);

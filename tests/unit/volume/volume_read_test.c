@@ -88,7 +88,7 @@ static void fill_disk(unsigned objects)
 TEST(only_a_disk_that_reads_nothing_fails)
 {
     FOR_EACH (row, rows) {
-        SCOPED_BUF substitute = BUF_INIT;
+        SCOPED_BUF substitute = {};
         dir_make();
         fill_disk(row->objects);
         int fd = open(dir, O_RDONLY | O_DIRECTORY);
@@ -113,7 +113,7 @@ TEST(only_a_disk_that_reads_nothing_fails)
 /* The search gives up after 10,000 entries. Links are the cheapest way to make that many. */
 TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
 {
-    SCOPED_BUF substitute = BUF_INIT;
+    SCOPED_BUF substitute = {};
     bad_paths = EVERY_PATH;
     error = EIO;
     dir_make();

@@ -117,7 +117,7 @@ END_TEST
 /* Every release has written this format. */
 START_TEST(test_position_text)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     scrub_position_format(&some, &text);
     ck_assert_str_eq(buf_text(&text),
                      "scrub 1\nrunning 1\nforced 0\nrate 18446744073709551615\nstarted 1000\n"
@@ -130,12 +130,12 @@ END_TEST
 START_TEST(test_damaged_position_is_none)
 {
     struct scrub_position back;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     scrub_position_format(&some, &text);
 
     /* A truncated text never yields an invented position. */
     for (size_t len = 0; len < text.len; len++) {
-        struct buf part = BUF_INIT;
+        struct buf part = {};
         buf_add(&part, text.data, len);
         /* The cut is after a newline in the path. */
         if (scrub_position_parse(&back, buf_text(&part)))
@@ -285,7 +285,7 @@ static void expect_in_quarantine(const char *members)
 {
     struct store_op where = at("");
     struct quarantine_walk *walk = NULL;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     bool more;
     ck_assert_int_eq(quarantine_walk_begin(&walk, &where, describe_size), ST_OK);
     ck_assert_int_eq(quarantine_walk_next(walk, &text, &more), ST_OK);

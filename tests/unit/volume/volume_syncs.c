@@ -224,7 +224,7 @@ static struct writer run_writers(unsigned count)
 {
     pthread_t threads[WRITERS];
     struct writer writers[WRITERS] = {{0}};
-    struct writer sum = {0};
+    struct writer sum = {};
     pthread_barrier_t begin;
     ck_assert_int_eq(pthread_barrier_init(&begin, NULL, count), 0);
     for (unsigned i = 0; i < count; i++) {

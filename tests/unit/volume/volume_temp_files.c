@@ -66,7 +66,7 @@ static unsigned count_temp_files(void)
 TEST(a_failed_puts_file_is_removed_but_not_another_uploads)
 {
     struct writing *slow_upload;
-    struct writing_end end = {0};
+    struct writing_end end = {};
     create_subvolume_on_fake_disk();
     struct store_op where = at("slow");
     ck_assert_int_eq(writing_begin(&slow_upload, &where), ST_OK);

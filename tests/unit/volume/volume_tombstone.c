@@ -31,7 +31,7 @@ static struct json *walk(unsigned *pieces)
 {
     struct store_op where = at("");
     struct tombstone_walk *walk;
-    struct buf text = BUF_INIT, piece = BUF_INIT;
+    struct buf text = {}, piece = {};
     bool more = true;
     ck_assert_int_eq(tombstone_walk_begin(&walk, &where), ST_OK);
     for (*pieces = 0; more; (*pieces)++) {
@@ -53,7 +53,7 @@ static struct json *walk(unsigned *pieces)
 static int64_t listed(const struct key *key)
 {
     unsigned pieces;
-    struct buf name = BUF_INIT;
+    struct buf name = {};
     int64_t found = -1;
     ck_assert_int_eq(name_path(&name, key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     struct json *json = walk(&pieces);
@@ -131,7 +131,7 @@ TEST(test_damaged)
 {
     struct key key = make_key("/some key");
     struct store_op where = at("x");
-    struct buf file = BUF_INIT;
+    struct buf file = {};
     ck_assert_int_eq(tombstone_put(&where, &key, 7), ST_OK);
     buf_adds(&file, "sv00/.larder/tombstones");
     ck_assert_int_eq(name_path(&file, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
@@ -171,7 +171,7 @@ static void *walk_on_bad_disk(void *arg)
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EIO),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
     const struct sock_fprog filter = {sizeof rules / sizeof rules[0], rules};
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     bool more;
     if (prctl(PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) ||
         prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter))

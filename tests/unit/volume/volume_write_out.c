@@ -198,7 +198,7 @@ struct batch {
 static void prepare_batch(struct batch *batch)
 {
     static const char *const files[BATCH] = {"aa/bb/0", "aa/bb/1", "aa/bb/2", "aa/bb/3", "aa/bb/4"};
-    *batch = (struct batch){0};
+    *batch = (struct batch){};
     for (unsigned i = 0; i < BATCH; i++)
         batch->ops[i] = write_with_intent(files[i]);
 

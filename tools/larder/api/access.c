@@ -15,7 +15,7 @@ enum { GAINS_SHOWN = 20, BUCKETS_SHOWN = 10 };
 static bool ask(struct client *client, struct access_question question, bool retries,
                 struct access_report *report, struct buf *why)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     struct wire wire = wire_writer(&body);
     wire_access_question(&wire, &question);
     wire_close(&wire);
@@ -40,14 +40,14 @@ static bool list_buckets(struct client *client, struct access_question *question
                          struct wire_memory *memory, struct buf *why)
 {
     struct bucket_list list;
-    SCOPED_BUF cause = BUF_INIT;
+    SCOPED_BUF cause = {};
     bool ok = buckets_summarize(client, NULL, &list, &cause);
     if (!ok)
         buf_addf(why, "could not list the buckets%s", buf_text(&cause));
 
     question->buckets = (const char **)wire_allocate(memory, list.count + 1, sizeof(char *));
     for (size_t i = 0; question->buckets && i < list.count; i++) {
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         key_encode(&name, list.items[i].name, strlen(list.items[i].name));
         memory->failed |= !buf_ok(&name);
         question->buckets[question->bucket_count++] = wire_copy(memory, buf_text(&name));
@@ -108,7 +108,7 @@ static void add_powers(struct buf *out, const struct access_report *report)
 void access_add_facts(struct buf *out, const struct access_report *report,
                       void (*add)(struct buf *out, const char *label, const char *text))
 {
-    SCOPED_BUF powers = BUF_INIT;
+    SCOPED_BUF powers = {};
     add_powers(&powers, report);
     out->failed |= !buf_ok(&powers);
 
@@ -126,7 +126,7 @@ void access_add_facts(struct buf *out, const struct access_report *report,
 
 static bool allows_anything(const struct bucket_uses *uses)
 {
-    return bucket_uses_compare(uses, &(struct bucket_uses){0}) != 0;
+    return bucket_uses_compare(uses, &(struct bucket_uses){}) != 0;
 }
 
 bool access_is_shown(const struct access_report *report, const struct bucket_uses *uses)
@@ -155,7 +155,7 @@ void preview_free(struct preview *preview)
 
 void preview_fetch(struct preview *preview, struct client *client, const char *body, bool is_group)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     const struct access_question question = {.edit = is_group ? NULL : body,
                                              .group_edit = is_group ? body : NULL};
     preview->has_failed = !ask(client, question, false, &preview->report, &why);
@@ -210,7 +210,7 @@ void preview_add_gains(struct buf *out, const struct preview *preview)
         add_users(out, report->users);
     buf_addc(out, ':');
 
-    SCOPED_BUF powers = BUF_INIT;
+    SCOPED_BUF powers = {};
     add_powers(&powers, report);
     out->failed |= !buf_ok(&powers);
     if (powers.len)

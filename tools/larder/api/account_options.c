@@ -78,7 +78,7 @@ bool account_options_permissions(const struct option_list *words, unsigned *perm
 static bool parse_names(const struct option_list *names, enum account_detail detail,
                         struct account_text *account, struct buf *why)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     const char *fault = NULL;
     for (size_t i = 0; !fault && i < names->count; i++) {
         const char *name = text_trim(names->items[i]);
@@ -175,7 +175,7 @@ static const char *read_secret(const char *path, struct buf *content)
 
 bool account_options_secret(const char *path, struct buf *out, struct buf *why)
 {
-    SCOPED_BUF content = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF content = {}, text = {};
     const char *fault = read_secret(path, &content);
     if (!fault && !text_decode(&text, buf_text(&content), content.len))
         fault = status_text(ST_NO_MEMORY);

@@ -21,7 +21,7 @@ enum { RESPONSE_MS = 60 * 1000 };
 
 static enum status send_call(struct client *client, const struct accounts_call *call)
 {
-    SCOPED_BUF path = BUF_INIT, encrypted = BUF_INIT;
+    SCOPED_BUF path = {}, encrypted = {};
     const struct cluster_secret *secret = client_secret(client);
     const struct buf *body = call->body && secret ? &encrypted : call->body;
     buf_adds(&path, ROUTE_ACCOUNTS);
@@ -56,7 +56,7 @@ static struct json *parse_response(const struct client *client)
         return client_json(client);
 
     size_t len;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const char *body = client_body(client, &len);
     if (!secret_decrypt_with(secret, &text, ACCOUNTS_RESPONSE, body, len))
         return NULL;
@@ -127,7 +127,7 @@ bool accounts_generate_secret(struct account_text *wanted, struct buf *why)
 bool accounts_add_missing_buckets(struct client *client, const struct account_text *account,
                                   struct buf *names)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool ok = true;
     for (const char *at = buf_text(&account->prefixes); ok && (at = strchr(at, '/'));) {
         char bucket[KEY_BUCKET_MAX + 1];
@@ -158,7 +158,7 @@ bool accounts_apply(struct client *client, const struct account_change *change,
                                       .wanted = *change->wanted,
                                       .force = adds ? is_unique : change->force};
 
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     buf_adds(&request.name, change->name);
     account_request_format(&request, &body);
     body.failed |= !account_text_ok(change->wanted);
@@ -191,7 +191,7 @@ struct json *accounts_change_policy(struct client *client, enum account_action a
                                     struct accounts_call *call, struct buf *why)
 {
     struct account_request request = {.action = action};
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     buf_addf(&request.name, POLICY_ENTRY "%s", name);
     account_text_set(&request.wanted, DETAIL_DOCUMENT, document);
     account_text_set(&request.wanted, DETAIL_DIALECT, dialect);
@@ -228,7 +228,7 @@ void accounts_add_lines(struct buf *lines, const struct json *list)
     const struct json *accounts = json_member(list, "accounts");
     for (size_t i = 0; i < json_count(accounts); i++) {
         const struct json *entry = json_item(accounts, i);
-        SCOPED_ACCOUNT_TEXT account = {0};
+        SCOPED_ACCOUNT_TEXT account = {};
         lines->failed |= account_text_parse_json(&account, entry) != NULL;
         buf_adds(&account.secret, "secret");
         account_text_compose(lines, string_member(entry, "access_key"), &account, &account);

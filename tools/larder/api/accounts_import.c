@@ -33,9 +33,9 @@ bool accounts_import_export(struct client *client, const struct buf *export, enu
     if (!json)
         return false;
 
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct wire wire = wire_reader(json, &memory);
-    struct account_import_report report = {0};
+    struct account_import_report report = {};
     wire_account_import_report(&wire, &report);
     print_report(&report);
     wire_memory_free(&memory);

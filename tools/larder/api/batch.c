@@ -124,7 +124,7 @@ static bool list_items(struct batch *batch)
     object_list_free(&list);
 
     if (empty) {
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         key_encode(&name, plan->prefix->data, plan->prefix->len);
         output_error("no key begins with %s", buf_text(&name));
     }
@@ -207,7 +207,7 @@ static void job_run(void *state, void *queued)
 
 static enum batch_result fail(const char *action, const struct key *key, const char *why)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, key->bytes, key->len);
     output_error("could not %s %s: %s", action, buf_text(&name), why);
     return BATCH_FAILED;
@@ -304,7 +304,7 @@ void batch_note_delete(const struct batch_job *job)
 void batch_print(const struct batch_job *job)
 {
     const struct key *key = &job->object->key;
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, key->bytes, key->len);
     say("%s\n", job->batch->plan->options->raw ? key->bytes : buf_text(&name));
 }
@@ -360,7 +360,7 @@ static void add_count(struct buf *line, const char *text, uint64_t count)
 /* Prints a summary such as "1,200 stored (3.4G), 17 already present, 1 failed, in 0:41". */
 static void print_summary(const struct batch *batch, uint64_t failed, uint64_t ms)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     progress_number(&line, batch->results[BATCH_DONE]);
     buf_addf(&line, " %s", batch->plan->done);
     if (batch->bytes) {

@@ -347,7 +347,7 @@ static bool response_leaves_outcome_open(const struct client *client)
 static enum status send_to(struct client *client, const char *master, struct http_call_spec spec,
                            const char *path)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_addf(&url, "%s%s", master, path);
     spec.url = buf_text(&url);
     if (!spec.connect_timeout_ms)
@@ -394,7 +394,7 @@ static void describe_s3_port(const struct client *client, char why[WHY_SIZE])
  * anything. */
 static enum found identify_server(struct client *client, char why[WHY_SIZE])
 {
-    SCOPED_VOLUME_HEALTH health = {0};
+    SCOPED_VOLUME_HEALTH health = {};
     enum found found = FOUND_OTHER_SERVER;
     if (volume_health_read(&health, client_json(client)) == ST_OK)
         (void)snprintf(why, WHY_SIZE, "that is a volume server; its master is %s%s",
@@ -518,7 +518,7 @@ static struct client *create(const char *masters, const struct client_credential
         return NULL;
     }
 
-    SCOPED_BUF refusal = BUF_INIT;
+    SCOPED_BUF refusal = {};
     enum found found = find_master(client);
     *is_old = found != FOUND_MASTER && explain_old_master(client, &refusal);
     if (!*is_old && found != FOUND_OTHER_SERVER)
@@ -777,7 +777,7 @@ bool client_should_retry(const struct client *client, enum status st, unsigned *
 enum status client_key_send(struct client *client, const struct http_call_spec *spec,
                             const struct key *key, const char *query)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, key->bytes, key->len);
     buf_adds(&path, query);
     return buf_ok(&path) ? client_send(client, spec, buf_text(&path)) : ST_NO_MEMORY;
@@ -812,7 +812,7 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
         st = client_follow_to_leader(client);
 
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     buf_clear(url);
     bool has_status = store_status_take(&status, st ? NULL : client_json(client));
     if (has_status && *status.cluster.leader)
@@ -824,7 +824,7 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
  * one, so this function waits up to ELECTION_MS for the new leader. */
 void client_find_leader(struct client *client)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     uint64_t until = loop_now_ms() + ELECTION_MS;
     bool lost = false; /* Whether a leader was named, but did not respond. */
     for (;;) {
@@ -859,7 +859,7 @@ struct json *client_get_json(struct client *client, const char *path, enum statu
 struct json *client_key_get_json(struct client *client, const struct key *key, const char *query,
                                  enum status *st)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, key->bytes, key->len);
     buf_adds(&path, query);
     if (st)
@@ -1034,7 +1034,7 @@ static void explain_no_master(const struct client *client, struct buf *out)
 
 void client_why(const struct client *client, enum status st, struct buf *out)
 {
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     const char *master = client_responder(client);
     const struct failure *other = &client->other_failure;
 
@@ -1086,7 +1086,7 @@ void client_why(const struct client *client, enum status st, struct buf *out)
 enum status client_explain(const struct client *client, enum status st, const char *action,
                            const struct key *key)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (st == ST_CLOSED && interrupt_seen())
         return st; /* The command itself reports the interruption. */
 

@@ -53,7 +53,7 @@ static const struct listed_volume *find_untested(const struct volume_list *volum
 
 bool disk_checks_await(struct client *client, struct buf *why)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     for (uint64_t began_ms = loop_now_ms(); !interrupt_seen(); interrupt_sleep(CHECK_PAUSE_MS)) {
         uint64_t elapsed_ms = loop_now_ms() - began_ms;
         bool is_listed =
@@ -80,7 +80,7 @@ bool disk_checks_await(struct client *client, struct buf *why)
 
 bool disk_checks_may_sleep(struct client *client)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     bool has_status = store_status_take(&status, client_get_json(client, ROUTE_STATUS, NULL));
     return has_status && status.audit.wake_minutes;
 }

@@ -4,7 +4,7 @@
 struct json *groups_change(struct client *client, const struct group_change *change,
                            struct accounts_call *call, struct buf *why)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     group_change_write(&body, change);
     call->query = GROUP_QUERY;
     call->body = &body;

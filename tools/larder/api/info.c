@@ -303,7 +303,7 @@ void keylist_free(struct keylist *list)
 /* Replaces the current page with the next one. Prints an error on failure. */
 static enum status fetch_page(struct keylist *list)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_KEYS);
     url_put_uint(&path, "limit", PAGE);
     url_put_flag(&path, "start=");
@@ -337,7 +337,7 @@ static enum status fetch_page(struct keylist *list)
  * failure, the record stays as it was listed. */
 static void await_md5(struct client *client, struct info *info)
 {
-    struct info fresh = {0};
+    struct info fresh = {};
     enum status st;
     if (info_fetch_quietly(client, &info->key, &fresh, &st)) {
         info_free(info);

@@ -80,7 +80,7 @@ static int open_cache_home(void)
 
 static void open_cache(void)
 {
-    SCOPED_BUF id = BUF_INIT;
+    SCOPED_BUF id = {};
     if (durable_read(AT_FDCWD, "/proc/sys/kernel/random/boot_id", &id) || !id.len)
         return;
     (void)snprintf(boot, sizeof boot, "%s", buf_text(&id));

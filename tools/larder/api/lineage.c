@@ -32,7 +32,7 @@ bool lineage_is_restored(const struct json *lineage)
 /* With an `epoch`, each shard also reports how far it had come in that earlier epoch. */
 static struct json *fetch(const struct lineage_source *source, const char *epoch)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s?list&limit=1&lineage", source->prefix);
     if (epoch)
         url_put_text(&path, "epoch", epoch);

@@ -24,7 +24,7 @@ static struct json *parse_bare_keys(const struct client *client)
 {
     size_t len;
     const char *body = client_body(client, &len);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     for (size_t i = 0; i < len; i++) {
         if (len - i >= 4 && !memcmp(body + i, "\\udc", 4)) {
@@ -70,7 +70,7 @@ static void add_query(const struct object_list *list, const char *start, struct 
 
 static enum status fetch_page(struct object_list *list, const char *start)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, list->prefix->data, list->prefix->len);
     add_query(list, start, &path);
 
@@ -171,7 +171,7 @@ enum object_lookup object_list_find(struct client *client, const struct key *key
 
 enum object_lookup object_list_find_folder(struct client *client, const char *path, size_t len)
 {
-    SCOPED_BUF target = BUF_INIT;
+    SCOPED_BUF target = {};
     key_encode(&target, path, len);
     buf_adds(&target, "/?list&limit=1");
     if (!buf_ok(&target) || client_request(client, "GET", target.data) ||

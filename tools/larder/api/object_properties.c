@@ -92,7 +92,7 @@ const struct xml *object_properties_first_tag(const struct object_properties *pr
 bool object_properties_set_tags(struct client *client, const struct key *key,
                                 const struct buf *tags, struct buf *why)
 {
-    SCOPED_BUF document = BUF_INIT;
+    SCOPED_BUF document = {};
     struct tag tag;
     if (!has_properties(key)) {
         buf_adds(why, ": only an object in a bucket can have tags");

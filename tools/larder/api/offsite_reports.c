@@ -42,7 +42,7 @@ static void begin_path(struct buf *path, const char *name)
 enum status offsite_register(struct client *client, const char *name,
                              enum offsite_schedule schedule, struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     begin_path(&path, name);
     url_put_text(&path, "schedule", offsite_schedule_names[schedule]);
     return send_request(client, "PUT", &path, "register the copy with the store", why);
@@ -51,7 +51,7 @@ enum status offsite_register(struct client *client, const char *name,
 enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
                            uint64_t age_seconds, struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     begin_path(&path, name);
     url_put_text(&path, "schedule", offsite_schedule_names[schedule]);
     url_put_uint(&path, "age", age_seconds);
@@ -61,7 +61,7 @@ enum status offsite_report(struct client *client, const char *name, enum offsite
 enum status offsite_report_failing(struct client *client, const char *name,
                                    enum offsite_schedule schedule, bool is_failing, struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     begin_path(&path, name);
     url_put_text(&path, "schedule", offsite_schedule_names[schedule]);
     if (is_failing)
@@ -71,7 +71,7 @@ enum status offsite_report_failing(struct client *client, const char *name,
 
 enum status offsite_forget(struct client *client, const char *name, struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     begin_path(&path, name);
     url_put_flag(&path, "forget");
     return send_request(client, "PUT", &path, "make the store forget the copy", why);
@@ -79,7 +79,7 @@ enum status offsite_forget(struct client *client, const char *name, struct buf *
 
 enum status offsite_list(struct client *client, struct offsite_copies *copies, struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_OFFSITE);
     copies->count = 0;
 

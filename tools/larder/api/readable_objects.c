@@ -26,7 +26,7 @@ static void read_entry(struct readable_objects *objects)
 
 static void open_page(struct readable_objects *objects, const struct key *key)
 {
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     key_encode(&start, key->bytes, key->len);
 
     struct object_list *list = &objects->list;

@@ -216,14 +216,14 @@ static struct report_space space_of(uint64_t used, uint64_t left)
 struct report_space report_space(const struct volume_condition *now)
 {
     if (!now->total || volume_offline(now->state))
-        return (struct report_space){0};
+        return (struct report_space){};
     return space_of(now->used, now->usable);
 }
 
 struct report_space report_room(const struct status_room *room)
 {
     if (!room->total)
-        return (struct report_space){0};
+        return (struct report_space){};
     return space_of(room->used, room->usable);
 }
 

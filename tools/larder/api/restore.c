@@ -126,7 +126,7 @@ static bool restore_one(struct restore *restore, const struct listed_object *new
 static bool is_position(const char *text)
 {
     struct key key;
-    SCOPED_BUF again = BUF_INIT;
+    SCOPED_BUF again = {};
     if ((*text == IN_VERSIONS || *text == IN_UNLINKED) &&
         !key_from_path(&key, text + 1, strlen(text + 1)))
         key_encode(&again, key.bytes, key.len);
@@ -143,7 +143,7 @@ bool restore_step(struct restore *restore, unsigned ms)
     uint64_t until = loop_now_ms() + ms;
     struct restore_walk walk;
     struct listed_object newest;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool ok = true;
 
     restore_walk_begin(&walk, restore);

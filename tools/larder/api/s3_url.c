@@ -65,7 +65,7 @@ static enum presence failure_of(const struct client *client, enum status st)
  * access key, and only that fails if the master cannot be sure that the key is absent. */
 static enum presence find_key(struct client *client, const struct key *key, enum status *st)
 {
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     bool has_record = info_fetch_quietly(client, key, &info, st);
     bool visible = has_record && info_is_visible(&info.record);
     if (visible)
@@ -125,7 +125,7 @@ static enum s3_url_meaning decide_unread(struct client *client, const char *url,
     if (writable != PRESENT)
         return writable == DENIED ? S3_URL_BUCKET : S3_URL_FAILED;
 
-    SCOPED_BUF bytes = BUF_INIT;
+    SCOPED_BUF bytes = {};
     struct key key;
     s3_url_convert(url, false, &bytes);
     if (!key_from_bytes(&key, bytes.data, bytes.len) && !key_is_admin(key.bytes, key.len))
@@ -151,7 +151,7 @@ static enum s3_url_meaning decide(struct client *client, const char *url, const 
     if (presence == DENIED)
         meaning = decide_unread(client, url, literal, &st);
     if (meaning == S3_URL_FAILED) {
-        SCOPED_BUF action = BUF_INIT;
+        SCOPED_BUF action = {};
         buf_addf(&action, "look up %s", url);
         client_explain(client, st, buf_text(&action), NULL);
     }
@@ -234,7 +234,7 @@ static void find_missing_bucket(struct client *client, const char *url, struct b
  * because the exit status does not show whether anything was stored. */
 static void note_new_bucket(struct client *client, const struct buf *name)
 {
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     if (!name->len || find_bucket(client, name->data) != PRESENT)
         return;
 
@@ -302,7 +302,7 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
     struct buf *texts = calloc((size_t)count, sizeof *texts);
     char **resolved = calloc((size_t)count, sizeof *resolved);
     SCOPED_CLIENT *client = NULL;
-    SCOPED_BUF missing_bucket = BUF_INIT;
+    SCOPED_BUF missing_bucket = {};
     int result = EXIT_FAILED;
 
     if (texts && resolved)

@@ -161,7 +161,7 @@ static bool finish_file(const struct salvage *salvage)
 
 static bool find_object(const struct download *download, struct listed_object *object)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status st = ST_OK;
     enum object_lookup found = OBJECT_FOUND;
     if (!download->version.kind)

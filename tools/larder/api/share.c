@@ -133,7 +133,7 @@ static void add_path(struct buf *path, const struct key *key)
 static bool call_master(struct client *client, const struct link_change *change,
                         struct link_list *list, struct buf *why)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     struct accounts_call call = {.query = LINKS_QUERY, .is_repeatable = !change};
     if (change) {
         link_change_write(&body, change);
@@ -176,7 +176,7 @@ bool share_follows_name(const struct share *share)
 static bool make_lasting_link(struct share *share, const char *endpoint)
 {
     char host[ADDRESS_URL_SIZE], id[VERSION_ID_TEXT];
-    SCOPED_BUF path = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF path = {}, why = {};
     if (!begin_url(share, endpoint, host))
         return false;
     add_path(&path, share->key);
@@ -228,7 +228,7 @@ static bool make_url(struct share *share, const char *endpoint,
     if (!begin_url(share, endpoint, host))
         return false;
 
-    SCOPED_BUF target = BUF_INIT;
+    SCOPED_BUF target = {};
     add_path(&target, share->key);
     if (share->version.kind)
         url_put_text(&target, "versionId", version_id_text(share->version, id));

@@ -131,7 +131,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     char md5[64];
     const char *headers[5] = {NULL};
     size_t count = 0;
-    SCOPED_BUF type_header = BUF_INIT;
+    SCOPED_BUF type_header = {};
 
     (void)snprintf(md5, sizeof md5, "Content-MD5: %s", upload->md5);
     if (upload->md5[0])

@@ -152,7 +152,7 @@ static enum undo_result read_likeness(struct undo *undo, const struct listed_obj
 static enum undo_result compare(struct undo *undo, const struct plan *plan, bool *same)
 {
     const struct listed_object *a = &plan->above, *b = &plan->wanted;
-    struct likeness above = {0}, wanted = {0};
+    struct likeness above = {}, wanted = {};
     if (a->size != b->size || (*a->md5 && *b->md5 && strcmp(a->md5, b->md5) != 0))
         return UNDO_DONE;
 
@@ -186,7 +186,7 @@ static enum undo_result remove_markers(struct undo *undo, const struct plan *pla
     }
 
     /* Check that the restored version is now the newest. */
-    struct plan after = {0};
+    struct plan after = {};
     enum status st = read_versions(undo, &after);
     buf_free(&after.markers);
     if (st && st != ST_NOT_FOUND)
@@ -253,7 +253,7 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
                                         .has_body = true,
                                         .body = "",
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, undo->key->bytes, undo->key->len);
     url_put_text(&path, "versionId", version_id_text(undo->version, id));
     url_put_bytes(&path, "from", undo->key->bytes, undo->key->len);
@@ -278,7 +278,7 @@ enum undo_result versions_undo_unlink(struct undo *undo)
     if (undo->dry_run)
         return UNDO_DONE;
 
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     url_put_flag(&query, "unlinked");
     url_put_bytes(&query, "from", undo->key->bytes, undo->key->len);
     enum status st = ST_NO_MEMORY;
@@ -374,7 +374,7 @@ static enum undo_result plan_and_undo(struct undo *undo, struct plan *plan)
 
 enum undo_result versions_undo(struct undo *undo)
 {
-    struct plan plan = {0};
+    struct plan plan = {};
     enum undo_result result = plan_and_undo(undo, &plan);
     buf_free(&plan.markers);
     return result;

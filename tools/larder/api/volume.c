@@ -169,7 +169,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
 {
     *listing = NULL;
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, base, "/");
     key_encode(&url, directory, strlen(directory));
     url_put_flag(&url, "meta");
@@ -312,7 +312,7 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
                                  const char *volume, const char *path, const char *header,
                                  int tries, int *http, struct json **json, char *why)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, volume, path);
     const char *const headers[] = {internal[0], header, NULL};
     struct http_call_spec spec = request(method, &url);
@@ -353,7 +353,7 @@ static enum status volume_scrub(struct http_fetcher *fetcher, const char *volume
 static struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volume,
                                         unsigned ms)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, volume, ROUTE_SCRUB);
     struct http_call_spec spec = request("GET", &url);
     spec.timeout_ms = spec.name_timeout_ms = ms;
@@ -436,7 +436,7 @@ enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
 enum status volume_stream(struct http_fetcher *fetcher, const char *volume, const char *path,
                           const struct volume_sink *sink, char *why)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     int http = 0;
     url_begin(&url, volume, path);
     if (!buf_ok(&url))
@@ -450,7 +450,7 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
  * The name is percent-encoded, so that no server decodes the `+` as a space. */
 static enum status file_url(struct buf *url, const struct volume_file *file)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum status st = name_path(&path, file->key, file->generation, file->naming, file->label);
     if (!st) {
         url_begin(url, file->address, "");
@@ -473,7 +473,7 @@ enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_f
 {
     memset(copy, 0, sizeof *copy);
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     enum status st = file_url(&url, file);
     struct http_call_spec spec = request("HEAD", &url);
     spec.timeout_ms = promptly ? PROMPT_MS : RESPONSE_MS;
@@ -498,7 +498,7 @@ enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_f
 enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_file *file,
                             const char *md5, struct buf *body, char *why)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     enum status st = file_url(&url, file);
     struct http_call_spec spec = request("GET", &url);
     spec.headers = unchecked;
@@ -562,7 +562,7 @@ enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_f
                              struct volume_copy *copy, void (*on_read)(void *arg, size_t bytes),
                              void *arg, char *why)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     struct reading reading = {NULL, 0, on_read, arg};
     const struct volume_sink sink = {restart_reading, read_piece, &reading};
     int http = 0;

@@ -103,7 +103,7 @@ static void print_candidate(void *arg, const char *machine, bool first UNUSED,
 {
     const struct search *search = arg;
     const char *dir = volume->dir;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "  %s%s%s  %s", machine, *dir ? ":" : "", dir,
              volume_shown_name(volume->name, volume->address));
     if (!search->is_ambiguous || matches(search, machine, volume) || may_match(search, volume))
@@ -215,7 +215,7 @@ static void print_machine(void *arg, const char *machine, bool first,
         return;
     *previous = volume->address;
 
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "  %s  %.*s", machine, (int)address_host_length(volume->address),
              volume->address);
     output_note(buf_text(&line));

@@ -159,9 +159,9 @@ static enum status wait_for_shards(struct client *client, struct store_status *s
  * followers do no background work, so their counters never change. */
 static enum status poll_status(struct client *client, struct wait_state *state)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (!client) {
-        *state = (struct wait_state){0};
+        *state = (struct wait_state){};
         return interrupt_seen() ? ST_CLOSED : ST_OK;
     }
 
@@ -237,8 +237,8 @@ static uint64_t stalled_ms(struct pace *pace, uint64_t number, uint64_t rounds)
 static bool report_if_stuck(struct client *client, const struct wait_state *state,
                             uint64_t stall_ms, uint64_t stall_limit_ms, const char *what)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
-    SCOPED_BUF time = BUF_INIT;
+    SCOPED_VOLUME_LIST volumes = {};
+    SCOPED_BUF time = {};
     bool stuck = stall_ms > stall_limit_ms;
     if (!stuck && stall_ms < VOLUME_CHECK_MS)
         return false;
@@ -360,7 +360,7 @@ static int64_t left_in_queue(void *arg, const struct wait_state *state, struct p
 
 enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit_ms)
 {
-    struct rounds rounds = {0};
+    struct rounds rounds = {};
     struct wait_state state;
     const struct wait_job job = {.label = "repairing",
                                  .unit = "keys",
@@ -395,7 +395,7 @@ static int64_t round_left(void *arg, const struct wait_state *state, struct prog
 
 enum wait_result wait_for_round(struct client *client)
 {
-    struct rounds rounds = {0};
+    struct rounds rounds = {};
     struct wait_state state;
     const struct wait_job job = {
         .label = "repairing", .unit = "keys", .left = round_left, .arg = &rounds};

@@ -110,7 +110,7 @@ static bool on_body(void *arg, const char *data, size_t len)
  * the end of an event. */
 static enum status watch_once(struct watch_stream *stream)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, buf_text(&stream->prefix));
     url_put_flag(&path, "watch");
     if (*stream->last_id)

@@ -315,7 +315,7 @@ static bool run_workers(struct run *run, struct worker **workers, unsigned count
 static int report(const struct run *run, struct worker **workers, bool json)
 {
     static struct benchstats total; /* Too large for the stack. */
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     bool interrupted = atomic_load(&run->stop);
 
     for (unsigned i = 0; i < run->plan->threads; i++)
@@ -464,7 +464,7 @@ static bool make_plan(struct settings *settings, const char *url)
     }
 
     if (settings->prefix && s3_url_is(settings->prefix)) {
-        SCOPED_BUF prefix = BUF_INIT;
+        SCOPED_BUF prefix = {};
         s3_url_convert(settings->prefix, false, &prefix);
         /* The result is shorter than the URL. */
         memcpy(settings->prefix, buf_text(&prefix), prefix.len + 1);

@@ -261,7 +261,7 @@ static void json_faults(struct buf *out, const struct benchstats *stats)
 static void report_json(const struct benchplan *plan, const struct benchstats *stats,
                         uint64_t elapsed_ns, bool interrupted, struct buf *out)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, plan->host, "");
     buf_add(&url, plan->base, (size_t)plan->base_len);
 

@@ -42,7 +42,7 @@ struct job {
 static void add_figure(struct buf *out, uint64_t figure, const char *mark,
                        void (*format)(struct buf *out, uint64_t figure))
 {
-    SCOPED_BUF cell = BUF_INIT;
+    SCOPED_BUF cell = {};
     buf_adds(&cell, figure == BUCKET_NO_FIGURE ? "?" : mark);
     if (figure != BUCKET_NO_FIGURE)
         format(&cell, figure);
@@ -251,7 +251,7 @@ static void add_json(struct buf *out, const char *bucket, const struct shown_set
 static bool show_bucket(struct job *job)
 {
     struct shown_settings settings;
-    struct bucket_list list = {0};
+    struct bucket_list list = {};
 
     job->action = "read the settings of ";
     bool fetched = settings_fetch(job->client, job->bucket, &settings);
@@ -354,7 +354,7 @@ static bool remove_bucket(struct job *job)
  * anything else, such as a path with more than the name between its two slashes. */
 static bool read_name(const char *text, char bucket[KEY_BUCKET_MAX + 1])
 {
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     const char *path = s3_url_is(text) ? text + strlen("s3://") : text;
     bool good = arguments_folder(path, true, &folder) &&
                 settings_bucket_of(buf_text(&folder), bucket) && folder.len == strlen(bucket) + 2;
@@ -542,7 +542,7 @@ static const char summary[] =
 
 int bucket_run(int argc, char **argv)
 {
-    struct bucket_options bucket = {0};
+    struct bucket_options bucket = {};
     const struct option_spec options[] = {
         MASTER_OPTION(bucket.master),
         {"json", 'j', OPTION_FLAG, &bucket.json, 0, 0, NULL, NULL, "print one JSON document"},

@@ -116,7 +116,7 @@ static void warn_if_outdated(const struct settings_report *report)
 
 static int show(const struct settings_report *report, const char *name, bool as_json)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (as_json) {
         json_add_value(&text, name ? find_row(report, name) : report->rows);
         say("%s\n", buf_text(&text));
@@ -213,7 +213,7 @@ static bool unset_for_store(struct settings_report *report, const struct setting
         return true;
     }
 
-    struct new_settings settings = {0};
+    struct new_settings settings = {};
     new_settings_add_default(&settings, spec);
     bool ok = config_store_check(report, &settings) && confirm_default(spec, &row, job);
     if (ok && !job->dry_run)
@@ -225,7 +225,7 @@ static bool unset_for_store(struct settings_report *report, const struct setting
 /* The request to the server is a file with the setting's name in it. */
 static int drop_from_disks(struct settings_report *report, const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, name);
     int error = job_request_write_file(report->dir, UNSET_REQUEST, &text, false);
     if (!error)
@@ -268,7 +268,7 @@ static int unset_line(struct settings_report *report, const struct setting_spec 
 static bool has_line(const struct settings_report *report, const struct setting_spec *spec,
                      bool is_named)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (new_setting_other_job(spec) || !config_set_has_line(spec, &path))
         return false;
     if (!report->rows)
@@ -403,8 +403,8 @@ static int run(const struct config_options *options, char **args, int count)
         store = NULL;
     }
 
-    struct new_settings settings = {0};
-    SCOPED_BUF dir = BUF_INIT;
+    struct new_settings settings = {};
+    SCOPED_BUF dir = {};
     const char *name = count && !sets ? normalize_name(args[count - 1]) : NULL;
     int result = EXIT_FAILED;
     if (sets && !(new_settings_parse(&settings, args + 1, (size_t)count - 1) &&
@@ -419,7 +419,7 @@ static int run(const struct config_options *options, char **args, int count)
 
 int config_run(int argc, char **argv)
 {
-    struct config_options o = {0};
+    struct config_options o = {};
     const struct option_spec options[] = {
         {"store", 0, OPTION_TEXT, &o.store, 0, 0, NULL, "DIR",
          "use the store that 'larder server' runs on DIR (default: LARDER_STORE, otherwise the "

@@ -163,7 +163,7 @@ static int serve(struct console *console, struct console_options *options, const
         .handler = once_respond,
         .arg = console};
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct web *web = web_new(&settings, &why);
     if (!web) {
         (void)address_format(url, sizeof url, listen, options->port);
@@ -248,7 +248,7 @@ static bool limit_users(const struct console *console, const struct console_opti
 static int run(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     struct console_options *options = arg;
-    struct console console = {0};
+    struct console console = {};
     char why[HTTP_TLS_WHY_SIZE];
 
     if (!network_check_names(&options->names))

@@ -10,7 +10,7 @@ static int follow(void *options, char *const *args, int count UNUSED)
 
 int follow_run(int argc, char **argv)
 {
-    struct follow_options given = {0};
+    struct follow_options given = {};
     const struct option_spec options[] = {
         {"master", 'm', OPTION_TEXT, &given.master, 0, 0, NULL, "URL",
          "address of the master of SOURCE's store (required, unless LARDER_MASTER is set)"},

@@ -119,7 +119,7 @@ static bool select_store(const char *master, const char *store)
 
 int offsite_run(int argc, char **argv)
 {
-    struct offsite_options o = {0};
+    struct offsite_options o = {};
     char *master = NULL, *store = NULL, *passphrase_file = NULL;
     const struct option_spec options[] = {
         {"nightly", 0, OPTION_FLAG, &o.nightly, 0, 0, NULL, NULL,

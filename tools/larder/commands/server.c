@@ -87,7 +87,7 @@ static bool parse_setting(enum setting setting, const char *typed, char value[DI
         return true;
     }
 
-    struct zoning zoning = {0};
+    struct zoning zoning = {};
     const char *why = zoning_parse_zone(&zoning, typed);
     if (why)
         output_error("--zone: '%s' %s", options_redact(typed), why);
@@ -144,7 +144,7 @@ static bool accept_takeover(const struct machine *machine)
     if (!home || !members->roster || role_of(members) == ROLE_SOLE || machine->options->sole_master)
         return false;
 
-    SCOPED_BUF log = BUF_INIT;
+    SCOPED_BUF log = {};
     buf_addf(&log, "%" PRIu64, members->roster->log);
     return job_request_accept(home->path, JOB_REQUEST_TAKE_OVER, buf_text(&log));
 }
@@ -242,7 +242,7 @@ static bool write_other_files(struct machine *machine)
 /* Writes the records, and then the other files. */
 static int write_files(struct machine *machine)
 {
-    SCOPED_BUF loaded = BUF_INIT;
+    SCOPED_BUF loaded = {};
     buf_assign(&loaded, &machine->saved);
     if (!index_move_copy(machine))
         return EXIT_FAILED;
@@ -368,7 +368,7 @@ static int run(struct server_options *options)
         return EXIT_FAILED;
 
     struct server_options again = *options;
-    again.replace = again.forget = (struct option_list){0};
+    again.replace = again.forget = (struct option_list){};
     again.sole_master = false;
     again.token = NULL;
     while (result == EXIT_AGAIN || result == EXIT_MOUNTED || result == EXIT_RETRY)
@@ -516,7 +516,7 @@ static int parse_and_run(int argc, char **argv, bool only_parses)
 {
     struct settings_parser parser = {
         .program = {.name = "larder server", .synopsis = "[OPTION]... DIR...", .summary = summary}};
-    struct oidc_options oidc = {0};
+    struct oidc_options oidc = {};
     struct server_options options = {
         .port = 3000, .s3_port = 9000, .console_port = 3080, .rebalance = true, .oidc = &oidc};
 
@@ -546,7 +546,7 @@ int server_run(int argc, char **argv)
 
 bool server_check_config(const char *file)
 {
-    SCOPED_BUF option = BUF_INIT;
+    SCOPED_BUF option = {};
     char name[] = "server";
     buf_addf(&option, "--config=%s", file);
     return buf_ok(&option) &&

@@ -58,7 +58,7 @@ static bool fetch_when_counted(struct client *client, struct buf *body)
 {
     enum { TRIES = 15, PAUSE_MS = 100 };
     for (unsigned tries = 1; fetch(client, ROUTE_STATUS, body); tries++) {
-        SCOPED_STATUS status = {0};
+        SCOPED_STATUS status = {};
         bool is_valid = store_status_take(&status, json_parse(buf_text(body), body->len, NULL));
 
         /*
@@ -85,7 +85,7 @@ static unsigned terminal_columns(void)
 /* Returns the membership record of this machine's service, or NULL. The caller frees it. */
 static struct membership *read_service_record(void)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     if (!local_config_is_service() || !local_config_disk())
         return NULL;
     buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
@@ -128,7 +128,7 @@ static void name_other_master(const struct store_status *status)
 static void print_tables(const struct store_status *status, struct volume_list *volumes,
                          const struct status_options *options)
 {
-    SCOPED_BUF refused = BUF_INIT;
+    SCOPED_BUF refused = {};
     leader_mark_refused(volumes, status, &refused);
     if (isatty(STDOUT_FILENO))
         layout_for_terminal(status, volumes, terminal_columns(), options->verbose);
@@ -149,8 +149,8 @@ static void print_tables(const struct store_status *status, struct volume_list *
 static int print_status(const struct buf *master, const struct buf *volumes,
                         const struct status_options *options)
 {
-    SCOPED_STATUS status = {0};
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_STATUS status = {};
+    SCOPED_VOLUME_LIST list = {};
     bool is_valid = store_status_take(&status, json_parse(buf_text(master), master->len, NULL)) &&
                     volume_list_read(&list, json_parse(buf_text(volumes), volumes->len, NULL));
 
@@ -224,8 +224,8 @@ static void advise_on_secrets(void)
 static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
 {
     const struct status_options *options = arg;
-    SCOPED_BUF master = BUF_INIT;
-    SCOPED_BUF volumes = BUF_INIT;
+    SCOPED_BUF master = {};
+    SCOPED_BUF volumes = {};
     SCOPED_CLIENT *client = client_new(options->master);
     if (!client)
         return EXIT_TROUBLE;
@@ -248,7 +248,7 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
 
 int status_run(int argc, char **argv)
 {
-    struct status_options settings = {0};
+    struct status_options settings = {};
     const struct option_spec options[] = {
         MASTER_OPTION(settings.master),
         {"json", 'j', OPTION_FLAG, &settings.json, 0, 0, NULL, NULL,

@@ -36,7 +36,7 @@ static void print_rows(const struct traffic_rows *rows, const char *heading)
     say("\n%11s%11s%11s%11s  %s\n", "REQUESTS", "ERRORS", "RECEIVED", "SENT", heading);
     for (size_t i = 0; i < rows->count; i++) {
         for (enum traffic_figure figure = 0; figure < TRAFFIC_FIGURES; figure++) {
-            SCOPED_BUF text = BUF_INIT;
+            SCOPED_BUF text = {};
 
             /* The figures from TRAFFIC_RECEIVED on are bytes, and the earlier ones are counts. */
             if (figure < TRAFFIC_RECEIVED)
@@ -51,8 +51,8 @@ static void print_rows(const struct traffic_rows *rows, const char *heading)
 
 static void print_refusal(const struct traffic_refusal *refusal)
 {
-    SCOPED_BUF request = BUF_INIT;
-    SCOPED_BUF rule = BUF_INIT;
+    SCOPED_BUF request = {};
+    SCOPED_BUF rule = {};
     refused_describe_request(&request, refusal);
     refused_describe_rule(&rule, refusal);
     print_time(refusal->time_ms);
@@ -82,7 +82,7 @@ static void print_text(const struct traffic_report *report)
  * the counts of a master are missing. */
 static bool print_report(const struct top *top, struct traffic_report *report)
 {
-    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF json = {};
     for (size_t i = 0; i < TRAFFIC_GROUPS; i++)
         traffic_rows_rank(&report->groups[i], (enum traffic_figure)top->sort, top->limit);
     if (report->refusal_count > top->limit)
@@ -107,7 +107,7 @@ static int show_top(void *arg, char *const *args UNUSED, int count UNUSED)
 {
     const struct top *top = arg;
     SCOPED_CLIENT *client = client_new(top->master);
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct traffic_report report;
     enum status st = ST_NO_MEMORY;
     bool ok = false;

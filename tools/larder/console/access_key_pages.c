@@ -47,8 +47,8 @@ static void add_scope(struct buf *out, const struct json *prefixes, unsigned rig
 static void add_row(struct console_page *page, const struct json *entry, struct credentials *linked)
 {
     struct buf *out = &page->out;
-    SCOPED_BUF words = BUF_INIT;
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_BUF words = {};
+    SCOPED_ACCOUNT_TEXT account = {};
     const char *name = string_member(entry, "access_key");
     bool anonymous = strcmp(name, ANONYMOUS) == 0;
 
@@ -222,7 +222,7 @@ void page_access_keys(struct console_page *page, const struct json *list,
               "<th class=text>Permissions<th class=text>Buckets<th class=text>Expires"
               "<th aria-label=Actions><tbody>");
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     accounts_add_lines(&lines, list);
     struct credentials *linked = accounts_link(&lines);
     out->failed |= !linked;
@@ -244,7 +244,7 @@ void page_access_keys(struct console_page *page, const struct json *list,
 
 bool access_stored_values(const struct json *account, struct buf values[ACCESS_FIELDS])
 {
-    SCOPED_ACCOUNT_TEXT text = {0};
+    SCOPED_ACCOUNT_TEXT text = {};
     char time[ISO_TIME_TEXT];
     char *const *details = text.details;
     bool ok = account_text_parse_json(&text, account) == NULL;
@@ -273,7 +273,7 @@ bool access_stored_values(const struct json *account, struct buf values[ACCESS_F
 static void add_stored_fields(struct buf *out, const struct json *list, const struct json *account,
                               const struct access_edit *edit)
 {
-    struct buf stored[ACCESS_FIELDS] = {0};
+    struct buf stored[ACCESS_FIELDS] = {};
     const char *shown[ACCESS_FIELDS];
     out->failed |= !access_stored_values(account, stored);
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
@@ -296,7 +296,7 @@ void page_edit_access_key(struct console_page *page, const struct json *list,
                           const struct json *account, const struct access_edit *edit)
 {
     struct buf *out = &page->out;
-    SCOPED_ACCOUNT_TEXT text = {0};
+    SCOPED_ACCOUNT_TEXT text = {};
     const char *name = string_member(account, "access_key");
     out->failed |= account_text_parse_json(&text, account) != NULL;
 

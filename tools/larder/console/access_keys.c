@@ -22,9 +22,9 @@ struct json *access_keys_fetch(struct visit *visit)
 {
     struct session *session = &visit->session;
     struct permissions may;
-    struct accounts_call call = {0};
+    struct accounts_call call = {};
     struct json *list = NULL;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     if (!store_permissions(session, "/", &may)) {
         visit_fail(visit, "list the access keys");
@@ -70,8 +70,8 @@ static const struct json *chosen_account(struct visit *visit, const struct json 
 
 static void show_access(struct visit *visit, const char *name)
 {
-    struct access_report report = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct access_report report = {};
+    SCOPED_BUF why = {};
     if (access_fetch(visit->session.client, name, false, &report, &why))
         page_access(&visit->page, &report);
     else
@@ -83,7 +83,7 @@ static void show_access(struct visit *visit, const char *name)
 static void describe_settings(struct buf *out, const struct json *list, const char *name)
 {
     const struct json *account = find_account(list, name);
-    struct buf values[ACCESS_FIELDS] = {0};
+    struct buf values[ACCESS_FIELDS] = {};
     if (!account)
         return;
 
@@ -114,7 +114,7 @@ void route_access_keys(struct visit *visit)
         page_access_keys(&visit->page, list,
                          &(struct access_key_form){.permissions = "read,write"});
     } else if (read_name(visit, rotates ? "rotate" : "remove", name)) {
-        SCOPED_BUF settings = BUF_INIT;
+        SCOPED_BUF settings = {};
         describe_settings(&settings, list, name);
         page_confirm_access_key(&visit->page, name, buf_text(&settings), rotates);
     }
@@ -132,11 +132,11 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
                                           .name = name,
                                           .wanted = wanted,
                                           .generated = sets_secret && !wanted->secret.len};
-    SCOPED_BUF warning = BUF_INIT;
+    SCOPED_BUF warning = {};
     struct accounts_call call = {.preview = preview, .warning = &warning};
-    SCOPED_ACCOUNT_TEXT stored = {0};
-    struct permissions may = {0};
-    SCOPED_BUF missing = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT stored = {};
+    struct permissions may = {};
+    SCOPED_BUF missing = {};
 
     /* Fetch the S3 endpoint for the result page first, because the change may end the user's own
      * access. */
@@ -183,7 +183,7 @@ static bool add_folder(const struct option_list *item, const struct json *accoun
                        struct account_text *wanted, struct buf *why)
 {
     struct buf *prefixes = &wanted->prefixes;
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     buf_addf(&prefix, "/%s", item->items[0]);
     wanted->failed |= !buf_ok(&prefix);
     if (*item->items[0] && json_has_text(json_member(account, "prefixes"), buf_text(&prefix))) {
@@ -214,7 +214,7 @@ typedef bool item_parser(const struct option_list *item, const struct json *acco
 static bool parse_list(const char *text, item_parser *add, const struct json *account,
                        struct account_text *wanted, struct buf *why)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     bool ok = true, any = false;
     buf_add(&copy, text, strlen(text) + 1);
     wanted->failed |= !buf_ok(&copy);
@@ -238,7 +238,7 @@ static bool parse_list(const char *text, item_parser *add, const struct json *ac
 /* Sets the policies from the ticked names, which are separated by commas. */
 static bool parse_policies(const struct buf *text, struct account_text *wanted, struct buf *why)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     struct option_list names = {calloc(text->len + 1, sizeof *names.items), 0};
     buf_adds(&copy, buf_text(text));
     for (char *rest = buf_ok(&copy) ? copy.data : NULL; names.items && rest;)
@@ -324,8 +324,8 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
 static void add_access_key(struct visit *visit, const struct json *list,
                            const struct access_key_form *form)
 {
-    SCOPED_ACCOUNT_TEXT wanted = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT wanted = {};
+    SCOPED_BUF why = {};
     if (!parse_form(form, list, &wanted, &why))
         visit->request->status = 400;
     else if (apply(visit, ACCOUNT_ADD, form->name, &wanted, NULL, &why))
@@ -337,7 +337,7 @@ static void add_access_key(struct visit *visit, const struct json *list,
 
 void route_add_access_key(struct visit *visit)
 {
-    struct access_key_form form = {0};
+    struct access_key_form form = {};
     bool is_read = visit_field(visit, "name", form.name) &&
                    visit_field(visit, "secret", form.secret) &&
                    visit_field(visit, "buckets", form.buckets) &&
@@ -358,7 +358,7 @@ void route_add_access_key(struct visit *visit)
  * renders a page. */
 static bool check_unchanged(struct visit *visit, const char *name, bool rotates)
 {
-    SCOPED_BUF settings = BUF_INIT;
+    SCOPED_BUF settings = {};
     SCOPED_JSON *list = access_keys_fetch(visit);
     if (!list)
         return false;
@@ -377,8 +377,8 @@ static bool check_unchanged(struct visit *visit, const char *name, bool rotates)
 static void change_existing(struct visit *visit, enum account_action action)
 {
     char name[USER_KEY_SIZE];
-    SCOPED_ACCOUNT_TEXT wanted = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT wanted = {};
+    SCOPED_BUF why = {};
     if (!read_name(visit, "name", name))
         return;
     if (visit_has(visit, "was") && !check_unchanged(visit, name, action == ACCOUNT_UPDATE))
@@ -422,7 +422,7 @@ static bool read_edit_form(struct visit *visit, const struct json *account,
 {
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         char name[32];
-        SCOPED_BUF sent = BUF_INIT;
+        SCOPED_BUF sent = {};
         (void)snprintf(name, sizeof name, "was-%s", access_field_names[field]);
         if (!visit_long_field(visit, access_field_names[field], &sent) ||
             !visit_long_field(visit, name, &form->was[field]))
@@ -515,7 +515,7 @@ static bool is_replaced(const struct access_edit *form, enum access_field field)
 static void add_conflicts(struct visit *visit, const struct json *account,
                           const struct access_edit *form, struct buf *problem)
 {
-    struct buf stored[ACCESS_FIELDS] = {0};
+    struct buf stored[ACCESS_FIELDS] = {};
     problem->failed |= !access_stored_values(account, stored);
 
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
@@ -533,8 +533,8 @@ static void add_conflicts(struct visit *visit, const struct json *account,
 static void edit_access_key(struct visit *visit, const struct json *list,
                             const struct json *account, const struct access_edit *form)
 {
-    SCOPED_ACCOUNT_TEXT wanted = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT wanted = {};
+    SCOPED_BUF why = {};
 
     add_conflicts(visit, account, form, &why);
     if (why.len || !buf_ok(&why)) {
@@ -558,7 +558,7 @@ static void edit_access_key(struct visit *visit, const struct json *list,
 
 void route_edit_access_key(struct visit *visit)
 {
-    struct access_edit form = {0};
+    struct access_edit form = {};
     SCOPED_JSON *list = access_keys_fetch(visit);
     const struct json *account = list ? chosen_account(visit, list, "name") : NULL;
     if (account && read_edit_form(visit, account, &form))
@@ -589,7 +589,7 @@ void route_policy(struct visit *visit)
 
 static void ask_to_remove_policy(struct visit *visit, const char *name, const struct json *stored)
 {
-    SCOPED_BUF title = BUF_INIT;
+    SCOPED_BUF title = {};
     buf_addf(&title, "Remove the policy %s?", name);
     visit_ask(visit, &(struct question){.title = buf_text(&title),
                                         .consequence = "larder keeps no copy of it.",
@@ -601,7 +601,7 @@ static void ask_to_remove_policy(struct visit *visit, const char *name, const st
 void route_change_policy(struct visit *visit)
 {
     char name[FIELD_SIZE];
-    SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF document = {}, why = {};
     if (!visit_field(visit, "name", name) || !visit_long_field(visit, "document", &document))
         return;
     SCOPED_JSON *list = access_keys_fetch(visit);

@@ -34,7 +34,7 @@ static void add_table(struct buf *out, const struct access_report *report)
 void page_access(struct console_page *page, const struct access_report *report)
 {
     struct buf *out = &page->out;
-    SCOPED_BUF state = BUF_INIT;
+    SCOPED_BUF state = {};
     access_add_state(&state, report);
 
     page_begin(page, report->access_key);
@@ -70,7 +70,7 @@ static struct question question_about(const struct preview *preview, struct buf 
 
 static bool is_accepted(const struct preview *preview, const void *visit)
 {
-    SCOPED_BUF gains = BUF_INIT;
+    SCOPED_BUF gains = {};
     const struct question question = question_about(preview, &gains);
     return buf_ok(&gains) && visit_has_accepted(visit, &question);
 }
@@ -84,7 +84,7 @@ struct preview access_guard(const struct visit *visit, bool drops_limit)
 
 void access_confirm(struct visit *visit, const struct preview *preview)
 {
-    SCOPED_BUF gains = BUF_INIT;
+    SCOPED_BUF gains = {};
     const struct question question = question_about(preview, &gains);
     visit_ask(visit, &question);
     visit->page.out.failed |= !buf_ok(&gains);

@@ -115,7 +115,7 @@ void page_buckets(struct console_page *page, const struct bucket_list *list,
                   const struct permissions *may, const char *typed)
 {
     struct buf *out = &page->out;
-    SCOPED_BUF caveat = BUF_INIT;
+    SCOPED_BUF caveat = {};
 
     page_begin(page, "Buckets");
     html(out, "<section id=place><h1>Buckets</h1>");
@@ -291,7 +291,7 @@ void page_setting_value(struct buf *out, const struct bucket_page *bucket, enum 
 static void add_setting(struct buf *out, const struct bucket_page *bucket,
                         const struct setting *setting)
 {
-    SCOPED_BUF present = BUF_INIT, rules = BUF_INIT;
+    SCOPED_BUF present = {}, rules = {};
     enum bucket_field field = setting->field;
     if (!bucket->values.has[field])
         return;

@@ -30,9 +30,9 @@ static bool summarize(struct client *client, const char *name, struct bucket_lis
 /* `typed` is the name in the form that creates a bucket. */
 static void show_buckets(struct visit *visit, const char *typed)
 {
-    struct bucket_list list = {0};
+    struct bucket_list list = {};
     struct permissions may;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!store_permissions(&visit->session, "/", &may))
         visit_fail(visit, "list the buckets");
     else if (!summarize(visit->session.client, NULL, &list, &why))
@@ -61,7 +61,7 @@ static void refuse_name(struct visit *visit, const char *name, int status, const
 static void create_bucket(struct visit *visit, const char *name, const char *folder, bool settings)
 {
     struct client *client = visit->session.client;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool exists = false, created = false;
     bool known = buckets_exists(client, name, &exists, &why);
     if (known && !exists)
@@ -124,7 +124,7 @@ static bool parse_bucket(struct visit *visit, char bucket[KEY_BUCKET_MAX + 1])
 static bool fetch_settings(struct visit *visit, const char *bucket, struct bucket_page *page)
 {
     struct client *client = visit->session.client;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     const char *doing = "read the bucket's settings";
 
     if (!store_permissions(&visit->session, visit->key, &page->may))
@@ -189,7 +189,7 @@ static void add_conflicts(struct buf *problem, const struct bucket_page *present
         if (!edit->changed || !edit->has_was || !present->values.has[field])
             continue;
 
-        SCOPED_BUF value = BUF_INIT;
+        SCOPED_BUF value = {};
         page_setting_value(&value, present, field);
         if (strcmp(buf_text(&value), *edit->was ? edit->was : "off") != 0)
             visit_add_conflict(problem, bucket_field_title(field), buf_text(&value));
@@ -254,7 +254,7 @@ static void add_consequences(struct buf *out, const struct bucket_values *wanted
 /* Returns whether the user has accepted these consequences. Otherwise, it renders the question. */
 static bool check_accepted(struct visit *visit, const char *bucket, const struct buf *consequences)
 {
-    SCOPED_BUF title = BUF_INIT, cancel_url = BUF_INIT;
+    SCOPED_BUF title = {}, cancel_url = {};
     buf_addf(&title, "Change the bucket %s?", bucket);
     buf_adds(&cancel_url, "/bucket");
     url_put_text(&cancel_url, "prefix", visit->key);
@@ -282,8 +282,8 @@ static void refuse_edits(struct visit *visit, const struct bucket_page *present,
 /* Saves the edits, or asks first. `present` has the settings as they are now. */
 static void save_edits(struct visit *visit, const char *bucket, const struct bucket_page *present)
 {
-    struct bucket_values wanted = {0};
-    SCOPED_BUF report = BUF_INIT, why = BUF_INIT, problem = BUF_INIT, consequences = BUF_INIT;
+    struct bucket_values wanted = {};
+    SCOPED_BUF report = {}, why = {}, problem = {}, consequences = {};
 
     add_conflicts(&problem, present);
     if (problem.len) {
@@ -315,7 +315,7 @@ static void save_edits(struct visit *visit, const char *bucket, const struct buc
 
 void route_change_bucket(struct visit *visit)
 {
-    struct setting_edit edits[BUCKET_FIELDS] = {0};
+    struct setting_edit edits[BUCKET_FIELDS] = {};
     struct bucket_page present = {.folder = visit->key, .edits = edits};
     char bucket[KEY_BUCKET_MAX + 1];
     if (!parse_bucket(visit, bucket) || !read_edits(visit, edits))
@@ -357,9 +357,9 @@ static bool fetch_policy(struct client *client, struct bucket_policy *policy, st
 
 void route_bucket_policy(struct visit *visit)
 {
-    struct bucket_policy policy = {0};
-    struct policy_draft draft = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct bucket_policy policy = {};
+    struct policy_draft draft = {};
+    SCOPED_BUF why = {};
     if (!parse_bucket(visit, policy.bucket))
         return;
 
@@ -384,7 +384,7 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
                          const struct buf *document, bool *is_stale, struct buf *problem)
 {
     char was[sizeof policy->digest];
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     memcpy(was, policy->digest, sizeof was);
     bool fetched = fetch_policy(client, policy, &why);
@@ -407,14 +407,14 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
 
 void route_change_bucket_policy(struct visit *visit)
 {
-    struct bucket_policy policy = {0};
-    SCOPED_BUF document = BUF_INIT, problem = BUF_INIT;
+    struct bucket_policy policy = {};
+    SCOPED_BUF document = {}, problem = {};
     bool removes = visit_has(visit, "remove");
     (void)visit_parameter(visit, "was", policy.digest, sizeof policy.digest);
     if (!parse_bucket(visit, policy.bucket) || !visit_long_field(visit, "document", &document))
         return;
 
-    struct policy_draft draft = {0};
+    struct policy_draft draft = {};
     (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
     if (strcmp(draft.template_name, "public") == 0)
         page_policy_trim_folder(&document, policy.bucket);

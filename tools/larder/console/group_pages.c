@@ -60,7 +60,7 @@ static void add_row(struct buf *out, const struct group *group)
 
 void page_add_groups(struct buf *out, const struct json *list)
 {
-    struct group_list all = {0};
+    struct group_list all = {};
     if (!group_list_read(&all, list)) {
         out->failed = true;
     } else {
@@ -79,7 +79,7 @@ void page_add_groups(struct buf *out, const struct json *list)
 void page_add_memberships(struct buf *out, const struct json *list, const struct json *account)
 {
     const struct json *names = json_member(account, "groups");
-    struct group_list all = {0};
+    struct group_list all = {};
     if (!json_count(names))
         return;
 
@@ -103,7 +103,7 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
 
 void page_add_groups_field(struct buf *out, const struct json *list, const char *chosen)
 {
-    struct group_list all = {0};
+    struct group_list all = {};
     if (!group_list_read(&all, list)) {
         out->failed = true;
     } else {

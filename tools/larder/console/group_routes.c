@@ -46,7 +46,7 @@ static void show_group(struct visit *visit, const struct group_list *all, const 
 void route_group(struct visit *visit)
 {
     char name[FIELD_SIZE];
-    struct group_list all = {0};
+    struct group_list all = {};
     if (visit_field(visit, "name", name) && fetch_groups(visit, &all))
         show_group(visit, &all, name);
     wire_memory_free(&all.memory);
@@ -55,7 +55,7 @@ void route_group(struct visit *visit)
 static bool read_names(struct visit *visit, const char *field, struct group_names *list,
                        struct wire_memory *memory)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!visit_long_field(visit, field, &text))
         return false;
 
@@ -112,7 +112,7 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
     struct group_change change = difference(was, wanted, &all->memory);
     SCOPED_PREVIEW preview = access_guard(visit, false);
     struct accounts_call call = {.preview = &preview};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     SCOPED_JSON *result = NULL;
     if (!check_memory(visit, &all->memory))
         return;
@@ -147,7 +147,7 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
 void route_change_group(struct visit *visit)
 {
     char name[FIELD_SIZE];
-    struct group_list all = {0};
+    struct group_list all = {};
     struct group was = {.name = name}, wanted = was;
     bool is_read = fetch_groups(visit, &all);
     if (is_read)

@@ -53,7 +53,7 @@ static void add_lines(struct buf *out, const char *text)
  * \uXXXX, because the usual %XX would change the document's meaning. */
 static void add_json(struct buf *out, const char *text)
 {
-    SCOPED_BUF escaped = BUF_INIT;
+    SCOPED_BUF escaped = {};
     for (size_t i = 0, len = strlen(text); i < len; i++) {
         const unsigned char *at = (const unsigned char *)text + i;
         if (len - i >= 3 && is_bidi_control(at)) {
@@ -209,7 +209,7 @@ void html(struct buf *out, const char *markup, ...)
 
 bool html_looks_same(const char *text, const char *other)
 {
-    SCOPED_BUF shown = BUF_INIT, other_shown = BUF_INIT;
+    SCOPED_BUF shown = {}, other_shown = {};
     add_text(&shown, text, strlen(text));
     add_text(&other_shown, other, strlen(other));
     return buf_ok(&shown) && buf_ok(&other_shown) &&

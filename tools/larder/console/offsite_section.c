@@ -24,7 +24,7 @@ void offsite_section_add(struct buf *out, const struct offsite_copies *copies)
 {
     for (size_t i = 0; i < copies->count; i++) {
         const struct offsite_copy *copy = &copies->list[i];
-        SCOPED_BUF text = BUF_INIT, advice = BUF_INIT;
+        SCOPED_BUF text = {}, advice = {};
 
         offsite_describe(&text, copy);
         if (copy->overdue || copy->failing) {

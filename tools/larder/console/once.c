@@ -45,7 +45,7 @@ static bool must_act_once(const struct visit *visit)
 
 static bool digest_request(const struct web_request *request, unsigned char digest[SHA256_SIZE])
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "%s\n%s\n", buf_text(&request->path), buf_text(&request->cookies));
     buf_add(&text, buf_text(&request->form), request->form.len);
     return buf_ok(&text) && crypto_digest(CRYPTO_SHA256, text.data, text.len, digest);

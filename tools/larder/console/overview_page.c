@@ -51,7 +51,7 @@ static void add_availability(struct buf *out, const struct status_availability *
             machine->master == MASTER_SICK || machine->etcd == SEAT_DOWN)
             tone = "bad";
 
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         outage_add_machine(&name, volumes, machine->address);
         html(out, "<div class=work><p><b>$t</b><small>$t, master: $t, etcd: $t</small></p>",
              buf_text(&name), machine->address, machine->master_text, machine->etcd_text);
@@ -155,7 +155,7 @@ static void add_outage_text(struct buf *out, const struct outage_text *outage_te
 static void add_health(struct console_page *page, const struct store_status *status,
                        const struct volume_list *volumes)
 {
-    struct buf *out = &page->out, text = BUF_INIT;
+    struct buf *out = &page->out, text = {};
     struct outage_text outage_text;
     bool has_outage_text = outage_text_compose(&outage_text, status, volumes, time(NULL));
 
@@ -240,7 +240,7 @@ static void add_figures(struct buf *out, const struct store_status *status)
     const struct status_room *room = &status->room;
     uint64_t objects = status->census.keys;
     uint64_t bytes = room->values_estimate;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
 
     html(out, "<section id=figures><div><h2>Objects</h2><strong>$n</strong>", objects);
     if (bytes && objects)
@@ -361,7 +361,7 @@ static void add_scrub(struct console_page *page, const struct survey *survey)
 
 static void add_erasure(struct buf *out, const struct store_status *status)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     report_describe_erasure(&text, status, NULL);
     add_if_any(out, "<div id=erasure class=work><h3>Erasure coding</h3><p>$s.</p></div>\n", &text);
 }
@@ -446,7 +446,7 @@ static void add_volume(void *arg, const char *machine, bool first,
                        const struct listed_volume *volume)
 {
     struct console_page *page = arg;
-    struct buf *out = &page->out, text = BUF_INIT;
+    struct buf *out = &page->out, text = {};
     const char *name = volume->name;
 
     if (first)
@@ -493,7 +493,7 @@ static void add_shards(struct buf *out, const struct store_status *status)
 
     if (status->has_move) {
         const struct status_move *move = &status->move;
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         report_describe_shard_move(&text, move, "objects");
         html(out, "<div id=move class=work><h3>Move</h3><p>$s.", buf_text(&text));
         add_progress(out, move->passed, move->total);

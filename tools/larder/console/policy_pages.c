@@ -81,7 +81,7 @@ bool page_policy_is_complete(const char *document, struct buf *why)
 
 void page_policy_trim_folder(struct buf *document, const char *bucket)
 {
-    SCOPED_BUF resource = BUF_INIT, trimmed = BUF_INIT;
+    SCOPED_BUF resource = {}, trimmed = {};
     buf_addf(&resource, "\"arn:aws:s3:::%s/", bucket);
     const char *text = buf_text(document), *found = strstr(text, buf_text(&resource));
     if (!found || !buf_ok(&resource))
@@ -132,7 +132,7 @@ static const struct policy_template *add_templates(struct buf *out, const char *
  * placeholder. */
 static void add_document(struct buf *out, const char *document, const char *bucket)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     for (const char *found; bucket && (found = strstr(document, BUCKET));) {
         buf_addf(&text, "%.*s%s", (int)(found - document), document, bucket);
         document = found + strlen(BUCKET);

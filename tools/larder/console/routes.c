@@ -94,7 +94,7 @@ static void show_overview(struct visit *visit)
 
 static void show_traffic(struct visit *visit)
 {
-    struct survey survey = {0};
+    struct survey survey = {};
     if (!visit->page.hides_overview) /* Each refresh of a refused page would be another refusal. */
         visit->page.kind = PAGE_LIST;
 
@@ -115,7 +115,7 @@ static bool send_change(struct session *session, const struct change *change, co
 
     /* A drain must not count on the replicas of a disk that has died in its sleep. */
     if (!strcmp(change->master_path, ROUTE_DRAIN) && disk_checks_may_sleep(session->client)) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         if (!disk_checks_await(session->client, &why)) {
             buf_clear(&session->why);
             buf_addf(&session->why, ": %s", why.len ? buf_text(&why) : "the console is stopping");

@@ -110,7 +110,7 @@ void sign_in_requested_page(const struct visit *visit, struct buf *next)
 
 void sign_in_ask(struct visit *visit, int status, const char *problem)
 {
-    SCOPED_BUF next = BUF_INIT;
+    SCOPED_BUF next = {};
     sign_in_requested_page(visit, &next);
 
     visit->request->status = status;
@@ -239,7 +239,7 @@ static void try_key(struct visit *visit)
     } else if (!valid) {
         sign_in_ask(visit, 403, "The access key or the secret key is wrong.");
     } else if (sign_in_add(visit)) {
-        SCOPED_BUF next = BUF_INIT;
+        SCOPED_BUF next = {};
         sign_in_requested_page(visit, &next);
         visit_redirect(visit, sign_in_destination(buf_text(&next), !visit->page.hides_overview));
     }

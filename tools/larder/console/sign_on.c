@@ -122,7 +122,7 @@ void sign_on_require_prompt(struct visit *visit)
 /* Shows the sign-in page again, with a reason that may come from the master or the issuer. */
 static void fail(struct visit *visit, int status, const char *reason)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "Single sign-on failed: %s", reason + strspn(reason, ": "));
     sign_in_ask(visit, status, visit_sentence(&text));
 }
@@ -131,7 +131,7 @@ static void fail(struct visit *visit, int status, const char *reason)
 static void fail_as_master(struct visit *visit)
 {
     const struct session *session = &visit->session;
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     if (session->status == 404)
         fail(visit, 404, "the master has no OpenID Connect issuer");
     else if (session->status / 100 == 2)
@@ -170,8 +170,8 @@ void sign_on_update_offer(struct console *console)
 
     if (atomic_fetch_add(&console->offer_queries, 1) < OFFER_QUERIES_MAX) {
         struct session session;
-        struct sign_on_issuer issuer = {0};
-        struct wire_memory memory = {0};
+        struct sign_on_issuer issuer = {};
+        struct wire_memory memory = {};
         (void)fetch_issuer(console, &session, OFFER_QUERY_MS, &issuer, &memory);
         console->offer_due_ms = loop_now_ms() + OFFER_CACHE_MS;
         wire_memory_free(&memory);
@@ -182,7 +182,7 @@ void sign_on_update_offer(struct console *console)
 
 static void fail_for_callback(struct visit *visit, const struct flow *flow, const char *fault)
 {
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     buf_addf(&reason,
              "cannot use the redirect URI %s: %s. An admin can change it with --oidc-redirect-uri",
              buf_text(&flow->callback.uri), fault);
@@ -225,7 +225,7 @@ static bool put_challenge(struct buf *url, const char *verifier)
  * fits. */
 static void keep_requested_page(const struct visit *visit, char cookie[COOKIE_SIZE])
 {
-    SCOPED_BUF next = BUF_INIT, encoded = BUF_INIT;
+    SCOPED_BUF next = {}, encoded = {};
     sign_in_requested_page(visit, &next);
     buf_addc(&encoded, '.');
     key_encode(&encoded, buf_text(&next), next.len);
@@ -235,7 +235,7 @@ static void keep_requested_page(const struct visit *visit, char cookie[COOKIE_SI
 
 static bool forward_to_issuer(struct visit *visit, struct flow *flow)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     char cookie[COOKIE_SIZE];
 
     visit->request->secure = flow->callback.secure;
@@ -264,7 +264,7 @@ static bool forward_to_issuer(struct visit *visit, struct flow *flow)
 
 static bool forward_to_callback(struct visit *visit, const struct flow *flow)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     buf_adds(&url, flow->callback.uri.data);
     url_put_flag(&url, "begin");
     if (buf_ok(&url))
@@ -284,7 +284,7 @@ static void begin(struct visit *visit, struct flow *flow)
 {
     const struct callback *callback = &flow->callback;
     bool is_button = visit->request->method == HTTP_POST;
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     if (!fetch_settings(visit, flow))
         return;
 
@@ -317,7 +317,7 @@ static void begin(struct visit *visit, struct flow *flow)
 static struct json *send_code(struct visit *visit, const struct flow *flow, const char *code)
 {
     struct session *session = &visit->session;
-    SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT;
+    SCOPED_BUF text = {}, encrypted = {};
     struct sign_on_code message = {.code = code,
                                    .code_verifier = flow->verifier,
                                    .nonce = flow->nonce,
@@ -357,7 +357,7 @@ static bool redeem(struct visit *visit, const struct flow *flow, const char *cod
 {
     struct user_key *key = &visit->login.key, *tools = &visit->login.tools;
     struct wire_memory memory = {.json = send_code(visit, flow, code)};
-    struct sign_on_key granted = {0};
+    struct sign_on_key granted = {};
     struct wire wire = wire_reader(memory.json, &memory);
     wire_sign_on_key(&wire, &granted);
 
@@ -393,7 +393,7 @@ static void forward_to_requested_page(struct visit *visit, bool is_admin)
 static void admit(struct visit *visit)
 {
     struct login *login = &visit->login;
-    struct permissions may = {0};
+    struct permissions may = {};
     session_end(&visit->session);
     bool responded = session_begin(visit->console->store, &login->key, visit->request->peer.data,
                                    &visit->session);
@@ -416,7 +416,7 @@ static void admit(struct visit *visit)
 
 static void show_issuer_error(struct visit *visit)
 {
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     char error[FIELD_SIZE], description[FIELD_SIZE];
     (void)visit_parameter(visit, "error", error, sizeof error);
     (void)visit_parameter(visit, "error_description", description, sizeof description);
@@ -478,7 +478,7 @@ static void finish(struct visit *visit, struct flow *flow)
 
 void sign_on(struct visit *visit)
 {
-    struct flow flow = {0};
+    struct flow flow = {};
     if (atomic_fetch_add(&visit->console->sign_ons, 1) >= SIGN_ONS_MAX)
         fail(visit, 503, "too many sign-ins are waiting for the issuer. Try again in a moment");
     else if (!secret_is_set())

@@ -203,7 +203,7 @@ bool store_lacks_bucket(struct session *session, const char *key, char bucket[KE
 
 bool store_permissions(struct session *session, const char *prefix, struct permissions *may)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_ACCOUNT);
     url_put_text(&path, "prefix", prefix);
     struct json *account = buf_ok(&path) ? store_json(session, path.data) : NULL;
@@ -246,7 +246,7 @@ static struct json *request_scrub(struct session *session, struct http_fetcher *
                                   const struct listed_volume *volume, const char *method,
                                   unsigned ms)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     size_t len;
     url_begin(&url, volume->address, ROUTE_SCRUB);
     const struct http_call_spec spec = {
@@ -266,7 +266,7 @@ static struct json *request_scrub(struct session *session, struct http_fetcher *
 
 bool store_scrub(struct session *session)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     bool has_list = volume_list_read(&list, store_json(session, ROUTE_VOLUMES));
     struct http_fetcher *fetcher = http_fetcher_new();
     bool begun = false;
@@ -294,7 +294,7 @@ static void count_keys(void *arg)
 {
     struct drain *drain = arg;
     struct session session;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     SCOPED_JSON *json = NULL;
     uint64_t began = loop_now_ms();
 
@@ -392,7 +392,7 @@ void store_survey_traffic(struct session *session, struct survey *survey)
 
 bool store_survey(struct session *session, struct survey *survey)
 {
-    *survey = (struct survey){0};
+    *survey = (struct survey){};
     if (!fetch_leader_status(session, &survey->status))
         return false;
     if (!volume_list_read(&survey->list, store_json(session, ROUTE_VOLUMES)))

@@ -36,7 +36,7 @@ static void add_script(struct buf *out, const char *tool, const struct buf *scri
  * the person's stored profiles alone, and keep secrets out of the process list. */
 static void add_settings(struct buf *out, const struct user_key *key, const char *endpoint)
 {
-    SCOPED_BUF aws = BUF_INIT, rclone = BUF_INIT;
+    SCOPED_BUF aws = {}, rclone = {};
     struct address address;
 
     add_export(&aws, "AWS_ACCESS_KEY_ID", key->name);
@@ -106,8 +106,8 @@ static void show_key(struct console_page *page, const struct user_key *key, cons
 
 void route_tools_key(struct visit *visit)
 {
-    struct permissions may = {0};
-    SCOPED_BUF endpoint = BUF_INIT;
+    struct permissions may = {};
+    SCOPED_BUF endpoint = {};
 
     if (!visit->page.has_signed_on) {
         visit_refuse(visit, 404, "You have no temporary access key",

@@ -68,8 +68,8 @@ static void add_refusals(struct buf *out, const struct traffic_report *report)
 
     for (size_t i = 0; i < report->refusal_count; i++) {
         const struct traffic_refusal *refusal = &report->refusals[i];
-        SCOPED_BUF request = BUF_INIT;
-        SCOPED_BUF rule = BUF_INIT;
+        SCOPED_BUF request = {};
+        SCOPED_BUF rule = {};
         refused_describe_request(&request, refusal);
         refused_describe_rule(&rule, refusal);
         html(out,
@@ -121,7 +121,7 @@ void traffic_section_add(struct buf *out, const struct survey *survey)
 {
     const struct traffic_report *report = &survey->traffic;
     const struct traffic_rows *clients = &report->groups[TRAFFIC_BY_ACCESS_KEY];
-    uint64_t sum[TRAFFIC_FIGURES] = {0};
+    uint64_t sum[TRAFFIC_FIGURES] = {};
     if (!begin_section(out, survey))
         return;
 

@@ -30,7 +30,7 @@ static void repeat_fields(struct buf *out, const struct buf *form, const char *o
         if (omitted && text_choice(omitted, field.name, field.name_len) >= 0)
             continue;
 
-        SCOPED_BUF name = BUF_INIT, value = BUF_INIT;
+        SCOPED_BUF name = {}, value = {};
         buf_add(&name, field.name, field.name_len);
         for (size_t i = 0; i < field.value_len; i++)
             buf_addc(&value, field.value[i] == '+' ? ' ' : field.value[i]);
@@ -61,7 +61,7 @@ static void begin_repetition(struct visit *visit, const char *flag)
         if (!names_objects(&field))
             continue;
 
-        SCOPED_BUF pair = BUF_INIT;
+        SCOPED_BUF pair = {};
         buf_addf(&pair, "&%.*s=", (int)field.name_len, field.name);
         if (field.value_len)
             buf_add(&pair, field.value, field.value_len);
@@ -113,7 +113,7 @@ static int failure_status(const struct visit *visit)
 
 void visit_fail(struct visit *visit, const char *doing)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     int status = visit->session.status;
     const char *title = status ? "The request failed" : "The master does not respond";
 
@@ -167,7 +167,7 @@ static void describe_outcome(struct buf *out, const struct question *question)
 void visit_ask(struct visit *visit, const struct question *question)
 {
     struct buf *out = &visit->page.out;
-    SCOPED_BUF outcome = BUF_INIT;
+    SCOPED_BUF outcome = {};
     describe_outcome(&outcome, question);
     out->failed |= !buf_ok(&outcome);
 
@@ -199,7 +199,7 @@ bool visit_is_confirmed(const struct visit *visit)
 
 bool visit_has_accepted(const struct visit *visit, const struct question *question)
 {
-    SCOPED_BUF outcome = BUF_INIT;
+    SCOPED_BUF outcome = {};
     describe_outcome(&outcome, question);
     return visit_is_confirmed(visit) && buf_ok(&outcome) &&
            !visit_differs(visit, PAGE_ASKED, buf_text(&outcome));
@@ -286,7 +286,7 @@ bool visit_is_unedited(const struct visit *visit, const char *name, const char *
 bool visit_long_field(struct visit *visit, const char *name, struct buf *to)
 {
     const struct buf *form = &visit->request->form;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct parameter field;
 
     /* Join the field's values with commas. They are still percent-encoded. */

@@ -462,7 +462,7 @@ static size_t list_critical(struct buf *out, const struct outage *outage)
 /* Ends the sentence about the store's service, and says what a further failure would do. */
 static void add_margin(struct buf *out, const struct outage *outage, enum data_state state)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     bool serves = worst_problem(outage)->refuses == HEALTH_WARNING;
     size_t critical = serves ? list_critical(&names, outage) : 0;
 
@@ -579,7 +579,7 @@ static void promote_first(struct outage_text *outage_text, const struct outage *
     outage_text->other_count--;
     memmove(outage_text->others, outage_text->others + 1,
             outage_text->other_count * sizeof *outage_text->others);
-    outage_text->others[outage_text->other_count] = (struct outage_text_item){0};
+    outage_text->others[outage_text->other_count] = (struct outage_text_item){};
 
     bool starts_with_name =
         outage_count(outage, CAUSE_MACHINE_DOWN) && !outage_count(outage, CAUSE_NO_INDEX);
@@ -603,7 +603,7 @@ bool outage_text_compose(struct outage_text *outage_text, const struct store_sta
                          const struct volume_list *volumes, time_t now)
 {
     struct writer writer = {.now = now, .supervised = status->survives.supervised};
-    *outage_text = (struct outage_text){0};
+    *outage_text = (struct outage_text){};
 
     if (outage_find(&writer.outage, status, volumes))
         outage_text->others =

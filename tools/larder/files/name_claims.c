@@ -27,7 +27,7 @@ struct name_rules name_rules_probe(const char *directory)
     while ((dir = open(at, O_PATH | O_CLOEXEC)) < 0 && errno == ENOENT && strcmp(at, ".") != 0)
         at = dirname(at);
     if (dir < 0)
-        return (struct name_rules){0};
+        return (struct name_rules){};
 
     /* Each spelling differs from the first in one way. */
     enum { ORIGINAL, UPPER_CASE, FINAL_DOT, DECOMPOSED, COMPATIBLE, SPELLINGS };
@@ -41,7 +41,7 @@ struct name_rules name_rules_probe(const char *directory)
     for (size_t i = 0; i < SPELLINGS; i++)
         (void)snprintf(names[i], sizeof names[i], ".larder-%" PRIx64 "%s", random, endings[i]);
 
-    struct name_rules rules = {0};
+    struct name_rules rules = {};
     int file = openat(dir, names[ORIGINAL], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file >= 0) {
         (void)close(file);
@@ -84,7 +84,7 @@ static void normalize(struct name_rules rules, const char *key, struct buf *out)
 /* Appends one spelling for all keys that have the same file. */
 static void fold(struct name_rules rules, const char *key, struct buf *out)
 {
-    SCOPED_BUF normal = BUF_INIT;
+    SCOPED_BUF normal = {};
     normalize(rules, key, &normal);
     out->failed |= normal.failed;
 
@@ -117,7 +117,7 @@ bool name_claims_add(struct name_claims *claims, const char *key, struct buf *wh
         return true;
 
     /* An entry is the folded key, followed by the key itself. */
-    SCOPED_BUF entry = BUF_INIT;
+    SCOPED_BUF entry = {};
     fold(claims->rules, key, &entry);
     buf_addf(&entry, "%c%s", 0, key);
     void *node = buf_ok(&entry) ? tsearch(entry.data, &claims->tree, by_text) : NULL;
@@ -128,7 +128,7 @@ bool name_claims_add(struct name_claims *claims, const char *key, struct buf *wh
 
     const char *found = *(const char **)node, *owner = found + strlen(found) + 1;
     if (found == entry.data)
-        entry = (struct buf)BUF_INIT; /* The tree owns the text now. */
+        entry = (struct buf){}; /* The tree owns the text now. */
     if (!strcmp(owner, key))
         return true;
 
@@ -143,7 +143,7 @@ const char *name_claims_find(struct name_claims *claims, const char *key)
     if (!claims->tree)
         return NULL;
 
-    SCOPED_BUF folded = BUF_INIT;
+    SCOPED_BUF folded = {};
     fold(claims->rules, key, &folded);
     void *node = buf_ok(&folded) ? tfind(buf_text(&folded), &claims->tree, by_text) : NULL;
     return node ? *(const char **)node + folded.len + 1 : NULL;

@@ -123,7 +123,7 @@ static bool walk_directory(struct walk *walk)
     bool more = true;
     int error = 0;
     for (bool is_full = true; is_full && more && !error;) {
-        struct portion portion = {.names = BUF_INIT};
+        struct portion portion = {.names = {}};
         error = read_portion(dir, &portion);
         is_full = portion.names.len >= PORTION_BYTES;
 

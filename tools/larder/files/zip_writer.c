@@ -33,7 +33,7 @@ enum {
  * unzip drops control characters, which could leave "..". */
 static void add_safe_component(struct buf *out, const char *text, size_t len, bool is_taken)
 {
-    SCOPED_BUF safe = BUF_INIT;
+    SCOPED_BUF safe = {};
     bool has_only_dots = strspn(text, ". ") == len, is_changed = has_only_dots;
     for (size_t at = 0, step; at < len; at += step) {
         step = text_utf8(text + at, len - at);

@@ -280,7 +280,7 @@ static bool may_change(void *arg, bool is_running)
 {
     struct follower *follower = arg;
     struct follow_history *history = &follower->history;
-    struct buf epochs = BUF_INIT;
+    struct buf epochs = {};
 
     bool is_checked = follow_history_check(history, is_running);
     bool may = (is_checked || is_running) && !history->has_changed;
@@ -326,7 +326,7 @@ static size_t find_last_events(const struct news *news, const char **events)
 static void apply_batch(struct follower *follower, const char *const *events, size_t count,
                         bool is_withheld)
 {
-    SCOPED_BUF written = BUF_INIT, deleted = BUF_INIT;
+    SCOPED_BUF written = {}, deleted = {};
     for (size_t i = 0; i < count; i++)
         buf_addf(*events[i] == DELETED ? &deleted : &written, "%s\n", events[i] + 1);
 
@@ -396,7 +396,7 @@ static void check_claim(struct follower *follower, const char *event)
     if (!name_rules_ignore_any(follower->claims.rules))
         return;
 
-    SCOPED_BUF key = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF key = {}, why = {};
     buf_addf(&key, "%s%s", follower->prefix.data, event + 1);
     bool has_claim = buf_ok(&key) && name_claims_add(&follower->claims, key.data, &why);
     bool may_free_file = *event == DELETED && follower->has_impossible_key;
@@ -625,7 +625,7 @@ static bool add_missing(struct follower *follower, struct extras *extras)
     if (extras->source_count)
         is_same = rclone_copy_all(&follower->remotes, RCLONE_KEEP);
 
-    SCOPED_BUF differing = BUF_INIT;
+    SCOPED_BUF differing = {};
     if (!is_same && !interrupt_seen())
         (void)!extras_list_differing(extras, &follower->remotes, &differing);
     extras_log_names(&differing, &follower->prefix, "differs");
@@ -704,7 +704,7 @@ static bool examine_source(struct follower *follower, struct extras *extras,
  * target that ignores case has only one folder for "Trip/a" and "trip/b". */
 static bool is_in_shared_folder(struct follower *follower, const char *name, size_t len)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     buf_addf(&key, "%s%.*s", follower->prefix.data, (int)len, name);
     const char *owner = buf_ok(&key) ? name_claims_find(&follower->claims, key.data) : NULL;
     return owner && strcmp(strrchr(owner, '/'), strrchr(key.data, '/')) == 0;
@@ -713,7 +713,7 @@ static bool is_in_shared_folder(struct follower *follower, const char *name, siz
 /* Logs these extras, and moves them aside. */
 static bool move_aside(struct follower *follower, const struct buf *extras)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     for (const char *name = buf_text(extras); *name;) {
         size_t len = strcspn(name, "\n");
         if (!is_in_shared_folder(follower, name, len))
@@ -732,7 +732,7 @@ static bool replace_differing(struct follower *follower, struct extras *extras)
     if (has_withheld_news(follower, extras))
         return false;
 
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     bool is_replaced = extras_list_differing(extras, &follower->remotes, &names);
     if (is_replaced) {
         extras_log_names(&names, &follower->prefix, "replacing");
@@ -810,7 +810,7 @@ static enum comparison make_equal(struct follower *follower, struct extras *extr
 
 static void explain_clash(const struct key *clash)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     key_encode(&key, clash->bytes, clash->len);
     output_error("a directory cannot hold both the object %s and the folder of that name. Rename "
                  "the object with 'larder mv'",
@@ -895,7 +895,7 @@ static bool update_stamp(struct follower *follower)
     if (file >= 0)
         (void)close(file);
 
-    follower->unstamped = (struct timespec){0};
+    follower->unstamped = (struct timespec){};
     return is_updated;
 }
 
@@ -904,7 +904,7 @@ static struct news apply_news(struct follower *follower)
 {
     pthread_mutex_lock(&follower->lock);
     struct news news = follower->news;
-    follower->news = (struct news){0};
+    follower->news = (struct news){};
     pthread_mutex_unlock(&follower->lock);
 
     if (news.count)
@@ -999,7 +999,7 @@ static int keep_up(struct follower *follower)
         if (news.time.tv_sec || compares) {
             /* This also remembers a point in the history that includes all that was just copied. */
             if (!update_history(follower))
-                follower->unstamped = (struct timespec){0};
+                follower->unstamped = (struct timespec){};
         }
 
         bool is_complete = !follower->needs_comparison && !follower->has_impossible_key;
@@ -1080,7 +1080,7 @@ static int follow(struct follower *follower, const char *path, const char *targe
         return EXIT_FAILED;
 
     /* Without a final slash, rclone would copy only an object that has the name of the folder. */
-    SCOPED_BUF source = BUF_INIT;
+    SCOPED_BUF source = {};
     buf_addf(&source, "%s%s", path, strchr(":/", path[strlen(path) - 1]) ? "" : "/");
 
     follower->remotes = (struct rclone_remotes){

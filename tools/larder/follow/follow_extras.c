@@ -108,7 +108,7 @@ bool extras_list_target(struct extras *extras, const struct rclone_remotes *remo
 
 static void log_key(const char *event, const struct buf *prefix, const char *name, size_t len)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     key_encode(&key, prefix->data, prefix->len);
     key_encode(&key, name, len);
     log_event(LOG_WARN, "follow", "event=%s key=%s", event, buf_text(&key));

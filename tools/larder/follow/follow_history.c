@@ -173,7 +173,7 @@ static bool write_file(const struct follow_history *history, const struct buf *t
 
 static void save(struct follow_history *history)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_addf(&text, "{\"history\":\"%s\",\"boot\":\"%s\"", verdicts[history->verdict],
              buf_text(&history->boot));
     if (history->is_continued)
@@ -207,8 +207,8 @@ static void save(struct follow_history *history)
 /* Appends the file's name, which has a digest of the prefix and the target. */
 static void add_file_name(struct buf *name, const struct buf *prefix, const char *target)
 {
-    unsigned char digest[MD5_SIZE] = {0};
-    SCOPED_BUF canonical = BUF_INIT;
+    unsigned char digest[MD5_SIZE] = {};
+    SCOPED_BUF canonical = {};
     add_canonical_target(&canonical, target);
     if (!buf_ok(&canonical) ||
         md5_pair(prefix->data, prefix->len + 1, canonical.data, canonical.len, digest))

@@ -18,7 +18,7 @@ enum { KEEP_DAYS = 30, DAY_S = 24 * 60 * 60 };
 static void log_folder(enum log_level level, const char *event, const char *path, size_t len)
 {
     /* Only the part before RCLONE_REMOVED can need encoding. */
-    SCOPED_BUF shown = BUF_INIT;
+    SCOPED_BUF shown = {};
     size_t base_len = (size_t)(rclone_find_removed(path) - path);
     key_encode(&shown, path, base_len);
     buf_add(&shown, path + base_len, len - base_len);
@@ -31,7 +31,7 @@ static void log_folder(enum log_level level, const char *event, const char *path
 static bool move_bucket(struct rclone_remotes *remotes, const char **at, const char *folder,
                         enum rclone_existing existing)
 {
-    SCOPED_BUF bucket = BUF_INIT, names = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF bucket = {}, names = {}, path = {};
     for (; **at; *at += strcspn(*at, "\n") + 1) {
         size_t len = strcspn(*at, "/\n");
         len = remotes->is_root_of_buckets && (*at)[len] == '/' ? len + 1 : 0;
@@ -69,7 +69,7 @@ bool removed_add(struct rclone_remotes *remotes, const struct buf *names,
 
 void removed_note_expired(struct buf *folders, const char *name)
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     const char *start = rclone_find_removed(name);
     const char *end = start ? strptime(start, FOLDER_FORMAT, &parts) : NULL;
     if (!end || time(NULL) - timegm(&parts) < (time_t)KEEP_DAYS * DAY_S)
@@ -85,13 +85,13 @@ void removed_note_expired(struct buf *folders, const char *name)
 void removed_delete_expired(const struct rclone_remotes *remotes, const struct buf *folders)
 {
     for (const char *at = buf_text(folders); *at; at += strcspn(at, "\n") + 1) {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         size_t len = strcspn(at, "\n");
         rclone_add_folder(&path, remotes->target);
         buf_add(&path, at, len);
 
         if (buf_ok(&path) &&
-            rclone_run(&(struct rclone_run){0}, RCLONE_WORDS("purge", "--", path.data)))
+            rclone_run(&(struct rclone_run){}, RCLONE_WORDS("purge", "--", path.data)))
             log_folder(LOG_INFO, "expired", at, len);
         else
             log_folder(LOG_WARN, "expiry_failed", at, len);

@@ -34,7 +34,7 @@ enum source_key source_classify(const struct buf *prefix, const char *name, uint
 
 void source_log_skipped(const struct buf *prefix, const char *name, const char *why)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     key_encode(&key, prefix->data, prefix->len);
     key_encode(&key, name, strlen(name));
     log_event(LOG_WARN, "follow", "event=skipped key=%s why=\"%s\"", buf_text(&key), why);
@@ -44,7 +44,7 @@ void source_log_skipped(const struct buf *prefix, const char *name, const char *
  * may lack keys still serves listings, but returns 503 instead of 404 for an unknown key. */
 static bool knows_all_keys(struct client *client, const struct buf *prefix)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, prefix->data, prefix->len);
     buf_addf(&path, "larder-follow-%016" PRIx64, hash_seed());
     enum status st = ST_NO_MEMORY;
@@ -91,7 +91,7 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
             buf_addf(survey->encrypted, "%s\n", name);
         survey->has_encoded_encrypted |= kind == SOURCE_KEY_ENCODED && object.encrypted_size;
 
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         bool has_file = kind == SOURCE_KEY_VERBATIM || kind == SOURCE_KEY_ENCODED;
         bool shares_file = has_file && !name_claims_add(survey->claims, object.key.bytes, &why);
         if (kind == SOURCE_KEY_IMPOSSIBLE || shares_file) {

@@ -83,8 +83,8 @@ static void on_changed_object(void *arg, const char *name)
 bool withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
                             struct rclone_remotes *remotes, const struct buf *prefix)
 {
-    struct others others = {withheld, extras, BUF_INIT};
-    SCOPED_BUF name = BUF_INIT;
+    struct others others = {withheld, extras, {}};
+    SCOPED_BUF name = {};
 
     /* Remove the seen extras that are not withheld. */
     for (const char *at = buf_text(&extras->seen); *at && buf_ok(&name); at += name.len + 1) {
@@ -116,5 +116,5 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
 void withheld_forget(struct withheld *withheld)
 {
     buf_free(&withheld->hashes);
-    *withheld = (struct withheld){0};
+    *withheld = (struct withheld){};
 }

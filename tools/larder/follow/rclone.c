@@ -47,7 +47,7 @@ bool rclone_check_version(struct rclone_remotes *remotes)
 {
     drop_logging_variables();
 
-    SCOPED_BUF output = BUF_INIT;
+    SCOPED_BUF output = {};
     uint64_t major = 0, minor = 0;
     bool runs = rclone_run(&(struct rclone_run){.output = &output}, RCLONE_WORDS("version"));
 
@@ -69,7 +69,7 @@ bool rclone_check_version(struct rclone_remotes *remotes)
  * `folder`, between slashes. Prints an error and returns NULL on failure. */
 static struct json *describe(const char *role, const char *remote, struct buf *folder)
 {
-    SCOPED_BUF output = BUF_INIT;
+    SCOPED_BUF output = {};
     bool ran = rclone_run(&(struct rclone_run){.output = &output},
                           RCLONE_WORDS("backend", "features", "--", remote));
     struct json *json = ran ? json_parse(buf_text(&output), output.len, NULL) : NULL;
@@ -116,7 +116,7 @@ static bool overlap(const struct buf *a, const struct buf *b)
 
 bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
 {
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     SCOPED_JSON *source = describe("SOURCE", remotes->source, prefix);
     SCOPED_JSON *target = source ? describe("TARGET", remotes->target, &folder) : NULL;
 
@@ -153,7 +153,7 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
  * remote cannot be read. */
 static bool find_marker(const char *remote, bool *is_backup)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     rclone_add_folder(&path, remote);
     buf_adds(&path, RCLONE_RESERVED "/copy.json");
 
@@ -207,7 +207,7 @@ static void on_listed_line(void *arg, const char *line)
 
 bool rclone_list(const char *remote, rclone_listed *each, void *arg)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     struct listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {.output = &line,
                              .noise = "directory not found",
@@ -228,7 +228,7 @@ struct timed_listing {
 /* Parses a time such as 2030-01-31T12:00:00.5+01:00. */
 static bool parse_time(const char *text, time_t *seconds)
 {
-    struct tm parts = {0}, zone = {0};
+    struct tm parts = {}, zone = {};
     const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &parts);
     if (!rest || !strptime(rest + strspn(rest, ".0123456789"), "%z", &zone))
         return false;
@@ -247,7 +247,7 @@ static void on_timed_line(void *arg, const char *line)
 
     SCOPED_JSON *json = json_parse(line, (size_t)(end + 1 - line), NULL);
     const char *name = string_member(json, "Path");
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct stat file;
     time_t stored;
     if (listing->directory)
@@ -264,7 +264,7 @@ static void on_timed_line(void *arg, const char *line)
 
 bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     /* In rclone's syntax, a colon before any slash ends the name of a remote. */
     bool is_local = remote[strcspn(remote, ":/")] != ':';
     struct timed_listing listing = {
@@ -285,7 +285,7 @@ bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
 
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg)
 {
-    SCOPED_BUF line = BUF_INIT, root = BUF_INIT;
+    SCOPED_BUF line = {}, root = {};
     struct timed_listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {.output = &line, .on_line = on_timed_line, .arg = &listing};
 
@@ -317,7 +317,7 @@ static void on_logged_line(void *arg, const char *line)
 static bool rclone_compare(const struct rclone_remotes *remotes, bool by_md5, rclone_listed *each,
                            void *arg)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     struct listing listing = {.each = each, .arg = arg};
     struct rclone_run run = {
         .output = &line, .noise = "seek log file", .on_line = on_logged_line, .arg = &listing};
@@ -375,7 +375,7 @@ static void add_upstream(struct buf *option, const char *name, const char *remot
 static bool move_staged(const struct rclone_remotes *remotes, const struct buf *names,
                         enum rclone_existing existing)
 {
-    SCOPED_BUF option = BUF_INIT;
+    SCOPED_BUF option = {};
     buf_adds(&option, "--combine-upstreams=");
     add_upstream(&option, "staging", remotes->staging.data);
     buf_addc(&option, ' ');
@@ -401,7 +401,7 @@ bool rclone_settle(struct rclone_remotes *remotes)
     if (!remotes->staging.len || remotes->is_settled)
         return true;
 
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     struct rclone_run run = {.output = &names, .noise = "directory not found"};
     if (!rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--",
                                        remotes->staging.data))) {
@@ -412,7 +412,7 @@ bool rclone_settle(struct rclone_remotes *remotes)
     if (!move_staged(remotes, &names, RCLONE_KEEP))
         return false;
     remotes->is_settled =
-        rclone_run(&(struct rclone_run){0}, RCLONE_WORDS("purge", "--", remotes->staging.data));
+        rclone_run(&(struct rclone_run){}, RCLONE_WORDS("purge", "--", remotes->staging.data));
     return remotes->is_settled;
 }
 
@@ -426,7 +426,7 @@ static bool replace_files(struct rclone_remotes *remotes, const struct buf *name
 
     remotes->is_settled = false;
     const char *staging = remotes->staging.data;
-    SCOPED_BUF complete = BUF_INIT;
+    SCOPED_BUF complete = {};
     bool has_all =
         run_on_names(remotes, names,
                      RCLONE_WORDS("copy", "--metadata", "--no-unicode-normalization",
@@ -461,7 +461,7 @@ static bool find_present(const char *target, struct rclone_run run, struct buf *
 /* Copies new files directly, and replaces the others. */
 static bool copy_with_staging(struct rclone_remotes *remotes, const struct buf *names)
 {
-    SCOPED_BUF present = BUF_INIT;
+    SCOPED_BUF present = {};
     bool good = true;
     for (const char *at = buf_text(names); *at;) {
         struct rclone_run run = take_names(remotes, &at, SIZE_MAX);
@@ -507,8 +507,8 @@ static bool is_nested(const char *line, const char *const *lines, size_t count, 
 /* Moves each name that is inside another of the names to `nested`. */
 static bool split_nested(struct buf *names, struct buf *nested)
 {
-    SCOPED_BUF index = BUF_INIT, folder = BUF_INIT;
-    struct buf outer = BUF_INIT;
+    SCOPED_BUF index = {}, folder = {};
+    struct buf outer = {};
 
     /* Sort pointers to the lines, so that is_nested() can search them. */
     for (const char *at = buf_text(names); *at; at += strcspn(at, "\n") + 1)
@@ -535,12 +535,12 @@ static bool split_nested(struct buf *names, struct buf *nested)
 static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names,
                          const char *const *words)
 {
-    struct buf level = BUF_INIT;
+    struct buf level = {};
     buf_add(&level, buf_text(names), names->len);
     bool good = true, has_memory = buf_ok(&level);
 
     while (has_memory && level.len) {
-        struct buf nested = BUF_INIT;
+        struct buf nested = {};
         has_memory = split_nested(&level, &nested);
         if (has_memory && words)
             good &= run_on_names(remotes, &level, words);
@@ -585,7 +585,7 @@ bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names)
 bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const struct buf *names,
                        const char *folder, enum rclone_existing existing)
 {
-    SCOPED_BUF source = BUF_INIT, target = BUF_INIT, option = BUF_INIT;
+    SCOPED_BUF source = {}, target = {}, option = {};
     buf_addf(&source, "%s%s", remotes->source, base);
     rclone_add_folder(&target, remotes->target);
     buf_addf(&option, "--backup-dir=%s%s", buf_text(&target), folder);
@@ -610,7 +610,7 @@ struct label_search {
 /* Returns those of the run's objects that the remote has, or NULL on failure. */
 static struct json *list_metadata(const char *remote, struct rclone_run run)
 {
-    SCOPED_BUF output = BUF_INIT;
+    SCOPED_BUF output = {};
     run.changes = NULL;
     run.output = &output;
     bool ran = rclone_run(
@@ -662,12 +662,12 @@ static bool compare_labels(const struct rclone_remotes *remotes, struct rclone_r
 static bool search_labels(const struct rclone_remotes *remotes, const struct buf *names,
                           struct label_search search)
 {
-    SCOPED_BUF level = BUF_INIT;
+    SCOPED_BUF level = {};
     buf_add(&level, buf_text(names), names->len);
     bool good = buf_ok(names) && buf_ok(&level);
 
     while (good && level.len) {
-        struct buf nested = BUF_INIT;
+        struct buf nested = {};
         good = split_nested(&level, &nested);
         for (const char *at = buf_text(&level); good && *at;)
             good = compare_labels(remotes, take_names(remotes, &at, LABELS_PER_RUN), search);
@@ -730,7 +730,7 @@ static bool copy_all_with_staging(struct rclone_remotes *remotes)
 
     /* Replace the files that differ, first by their times and then by their MD5s. */
     for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
-        SCOPED_BUF names = BUF_INIT;
+        SCOPED_BUF names = {};
         good &= rclone_compare(remotes, by_md5, add_name, &names);
         if (buf_ok(&names))
             good &= rclone_copy(remotes, &names, RCLONE_OVERWRITE);
@@ -760,7 +760,7 @@ static bool copy_by_time_and_md5(struct rclone_remotes *remotes, enum rclone_exi
 
 bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing)
 {
-    SCOPED_BUF stale = BUF_INIT;
+    SCOPED_BUF stale = {};
     bool good = copy_by_time_and_md5(remotes, existing);
 
     /*

@@ -31,7 +31,7 @@ void rclone_trust_note_files(const char *paths)
 /* Returns false if `path` is NULL, or if the file cannot be read. */
 static bool add_file(struct buf *bundle, const char *path)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!path || durable_read(AT_FDCWD, path, &text))
         return false;
 
@@ -45,7 +45,7 @@ static void add_store(struct buf *bundle, const char *dir)
     if (!dir || !*dir)
         return;
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/security/ca.pem", dir);
     (void)add_file(bundle, buf_text(&path));
 }
@@ -57,7 +57,7 @@ static void add_value(struct buf *bundle, const char *value)
     if (!value || add_file(bundle, value))
         return;
 
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     buf_adds(&list, value);
     for (char *rest = list.data; rest;)
         (void)add_file(bundle, strsep(&rest, ","));
@@ -65,7 +65,7 @@ static void add_value(struct buf *bundle, const char *value)
 
 static void add_noted_files(struct buf *bundle)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, buf_text(&noted_files));
     for (char *rest = lines.data; rest && *rest;)
         add_value(bundle, strsep(&rest, "\n"));
@@ -90,7 +90,7 @@ bool rclone_trust_extend(const char *other_file)
     const char *chosen = getenv("RCLONE_CA_CERT");
     const char *name = chosen && *chosen ? "RCLONE_CA_CERT" : "SSL_CERT_FILE";
 
-    SCOPED_BUF bundle = BUF_INIT;
+    SCOPED_BUF bundle = {};
     http_tls_export_cas(&bundle);
     (void)add_file(&bundle, other_file);
     add_store(&bundle, noted_store);

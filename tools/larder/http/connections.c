@@ -300,7 +300,7 @@ const char *connection_header(const struct connection *connection, const char *n
 
 void connection_add_peer(const struct connection *connection, struct buf *to)
 {
-    struct sockaddr_storage peer = {0};
+    struct sockaddr_storage peer = {};
     socklen_t len = sizeof peer;
     char host[NI_MAXHOST], port[NI_MAXSERV];
     if (getpeername(bufferevent_getfd(connection->stream), (struct sockaddr *)&peer, &len) ||
@@ -422,7 +422,7 @@ struct connections *connections_new(struct loop *loop, bool tls, connection_hand
 static bool listen_at(struct connections *all, const struct addrinfo *info, unsigned *port)
 {
     const int on = 1;
-    struct sockaddr_in6 bound = {0};
+    struct sockaddr_in6 bound = {};
     socklen_t len = sizeof bound;
     struct evconnlistener *listener =
         evconnlistener_new_bind(loop_base(all->loop), NULL, NULL,

@@ -132,8 +132,8 @@ static bool is_same_text(const char *a, const char *b)
 static bool fetch_page(struct s3_listing *listing)
 {
     struct remote *remote = listing->remote;
-    SCOPED_BUF query = BUF_INIT;
-    struct import_page page = {0};
+    SCOPED_BUF query = {};
+    struct import_page page = {};
     const char *token = listing->page.token;
     bool lists_versions = listing->versions_prefix != NULL;
 
@@ -208,7 +208,7 @@ static void submit_batch(struct import_job *job, struct workers *workers, struct
     const struct import_page_entry *entries = (const void *)batch->data;
     size_t count = batch->len / sizeof *entries, announced = 0;
     uint64_t digests[NUMBER_LIST_MAX];
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!buf_ok(batch))
         give_up(job);
     if (import_is_stopping(import))
@@ -235,7 +235,7 @@ static void submit_batch(struct import_job *job, struct workers *workers, struct
 static void copy_objects(struct import_job *job, struct workers *workers)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
-    SCOPED_BUF batch = BUF_INIT;
+    SCOPED_BUF batch = {};
     while (advance(job, &listing)) {
         if (job->search)
             key_search_add_listed(job->search, listing.entry.key);

@@ -17,7 +17,7 @@ enum expiry_verdict expiry_judge(const struct import_rules *rules, const char *k
     if (!rules->larder)
         return EXPIRY_HARMLESS;
 
-    SCOPED_BUF tags = BUF_INIT;
+    SCOPED_BUF tags = {};
     buf_addf(&tags, PROPERTY_TAGS ": %s\n", buf_text(&original->values[OF_TAGS]));
     const struct lifecycle_subject subject = {
         .role = LIFECYCLE_CURRENT,
@@ -50,7 +50,7 @@ void expiry_name_rule(struct buf *out, const char *id)
 /* A rule is left out as a whole, because a part of it could delete more than the whole rule. */
 void expiry_select_rules(const struct xml *root, struct buf *out, struct buf *refused)
 {
-    SCOPED_BUF accepted = BUF_INIT;
+    SCOPED_BUF accepted = {};
     unsigned number = 0;
 
     for (const struct xml *rule = xml_child(root, "Rule"); rule; rule = xml_next(rule)) {

@@ -38,8 +38,8 @@ bool history_count(struct import_job *job, const struct import_page_entry *entry
 void history_check_lock(struct import_job *job, const struct import_page_entry *entry)
 {
     struct remote *source = &job->source;
-    struct description version = {0};
-    SCOPED_BUF query = BUF_INIT;
+    struct description version = {};
+    SCOPED_BUF query = {};
     url_put_text(&query, "versionId", entry->version);
     const struct remote_request request = {
         .method = "HEAD", .bucket = job->bucket, .key = entry->key, .query = buf_text(&query) + 1};
@@ -80,7 +80,7 @@ void history_end(struct import_job *job)
 {
     const struct left_behind *left = &job->left;
     uint64_t locked = job->import->counts[COUNT_LOCKED] - left->locked_before;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     if (left->versions) {
         buf_addf(&text, "%" PRIu64 " older version%s (", left->versions,

@@ -38,7 +38,7 @@ static const char *name_of(struct buf *name, const struct import_job *job, const
 
 void import_print(const struct import_job *job, const char *what, const char *key, const char *more)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     say("%s %s%s\n", what, name_of(&name, job, key), more);
 }
 
@@ -50,7 +50,7 @@ bool import_fail(struct import_job *job, const char *action, const char *key,
                  const struct remote *remote)
 {
     struct import *import = job->import;
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     if (import_is_stopping(import))
         return false;
 
@@ -137,7 +137,7 @@ bool import_report(const struct import *import)
         return report_policies(import);
 
     const _Atomic uint64_t *counts = import->counts;
-    SCOPED_BUF size = BUF_INIT;
+    SCOPED_BUF size = {};
     if (counts[COUNT_COPIED])
         progress_bytes(&size, counts[COUNT_BYTES]);
 

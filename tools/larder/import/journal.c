@@ -62,7 +62,7 @@ enum arrival journal_find(const struct journal *journal, uint64_t digest)
             end = middle;
     }
 
-    size_t found[ENTRY_KINDS] = {0};
+    size_t found[ENTRY_KINDS] = {};
     for (size_t i = first; i < count && entries[i] - digest < ENTRY_KINDS; i++)
         found[entries[i] - digest]++;
 
@@ -86,7 +86,7 @@ static bool read_lists(struct journal *journal, struct buf *why)
 
 struct journal *journal_load(struct client *client, const char *bucket)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct journal *journal = malloc(sizeof *journal);
     if (journal)
         *journal = (struct journal){.next = {client, bucket, RECORD_LISTS},
@@ -122,7 +122,7 @@ void journal_free(struct journal *journal)
 static bool append_list(struct journal *journal, const struct number_list *list, struct buf *why)
 {
     while (!number_list_create(journal->next, list, why)) {
-        SCOPED_BUF ignored = BUF_INIT;
+        SCOPED_BUF ignored = {};
         struct number_list found;
         if (!number_list_read(journal->next, &found, &ignored) || !found.count)
             return false;
@@ -156,7 +156,7 @@ static bool save_list(struct journal *journal, struct buf *why)
 
 static void add_entry(struct journal *journal, uint64_t entry)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     pthread_mutex_lock(&journal->lock);
     buf_add(&journal->unsaved, &entry, sizeof entry);
 
@@ -194,7 +194,7 @@ void journal_withdraw(struct journal *journal, uint64_t digest)
 
 bool journal_save(struct journal *journal)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool ok = true;
     pthread_mutex_lock(&journal->lock);
     while (ok && journal->unsaved.len)

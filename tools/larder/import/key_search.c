@@ -211,7 +211,7 @@ static bool run_step(struct key_search *search)
     struct zip_stream *zip = zip_stream_new(add_file, search);
     struct mc_download download = {.write = unzip, .arg = zip};
 
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     url_put_text(&query, "file", patterns[search->step]);
     url_put_text(&query, "volume", search->step == FORMATS ? ".minio.sys" : search->bucket);
     const struct remote_request request = {.method = "GET",
@@ -274,7 +274,7 @@ static bool check_versions(struct remote *source, const char *bucket)
     for (int count = 0; ok && !xml_has_text(page, "IsTruncated", "false"); count += PAGE_KEYS) {
         /* Without a version in the marker, the next page begins at the next key. */
         const char *marker = xml_text(page, "NextKeyMarker");
-        SCOPED_BUF query = BUF_INIT;
+        SCOPED_BUF query = {};
         buf_addf(&query, "versions=&encoding-type=url&key-marker=");
         for (; marker && *marker; marker++)
             if (*marker == '%')

@@ -24,7 +24,7 @@ static pthread_mutex_t client_lock = PTHREAD_MUTEX_INITIALIZER;
 static bool send_request(struct list_place place, const char *method, const char *const *headers,
                          struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_STORED KEY_INTERNAL "i/");
     key_encode(&path, place.bucket, strlen(place.bucket));
     buf_addf(&path, "/%" PRIu64, place.index);
@@ -67,7 +67,7 @@ static void decode_response(const struct client *client, struct number_list *lis
 
 bool number_list_read(struct list_place place, struct number_list *list, struct buf *why)
 {
-    *list = (struct number_list){0};
+    *list = (struct number_list){};
 
     pthread_mutex_lock(&client_lock);
     bool ok = send_request(place, "GET", NULL, why);

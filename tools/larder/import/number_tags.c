@@ -37,7 +37,7 @@ static bool decode_value(const char *value, struct number_list *list)
 
 bool number_tags_decode(struct number_list *list, const char *tags, size_t len)
 {
-    *list = (struct number_list){0};
+    *list = (struct number_list){};
     for (int i = 0; i < TAGS_PER_OBJECT; i++) {
         const char name[] = {(char)('0' + i), '\0'};
         char value[TAG_VALUE_MAX + 1];

@@ -174,7 +174,7 @@ static const struct {
 static bool put_property(struct import_job *job, const char *key, struct description *copy,
                          const struct description *original, enum property property)
 {
-    SCOPED_BUF headers = BUF_INIT, body = BUF_INIT;
+    SCOPED_BUF headers = {}, body = {};
     const struct buf *old = &copy->values[property];
     uint64_t condition = import_stamp_condition(copy->stamp, buf_text(old), old->len);
     description_adopt(copy, original, property);
@@ -227,7 +227,7 @@ static const char *conditions_for(const struct description *copy, const char *mo
 static struct description without_tags(const struct description *original)
 {
     struct description untagged = *original;
-    untagged.properties[OF_TAGS] = (struct buf)BUF_INIT;
+    untagged.properties[OF_TAGS] = (struct buf){};
     return untagged;
 }
 
@@ -256,7 +256,7 @@ static struct remote *upload(struct import_job *job, const struct pair *pair, bo
 static bool add_missing_tags(struct import_job *job, const struct pair *pair)
 {
     /* Compute the copy's stamp, because a policy may deny reading an object with lost tags. */
-    struct description copy = {0}, untagged = without_tags(&pair->original);
+    struct description copy = {}, untagged = without_tags(&pair->original);
     for (enum property i = 0; i < PROPERTIES; i++)
         description_adopt(&copy, &untagged, i);
 
@@ -291,7 +291,7 @@ static void withdraw_announcement(struct import_job *job)
  * since. After a failure, job->larder has the reason. */
 static bool announce(struct import_job *job, const struct pair *pair)
 {
-    SCOPED_BUF why = BUF_INIT, message = BUF_INIT;
+    SCOPED_BUF why = {}, message = {};
     if (job->announced == pair->digest || pair->arrival != ARRIVAL_NEVER)
         return true;
 
@@ -439,7 +439,7 @@ static bool expires_prematurely(const struct import_job *job, const struct pair 
 /* Ends the whole import. Only the first thread that gets here prints the error. */
 static void stop_for_rule(struct import_job *job, const struct pair *pair)
 {
-    SCOPED_BUF rule = BUF_INIT, key = BUF_INIT;
+    SCOPED_BUF rule = {}, key = {};
     if (atomic_exchange(&job->import->has_given_up, true))
         return;
 

@@ -33,7 +33,7 @@ static const struct xml *find_entry(const struct import_page *page, const struct
 
 bool import_page_parse(struct import_page *page, const char *text, size_t len)
 {
-    *page = (struct import_page){0};
+    *page = (struct import_page){};
     if (xml_parse(&page->root, text, len))
         return false;
     page->has_versions = !strcmp(page->root->name, "ListVersionsResult");
@@ -84,7 +84,7 @@ bool import_page_next(struct import_page *page, struct import_page_entry *entry)
         return false;
     page->next = find_entry(page, item->next);
 
-    *entry = (struct import_page_entry){0};
+    *entry = (struct import_page_entry){};
     const char *etag = xml_text(item, "ETag");
     etag_unquote(entry->etag, etag ? etag : "");
     entry->is_storable = read_key(entry->key, xml_text(item, "Key"), page->is_encoded);
@@ -101,5 +101,5 @@ bool import_page_next(struct import_page *page, struct import_page_entry *entry)
 void import_page_free(struct import_page *page)
 {
     xml_free(page->root);
-    *page = (struct import_page){0};
+    *page = (struct import_page){};
 }

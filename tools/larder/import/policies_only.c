@@ -37,7 +37,7 @@ static void replace_policy(struct import_job *job, const struct buf *wanted,
 static void correct_policy(struct import_job *job, struct buf *original, const struct buf *present)
 {
     struct import *import = job->import;
-    SCOPED_BUF wanted = BUF_INIT;
+    SCOPED_BUF wanted = {};
     bool is_copy = import_digest(present) == import_digest(original);
     bool may_replace = import->replaces_settings || is_copy;
     may_replace &= !import_keeps_change(import, RECORD_POLICY, present, original);
@@ -77,7 +77,7 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
 
 void import_policy(struct import_job *job, const char *bucket)
 {
-    SCOPED_BUF original = BUF_INIT, present = BUF_INIT;
+    SCOPED_BUF original = {}, present = {};
     job->bucket = bucket;
     if (import_is_stopping(job->import) || !import_load_record(job))
         return;
@@ -96,7 +96,7 @@ void import_policy(struct import_job *job, const char *bucket)
 
 void import_report_unchecked_policy(struct import_job *job, const char *bucket)
 {
-    SCOPED_BUF present = BUF_INIT;
+    SCOPED_BUF present = {};
     job->bucket = bucket;
     if (import_is_stopping(job->import))
         return;

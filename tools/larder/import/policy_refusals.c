@@ -70,7 +70,7 @@ static bool is_granted(const struct review *review, const struct json *allow, co
         return true;
 
     /* Otherwise, another Allow without a condition must cover all that larder checks. */
-    SCOPED_BUF wanted = BUF_INIT;
+    SCOPED_BUF wanted = {};
     buf_add(&wanted, resource, is_same_scope ? strlen(resource) : strcspn(resource, "/"));
     if (!is_same_scope && need->larder_scope == OBJECTS)
         buf_adds(&wanted, "/*");

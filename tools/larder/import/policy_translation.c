@@ -253,7 +253,7 @@ static void put_values(struct buf *out, const char *name, const struct json *val
 {
     json_open_array(out, name);
     for (size_t i = 0; policy_item(values, i); i++) {
-        SCOPED_BUF value = BUF_INIT;
+        SCOPED_BUF value = {};
         const char *text = json_text(policy_item(values, i));
         for (const char *at = text; at && *at; at++)
             if (at[0] == '$' && at[1] == '{')
@@ -289,7 +289,7 @@ static void put_conditions(struct buf *out, struct statement *statement, const c
         if (at == all || compare_operators(at - 1, at))
             json_open_object(out, at->comparison);
 
-        SCOPED_BUF key = BUF_INIT;
+        SCOPED_BUF key = {};
         buf_addf(&key, "%s%s", is_tag(at->key) ? tag_prefix : "", at->key);
         if (at->values)
             put_values(out, buf_text(&key), at->values);
@@ -398,7 +398,7 @@ static void put_statements(struct statement *all, size_t count, bool trusts_sour
 
 static uint64_t digest_statement(const struct json *statement)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, statement);
     return import_digest(&text);
 }
@@ -453,7 +453,7 @@ bool policy_intersect(const struct buf *first, const struct buf *second, struct 
 
 bool policy_keep_denials(const struct buf *text, struct buf *out)
 {
-    const struct buf no_policy = BUF_INIT;
+    const struct buf no_policy = {};
     bool has_no_denial;
     return policy_intersect(&no_policy, text, out, &has_no_denial) && text->len;
 }

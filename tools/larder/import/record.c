@@ -42,8 +42,8 @@ static struct number_list encode(const struct import_record *record)
 
 bool import_record_load(struct import_record *record, struct client *client, const char *bucket)
 {
-    SCOPED_BUF why = BUF_INIT;
-    *record = (struct import_record){0};
+    SCOPED_BUF why = {};
+    *record = (struct import_record){};
 
     for (uint64_t index = 0; index < RECORD_LISTS; index++) {
         struct number_list found;
@@ -62,7 +62,7 @@ bool import_record_load(struct import_record *record, struct client *client, con
 
 bool import_record_save(struct import_record *record, struct client *client, const char *bucket)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct number_list next = encode(record);
     if (!memcmp(next.numbers, record->stored.numbers, sizeof next.numbers))
         return true;

@@ -119,7 +119,7 @@ static enum status fetch(struct remote *remote, const struct remote_request *req
         return ST_CLOSED;
 
     struct endpoint *endpoint = &remote->endpoint;
-    SCOPED_BUF url = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF url = {}, lines = {};
     add_url(&url, endpoint, request);
     add_headers(&lines, endpoint, request);
     const char *const headers[] = {lines.data, NULL};

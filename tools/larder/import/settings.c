@@ -95,7 +95,7 @@ static void adapt_acl(struct import_job *job UNUSED, const struct xml *root, str
 
 static void adapt_lifecycle(struct import_job *job, const struct xml *root, struct buf *out)
 {
-    SCOPED_BUF refused = BUF_INIT;
+    SCOPED_BUF refused = {};
     expiry_select_rules(root, out, &refused);
     for (char *rest = refused.data, *line; (line = strsep(&rest, "\n")) && *line;)
         import_omit(job, line, NULL);
@@ -119,7 +119,7 @@ static void report_translation(struct import_job *job, struct policy_translation
 
 static bool report_refusals(struct import_job *job, const struct buf *policy)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     bool ok = policy_name_refusals(policy, false, job->has_locks ? job->bucket : "", &lines);
     for (char *rest = lines.data, *line; (line = strsep(&rest, "\n")) && *line;)
         import_omit(job, line, NULL);
@@ -128,7 +128,7 @@ static bool report_refusals(struct import_job *job, const struct buf *policy)
 
 bool import_translate_policy(struct import_job *job, struct buf *policy, bool reports)
 {
-    struct policy_translation translation = {0};
+    struct policy_translation translation = {};
     if (!policy->len || !job->source.endpoint.is_minio)
         return true;
 
@@ -179,7 +179,7 @@ static const struct setting settings[] = {
 static bool fetch_minio_quota(struct import_job *job, struct buf *out)
 {
     struct remote *source = &job->source;
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     url_put_text(&query, "bucket", job->bucket);
 
     if (!buf_ok(&query) ||
@@ -239,7 +239,7 @@ void import_remember(struct import *import, enum record_setting setting, const s
 static void remember_change(struct import_job *job, const struct setting *setting,
                             const struct buf *wanted)
 {
-    SCOPED_BUF present = BUF_INIT;
+    SCOPED_BUF present = {};
     bool is_read = fetch(job, &job->larder, setting, &present);
     import_remember(job->import, place_of(setting), wanted, is_read ? &present : wanted);
 }
@@ -315,7 +315,7 @@ static bool report(struct import_job *job, const struct setting *setting,
 static bool remove_grants(struct import_job *job, const struct setting *setting,
                           const struct buf *present)
 {
-    SCOPED_BUF denials = BUF_INIT;
+    SCOPED_BUF denials = {};
     if (!policy_keep_denials(present, &denials))
         return remote_reject(&job->larder, status_text(ST_NO_MEMORY));
 
@@ -378,7 +378,7 @@ bool import_spare_own_objects(struct import_job *job, enum record_setting place,
     if (setting->treatment != GUARDED || job->was_empty || import->overwrites_settings)
         return true;
 
-    SCOPED_BUF safe = BUF_INIT;
+    SCOPED_BUF safe = {};
     bool is_complete;
     if (!find_safe_part(setting, wanted, present, &safe, &is_complete)) {
         (void)remote_reject(&job->source, "the policy is not valid JSON, or memory ran out");
@@ -394,7 +394,7 @@ bool import_spare_own_objects(struct import_job *job, enum record_setting place,
 
     buf_free(wanted);
     *wanted = safe;
-    safe = (struct buf)BUF_INIT;
+    safe = (struct buf){};
     if (!reports)
         return true;
 
@@ -512,7 +512,7 @@ static enum import_phase phase_of(const struct setting *setting, const struct bu
 static bool copy_setting(struct import_job *job, const struct setting *setting,
                          enum import_phase phase)
 {
-    SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
+    SCOPED_BUF wanted = {}, present = {};
 
     /* The phase of an XML setting is known in advance, but that of the policy depends on its
      * text. */
@@ -575,7 +575,7 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
 bool import_replace_denying_policy(struct import_job *job)
 {
     const struct setting *setting = &settings[RECORD_POLICY];
-    SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
+    SCOPED_BUF wanted = {}, present = {};
     if (!job->import->replaces_settings || job->import->is_dry_run ||
         !job->source.endpoint.is_minio)
         return true;
@@ -603,7 +603,7 @@ bool import_replace_denying_policy(struct import_job *job)
 static bool lift_quota(struct import_job *job)
 {
     const struct setting *setting = &settings[RECORD_QUOTA];
-    SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
+    SCOPED_BUF wanted = {}, present = {};
     if (!fetch(job, &job->source, setting, &wanted) || !is_supported(&job->source, setting))
         return false;
     if (!fetch(job, &job->larder, setting, &present))
@@ -641,7 +641,7 @@ static bool fetch_rules(struct import_job *job, struct remote *remote, struct bu
                         struct lifecycle **rules)
 {
     SCOPED_XML *root = NULL;
-    SCOPED_BUF refused = BUF_INIT;
+    SCOPED_BUF refused = {};
     struct lifecycle_error error;
     struct xml *selected;
     if (!remote_get(remote, job->bucket, NULL, "lifecycle="))
@@ -664,7 +664,7 @@ bool import_prepare_rules(struct import_job *job)
         .method = "DELETE", .bucket = job->bucket, .query = "lifecycle="};
     const struct setting *setting = &settings[RECORD_LIFECYCLE];
     struct import_rules *rules = &job->rules;
-    SCOPED_BUF present = BUF_INIT, wanted = BUF_INIT;
+    SCOPED_BUF present = {}, wanted = {};
     if (!fetch_rules(job, &job->larder, &present, &rules->larder))
         return import_fail(job, "read larder's lifecycle rules of", "", &job->larder);
     if (!rules->larder)
@@ -680,7 +680,7 @@ bool import_prepare_rules(struct import_job *job)
         return true;
 
     /* The record has the digest of the whole document, and `present` has only its rules. */
-    SCOPED_BUF document = BUF_INIT;
+    SCOPED_BUF document = {};
     if (!fetch(job, &job->larder, setting, &document))
         return import_fail(job, "read larder's lifecycle rules of", "", &job->larder);
     if (import_keeps_change(job->import, RECORD_LIFECYCLE, &document, &wanted))
@@ -712,7 +712,7 @@ static bool expires_current_objects(const struct buf *rules)
 
 bool import_check_versioning(struct import_job *job)
 {
-    SCOPED_BUF wanted = BUF_INIT, present = BUF_INIT;
+    SCOPED_BUF wanted = {}, present = {};
     if (!job->lacks_versioning)
         return true;
 

@@ -252,7 +252,7 @@ static bool put(struct transfer *transfer, const char *conditions)
     uint64_t size = order->original->size;
     struct remote_request request = {.method = "PUT", .bucket = job->bucket, .key = order->key};
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, conditions);
     description_add_headers(&lines, order->original, transfer->part_ends);
     if (transfer_knows_md5(order))

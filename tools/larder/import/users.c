@@ -94,7 +94,7 @@ static bool send_request(struct step *step, const char *query, const struct buf 
     struct run *run = step->run;
     struct accounts_call call = {
         .query = query, .body = body, .is_repeatable = true, .retries = true};
-    SCOPED_BUF failure = BUF_INIT;
+    SCOPED_BUF failure = {};
     SCOPED_JSON *response = run->has_stopped ? NULL : accounts_call(run->client, &call, &failure);
 
     int status = call.was_unavailable ? 0 : client_status(run->client);
@@ -133,7 +133,7 @@ static void put_document(struct buf *body, const char *document)
  */
 static bool is_enforceable(struct step *step, const struct buf *document, struct buf *why)
 {
-    struct buf body = BUF_INIT;
+    struct buf body = {};
     json_begin(&body);
     json_put_text(&body, "action", "check");
     put_document(&body, buf_text(document));
@@ -248,7 +248,7 @@ static void report_conflict(void *arg, const char *original, const struct json *
 {
     struct run *run = arg;
     char alias[POLICY_ALIAS_SIZE];
-    SCOPED_BUF document = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF document = {}, why = {};
     const char *name = web_session_policy_name(original, alias);
     const char *group = find_holder(json_member(run->store, "groups"), "group", name);
     const char *holder =
@@ -291,7 +291,7 @@ static bool restricts(const char *name, const char *document)
 static void put_policy(struct step *step, const char *document, bool replaces)
 {
     struct run *run = step->run;
-    SCOPED_BUF body = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF body = {}, why = {};
     json_begin(&body);
     json_put_text(&body, "action", replaces ? "update" : "add");
     json_put_bool(&body, "force", true);
@@ -314,7 +314,7 @@ static void reserve_name(void *arg, const char *original, const struct json *pol
     const char *name = web_session_policy_name(original, alias);
     struct step step = {.run = arg, .kind = "policy", .name = original};
     const struct json *stored = accounts_find_policy(step.run->store, name);
-    SCOPED_BUF document = BUF_INIT;
+    SCOPED_BUF document = {};
 
     json_add_value(&document, policy);
     buf_adds(&step.stored_name, name);
@@ -329,7 +329,7 @@ static void reserve_name(void *arg, const char *original, const struct json *pol
  * copy, its users keep it, so that they still count as identical. */
 static void prefer_earlier_copy(struct step *step, const struct json *policy, const char *document)
 {
-    SCOPED_BUF form = BUF_INIT, name = BUF_INIT;
+    SCOPED_BUF form = {}, name = {};
     buf_adds(&form, step->name);
     users_canonical_add(&form, policy);
     buf_addf(&name, "%.100s-%08x", account_text_check_name(step->name) ? "policy" : step->name,
@@ -347,7 +347,7 @@ static void prefer_earlier_copy(struct step *step, const struct json *policy, co
 static bool import_policy(struct step *step, const struct json *policy)
 {
     char alias[POLICY_ALIAS_SIZE];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, policy);
     const char *name = web_session_policy_name(step->name, alias), *document = buf_text(&text);
     const struct json *stored = accounts_find_policy(step->run->store, name);
@@ -395,7 +395,7 @@ static bool import_policy(struct step *step, const struct json *policy)
 
 static bool change_group(struct step *step, const struct group_change *change, struct buf *why)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     group_change_write(&body, change);
     if (step->run->is_measuring && change->action == GROUP_ADD)
         step->run->added_bytes += users_size_of_request(&body);
@@ -436,7 +436,7 @@ static bool add_group(struct step *step, const char *status, struct name_set *po
 static bool import_group(struct step *step, const struct json *entry)
 {
     struct run *run = step->run;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct name_set policies = grants_of_group(&run->file, step->name, run->policies, &why);
     const struct group *stored = group_list_find(&run->stored_groups, step->name);
     bool is_disabled = strcmp(string_member(entry, "status"), "enabled") != 0;
@@ -482,7 +482,7 @@ static struct name_set split_groups(const struct step *step, const struct name_s
                                     struct name_set *leaving)
 {
     const struct run *run = step->run;
-    struct name_set kept = {0};
+    struct name_set kept = {};
     for (size_t i = 0; i < groups->count; i++) {
         const char *name = groups->names[i];
         const struct group *group = group_list_find(&run->stored_groups, name);
@@ -539,7 +539,7 @@ static bool check_groups(struct step *step)
  * members in that way. */
 static bool has_copies(const struct step *step, const struct grants *stored)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct grants copies =
         grants_of_user(&step->run->file, step->name, step->run->policies, NULL, &why);
     return buf_ok(&why) && !why.len && grants_equal(stored, &copies);
@@ -558,7 +558,7 @@ static bool are_new(const struct run *run, const struct name_set *groups)
 /* Replaces the copies with memberships. Otherwise, a change of a group would miss this user. */
 static bool move_into_groups(struct step *step, const struct grants *wanted)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     json_begin(&body);
     json_put_text(&body, "action", "update");
     json_put_text(&body, "access_key", step->name);
@@ -645,7 +645,7 @@ static void advise(struct buf *why, const struct grants *wanted, const struct gr
 
 static void note_limits(const struct step *step, const struct grants *wanted)
 {
-    SCOPED_BUF all = BUF_INIT;
+    SCOPED_BUF all = {};
     if (!users_export_policies(&step->run->file, step->name, NULL, &all) &&
         policy_list_has(buf_text(&all), "consoleAdmin"))
         NOTE(step->run, say,
@@ -671,7 +671,7 @@ static bool import_user(struct step *step, const struct json *user)
     if (!buf_ok(&step->restriction))
         stop(run, status_text(ST_NO_MEMORY));
 
-    struct name_set leaving = {0};
+    struct name_set leaving = {};
     struct grants kept = old;
     kept.groups = split_groups(step, &old.groups, &leaving);
     if (!check_groups(step))
@@ -687,7 +687,7 @@ static bool import_user(struct step *step, const struct json *user)
         is_user && wanted.groups.count && are_new(run, &wanted.groups) && has_copies(step, &kept);
     bool is_same = moves || (is_user && grants_equal(&kept, &wanted));
 
-    struct buf body = BUF_INIT;
+    struct buf body = {};
     begin_addition(&body, step->name);
     grants_put(&body, is_same ? &old : &wanted);
     bool ok = store_account(step, user, &body, stored, is_same);
@@ -705,7 +705,7 @@ static bool import_user(struct step *step, const struct json *user)
 
 static bool manages_keys(const struct json *stored)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     return !account_text_parse_json(&account, stored) && account.permissions & RIGHT_KEYS;
 }
 
@@ -762,7 +762,7 @@ static bool put_inline_policy(struct step *step, struct buf *body, const struct 
     if (!policy)
         return !json_member(stored, "document");
 
-    SCOPED_BUF text = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF text = {}, why = {};
     json_add_value(&text, policy);
     bool ok = is_enforceable(step, &text, &why);
     if (!ok)
@@ -791,7 +791,7 @@ static bool import_service_account(struct step *step, const struct json *entry)
 
     const struct json *stored = find_account(step->run, step->name);
     bool has_new_parent = strcmp(parent, string_member(entry, "parent")) != 0;
-    struct buf body = BUF_INIT;
+    struct buf body = {};
     char expires[ISO_TIME_TEXT] = "";
     begin_addition(&body, step->name);
     json_put_text(&body, "parent", parent);
@@ -957,7 +957,7 @@ static bool read_inputs(struct run *run, const char *path, struct buf *why)
 
 static bool load(struct run *run, const char *path)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool ok = read_inputs(run, path, &why);
     if (!ok)
         output_file_error("cannot import users from", path, buf_text(&why));

@@ -61,7 +61,7 @@ void users_canonical_add(struct buf *out, const struct json *value)
     }
 
     /* Count the elements, and then compute and sort their forms. */
-    struct elements elements = {0};
+    struct elements elements = {};
     add_elements(&elements, value);
     struct buf *forms = calloc(elements.count + 1, sizeof *forms);
     elements.forms = forms;
@@ -99,6 +99,6 @@ static bool add_text(struct buf *out, const char *text)
 
 bool users_canonical_equal(const char *first, const char *second)
 {
-    SCOPED_BUF a = BUF_INIT, b = BUF_INIT;
+    SCOPED_BUF a = {}, b = {};
     return add_text(&a, first) && add_text(&b, second) && buf_equal(&a, &b);
 }

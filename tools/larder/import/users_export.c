@@ -28,7 +28,7 @@ static const struct layout {
 
 static bool is_literally(const struct json *value, const char *json)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, value);
     return strcmp(buf_text(&text), json) == 0;
 }
@@ -77,7 +77,7 @@ static const char *unpack(zip_t *archive, const char *path, struct buf *text)
 static bool read_part(zip_t *archive, const struct layout *layout, struct json **part,
                       struct buf *why)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const char *fault = unpack(archive, layout->path, &text);
     *part = fault ? NULL : json_parse(buf_text(&text), text.len, NULL);
     struct validation validation = {layout, json_is_map(*part)};

@@ -26,8 +26,8 @@ enum {
  * assumed. */
 static size_t size_of(const struct json *entry, const char *secret)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF name = BUF_INIT, line = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF name = {}, line = {};
     bool is_policy = json_member(entry, "policy") != NULL;
     (void)!account_text_parse_json(&account, entry);
 
@@ -38,7 +38,7 @@ static size_t size_of(const struct json *entry, const char *secret)
                  string_member(entry, is_policy ? "policy" : "access_key"));
 
     buf_clear(&account.secret);
-    account_text_compose(&line, buf_text(&name), &account, &(struct account_text){0});
+    account_text_compose(&line, buf_text(&name), &account, &(struct account_text){});
     credentials_add_secret(&line, secret);
     return LINE_OVERHEAD + line.len + (*secret ? 0 : IDENTITY_SIZE);
 }
@@ -101,7 +101,7 @@ struct report {
 /* Adds the lines about a JSON array of policies, unless another user has the same `subject`. */
 static void review(struct report *report, const struct buf *subject, const struct buf *policies)
 {
-    SCOPED_BUF found = BUF_INIT;
+    SCOPED_BUF found = {};
     report->lines.failed |= !buf_ok(subject) || !buf_ok(policies);
     if (strstr(buf_text(&report->reviewed), buf_text(subject)))
         return;
@@ -117,7 +117,7 @@ static void review(struct report *report, const struct buf *subject, const struc
 static void review_user(void *arg, const char *user, const struct json *entry UNUSED)
 {
     struct report *report = arg;
-    SCOPED_BUF names = BUF_INIT, subject = BUF_INIT, policies = BUF_INIT;
+    SCOPED_BUF names = {}, subject = {}, policies = {};
     bool has_rights = !users_export_policies(report->file, user, NULL, &names);
 
     for (char *rest = names.data, *name; has_rights && (name = strsep(&rest, ","));) {
@@ -147,7 +147,7 @@ static void review_service_account(void *arg, const char *name, const struct jso
     if (users_export_service_account(entry, &account) || !account.policy)
         return;
 
-    SCOPED_BUF subject = BUF_INIT, policy = BUF_INIT;
+    SCOPED_BUF subject = {}, policy = {};
     buf_addf(&subject, "  the policy of the service account '%s': ", name);
     json_add_value(&policy, account.policy);
     review(arg, &subject, &policy);
@@ -157,7 +157,7 @@ static void review_service_account(void *arg, const char *name, const struct jso
 static void review_claims(void *arg, const char *name, const struct json *stored_name)
 {
     struct report *report = arg;
-    SCOPED_BUF subject = BUF_INIT, policy = BUF_INIT;
+    SCOPED_BUF subject = {}, policy = {};
     buf_addf(&subject, "  the policy '%s': ", json_text(stored_name));
     json_add_value(&policy, json_member(report->file->parts[EXPORT_POLICIES], name));
     if (strstr(buf_text(&policy), "jwt:"))

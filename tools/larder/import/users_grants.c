@@ -47,7 +47,7 @@ void name_set_describe(struct buf *out, const struct name_set *set)
 /* Translates a comma-separated list of policies, which it splits in place. */
 static struct name_set translate(struct buf *names, const struct json *policies, struct buf *why)
 {
-    struct name_set set = {0};
+    struct name_set set = {};
     for (char *rest = names->data, *name; !why->len && (name = strsep(&rest, ","));) {
         name_set_add(&set, *name ? json_text(json_member(policies, name)) : NULL);
         if (*name && !json_member(policies, name))
@@ -57,13 +57,13 @@ static struct name_set translate(struct buf *names, const struct json *policies,
     }
 
     why->failed |= !buf_ok(names);
-    return why->len ? (struct name_set){0} : set;
+    return why->len ? (struct name_set){} : set;
 }
 
 struct name_set grants_of_group(const struct users_export *file, const char *group,
                                 const struct json *policies, struct buf *why)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     buf_adds(&names,
              string_member(json_member(file->parts[EXPORT_GROUP_POLICIES], group), "policy"));
     return translate(&names, policies, why);
@@ -86,7 +86,7 @@ struct grants grants_of_user(const struct users_export *file, const char *user,
                              const struct json *policies, const struct json *groups,
                              struct buf *why)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     struct joining joining = {.file = file, .user = user};
     json_each(groups, join, &joining);
 
@@ -100,14 +100,14 @@ struct grants grants_of_user(const struct users_export *file, const char *user,
     if (disabled)
         buf_addf(why, "its group '%s' is disabled, so MinIO denies it everything", disabled);
     struct grants grants = {translate(&names, policies, why), joining.groups};
-    return why->len ? (struct grants){0} : grants;
+    return why->len ? (struct grants){} : grants;
 }
 
 /* --- What the store grants --- */
 
 static struct name_set read_set(const struct json *list)
 {
-    struct name_set set = {0};
+    struct name_set set = {};
     for (size_t i = 0; i < json_count(list); i++)
         name_set_add(&set, json_text(json_item(list, i)));
     return set;

@@ -98,7 +98,7 @@ int offsite_check(const struct offsite_options *options)
         return EXIT_TROUBLE;
     }
 
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     bool good = run(&check, options->from ? options->from : options->argument, &config);
     if (!good && interrupt_seen())
         output_error("the check is incomplete, because it was interrupted");

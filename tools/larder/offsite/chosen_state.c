@@ -39,7 +39,7 @@ static void note_marker(void *arg, const char *line)
 /* Refuses a TARGET that has a copy in one of its folders, which would pass for a bucket. */
 static bool check_not_parent(const struct offsite_target *target)
 {
-    SCOPED_BUF line = BUF_INIT, folder = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF line = {}, folder = {}, path = {};
     struct rclone_run run = {.output = &line, .on_line = note_marker, .arg = &folder, .noise = ""};
     (void)rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--max-depth=5",
                                         ("--include=**/" OFFSITE_MARKER), "--", target->path.data));
@@ -140,7 +140,7 @@ static bool open_mirror(struct chosen_state *chosen)
     }
 
     SCOPED_JSON *buckets = NULL;
-    struct list_writer writer = {0};
+    struct list_writer writer = {};
     bool good = open_settings(chosen, &buckets);
     if (good && !chosen->settings_only)
         good = describe_mirror(chosen, &writer);
@@ -223,7 +223,7 @@ static bool open_old_night(struct chosen_state *chosen, const char *typed,
 /* Returns whether TARGET, which has no lists in these versions, was a mirror then. */
 static bool was_mirror(const struct chosen_state *chosen)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!*chosen->target.store)
         return chosen->target.entries.len > 0;
     if (mirror_read_text(chosen->copy.medium, OFFSITE_MARKER, &text))
@@ -288,7 +288,7 @@ bool chosen_state_open(struct chosen_state *chosen, const char *typed)
         return false;
     memcpy(chosen->copied, chosen->target.store, sizeof chosen->copied);
 
-    struct nights old = {0};
+    struct nights old = {};
     bool is_open = chosen->at_ms
                        ? nights_list(&chosen->target, &old) && open_earlier(chosen, typed, &old)
                        : open_latest(chosen);

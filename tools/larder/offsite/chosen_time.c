@@ -10,7 +10,7 @@ enum { MINUTE_MS = 60 * 1000 };
 
 static uint64_t end_of_day(uint64_t start_ms)
 {
-    struct tm parts = {0};
+    struct tm parts = {};
     time_t start = (time_t)(start_ms / 1000);
     (void)localtime_r(&start, &parts);
     parts = (struct tm){.tm_year = parts.tm_year,
@@ -28,7 +28,7 @@ static uint64_t parse_name(const char *text)
     if (night_parse(text, &night))
         return night.time_ms;
 
-    struct tm parts = {0};
+    struct tm parts = {};
     const char *rest = strptime(text, "%Y%m%dT%H%M%SZ", &parts);
     time_t seconds = rest && !*rest ? timegm(&parts) : 0;
     return seconds > 0 ? (uint64_t)seconds * 1000 : 0;

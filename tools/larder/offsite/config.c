@@ -39,7 +39,7 @@ const char *offsite_config_path(const char *name, struct buf *path)
 /* Returns 0, or an errno. */
 static int write_file(const char *name, const struct buf *text)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     (void)offsite_config_path("", &path);
 
     /* Create the directory and its missing parents. */
@@ -65,7 +65,7 @@ static int write_file(const char *name, const struct buf *text)
 
 bool offsite_config_write(const char *name, const struct buf *text)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     int error = write_file(name, text);
     if (error)
         output_file_error("cannot write", offsite_config_path(name, &path), strerror(error));
@@ -74,7 +74,7 @@ bool offsite_config_write(const char *name, const struct buf *text)
 
 void offsite_config_write_record(const char *name, const struct buf *text)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (write_file(name, text))
         (void)unlink(offsite_config_path(name, &path));
 }
@@ -82,13 +82,13 @@ void offsite_config_write_record(const char *name, const struct buf *text)
 void offsite_config_read_record(const char *name, struct buf *text)
 {
     enum { RECORD_BYTES_MAX = 256 * 1024 * 1024 };
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     (void)!durable_read_limited(AT_FDCWD, offsite_config_path(name, &path), RECORD_BYTES_MAX, text);
 }
 
 bool offsite_config_delete(const char *name)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (!unlink(offsite_config_path(name, &path)) || errno == ENOENT)
         return true;
     output_file_error("cannot delete", buf_text(&path), strerror(errno));
@@ -112,7 +112,7 @@ static void set_value(struct buf *to, const char *value)
  */
 static void load_by_hand(struct offsite_config *config)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     if (durable_read(AT_FDCWD, offsite_config_path(OFFSITE_BY_HAND_FILE, &path), &text))
         return;
 
@@ -153,7 +153,7 @@ void offsite_config_drop_environment(void)
 
 static void add_ca_file(struct offsite_config *config, const char *path)
 {
-    SCOPED_BUF lines = BUF_INIT, line = BUF_INIT;
+    SCOPED_BUF lines = {}, line = {};
     buf_addf(&lines, "\n%s", buf_text(&config->ca_files));
     buf_addf(&line, "\n%s\n", path);
     if (*path && !strstr(buf_text(&lines), buf_text(&line)))
@@ -186,7 +186,7 @@ static bool read_path_variable(const char *name, struct buf *path)
 
 void offsite_config_note_environment(struct offsite_config *config)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     (void)read_path_variable("LARDER_STORE", &config->store_dir);
 
     buf_clear(&config->environment);
@@ -203,7 +203,7 @@ static uint64_t load_keep(const struct json *json)
     uint64_t seconds = json_unsigned(json, "keep_seconds");
     bool had_no_choice =
         !json_member(json, "format") && !offsite_path_is_local(string_member(json, "target"));
-    return had_no_choice && !seconds ? keep_default(&(struct nights){0}, 0) : seconds;
+    return had_no_choice && !seconds ? keep_default(&(struct nights){}, 0) : seconds;
 }
 
 /* A job that release 1.7.0 or earlier has set up has no ID, so its name becomes its ID. */
@@ -215,7 +215,7 @@ static void load_job(struct offsite_config *config, const struct json *json)
 
 bool offsite_config_load(struct offsite_config *config)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     if (access(offsite_config_path(OFFSITE_CONFIG_FILE, &path), F_OK)) {
         load_by_hand(config);
         load_environment(config, NULL);
@@ -261,7 +261,7 @@ bool offsite_config_load(struct offsite_config *config)
 
 void offsite_config_read_name(struct buf *name)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     if (durable_read(AT_FDCWD, offsite_config_path(OFFSITE_CONFIG_FILE, &path), &text))
         return;
 
@@ -272,7 +272,7 @@ void offsite_config_read_name(struct buf *name)
 /* If the lock's file cannot be created, there is no configuration that this process can change. */
 int offsite_config_lock(void)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     int lock =
         open(offsite_config_path(OFFSITE_CONFIG_LOCK, &path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (lock >= 0)
@@ -288,7 +288,7 @@ void offsite_config_unlock(int lock)
 
 bool offsite_config_save(const struct offsite_config *config, const struct offsite_token *token)
 {
-    SCOPED_BUF text = BUF_INIT, token_text = BUF_INIT;
+    SCOPED_BUF text = {}, token_text = {};
     offsite_token_format(token, &token_text);
 
     json_begin(&text);

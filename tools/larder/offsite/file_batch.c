@@ -48,7 +48,7 @@ void file_batch_clear(struct file_batch *batch)
 
 static bool prefetch(const struct file_batch *batch)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     for (size_t i = 0; i < batch->count; i++) {
         const char *name = file_batch_name(batch, &batch->files[i]);
         if (batch->files[i].size < MEDIUM_SMALL)

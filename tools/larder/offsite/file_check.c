@@ -14,7 +14,7 @@ enum { UNCHECKED_NAMED_MAX = 20 }; /* A busy mirror has thousands. */
 static void name_fault(const struct file_check *check, const char *fault, const char *key,
                        const struct line *line, const char *file)
 {
-    SCOPED_BUF details = BUF_INIT;
+    SCOPED_BUF details = {};
     if (!line->version.latest)
         buf_addf(&details, "version %s", line->version.version);
     if (*file && strcmp(file, key + 1) != 0)
@@ -86,7 +86,7 @@ static bool finish_batch(struct file_check *check)
     if (!file_batch_read(&check->batch))
         return false;
 
-    struct list_record record = {0};
+    struct list_record record = {};
     const char *text = buf_text(&check->expected);
     bool good = true;
     for (size_t i = 0; good && i < check->batch.count; i++) {
@@ -107,7 +107,7 @@ static bool finish_batch(struct file_check *check)
 static bool remember_absent(struct file_table *files, const struct line *line)
 {
     char tag[TAG_LENGTH + 1];
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     buf_addf(&name, "~%s", tag_format(&line->tag, tag));
     struct copy_file *file = file_table_add(files, *line->file ? line->file : buf_text(&name), 0);
     if (!file)
@@ -132,7 +132,7 @@ static bool examine_file(struct file_check *check, const struct key *key, struct
         return true;
     file->is_checked = true;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     uint64_t size = line_stored_size(&line->version);
     if (!file_table_name(files, file, &name))
         return false;
@@ -169,7 +169,7 @@ static bool examine_key(struct file_check *check, const struct key_lines *lines)
 
 bool file_check_state(struct file_check *check, struct state *state)
 {
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     enum list_step step;
     while ((step = state_next(state, &lines, NULL)) == LIST_GOT_ONE)
         if (!examine_key(check, &lines))
@@ -190,7 +190,7 @@ static bool examine_earlier_line(void *check, const struct key *key, struct line
 /* Examines the lists up to `last`, back to their night. */
 static bool examine_lists(struct file_check *check, uint32_t last, bool is_latest)
 {
-    struct state state = {0};
+    struct state state = {};
     bool good = state_open(&state, check->copy, last);
     check->earlier_ms = state.night.number ? state.night.time_ms : state.last.time_ms;
     check->broken_states += good && state.has_gap && !is_latest;

@@ -60,7 +60,7 @@ static void await_outcome(bool nightly, struct offsite_outcome *outcome)
 
 static bool watch_job(bool nightly)
 {
-    struct offsite_outcome outcome = {0};
+    struct offsite_outcome outcome = {};
     say("Making the first copy. It continues even if you stop this command.\n");
     (void)!output_flush();
     await_outcome(nightly, &outcome);

@@ -25,7 +25,7 @@ static void find_users_folder(struct buf *path)
 
 static bool has_users_file(const char *name)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     find_users_folder(&path);
     buf_addf(&path, "/%s", name);
     return access(buf_text(&path), F_OK) == 0;

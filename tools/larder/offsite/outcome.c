@@ -36,7 +36,7 @@ static struct {
 
 void offsite_outcome_load(struct offsite_outcome *outcome)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     if (durable_read(AT_FDCWD, offsite_config_path(OFFSITE_OUTCOME_FILE, &path), &text))
         return;
 
@@ -55,12 +55,12 @@ void offsite_outcome_free(struct offsite_outcome *outcome)
 {
     buf_free(&outcome->results);
     buf_free(&outcome->messages);
-    *outcome = (struct offsite_outcome){0};
+    *outcome = (struct offsite_outcome){};
 }
 
 enum outcome_state offsite_outcome_state(void)
 {
-    struct offsite_outcome outcome = {0};
+    struct offsite_outcome outcome = {};
     offsite_outcome_load(&outcome);
     enum outcome_state state = outcome.state;
     offsite_outcome_free(&outcome);
@@ -77,7 +77,7 @@ void offsite_outcome_print_messages(const struct offsite_outcome *outcome)
 
 static void save(const struct offsite_outcome *outcome)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_begin(&text);
     json_put_text(&text, "state", state_names[outcome->state]);
     json_put_uint(&text, "time_ms", outcome->time_ms);
@@ -142,7 +142,7 @@ static bool shorten(struct buf *messages)
 
 static void add_message(const char *text, size_t len, bool is_error)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%.*s\n", (int)len, text);
 
     pthread_mutex_lock(&attempt.lock);

@@ -38,7 +38,7 @@ static const char *find_flaw(const char *text, size_t len)
 
 const char *passphrase_parse(struct buf *passphrase, const char *content, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (len >= FILE_MAX)
         return "it is longer than 1,024 bytes";
     if (!text_decode(&text, content, len))
@@ -72,7 +72,7 @@ bool passphrase_use_file(const char *path)
         return false;
     }
 
-    SCOPED_BUF passphrase = BUF_INIT;
+    SCOPED_BUF passphrase = {};
     const char *why = passphrase_parse(&passphrase, content, len);
     if (why) {
         output_error("cannot use the passphrase file %s, because %s. Save the passphrase as one "

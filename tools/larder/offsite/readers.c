@@ -82,7 +82,7 @@ void reader_mark_remove(struct reader_mark *mark)
 
     medium_close(mark->medium);
     buf_free(&mark->name);
-    *mark = (struct reader_mark){0};
+    *mark = (struct reader_mark){};
 }
 
 /* --- The job --- */
@@ -112,7 +112,7 @@ static void judge_mark(void *arg, const char *name, uint64_t size)
 
 enum readers readers_find(struct copy *copy)
 {
-    struct marks marks = {0};
+    struct marks marks = {};
     char file[OFFSITE_RECORD_NAME_SIZE];
     offsite_config_read_record(offsite_target_record(SEEN_FILE, copy->guarded, file),
                                &marks.seen_before);

@@ -15,7 +15,7 @@
 
 static bool forget(struct client *client, const char *name)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status st = offsite_forget(client, name, &why);
     if (st)
         output_error("%s", buf_text(&why));
@@ -27,7 +27,7 @@ static bool forget(struct client *client, const char *name)
 static bool remove_other_copy(const char *name)
 {
     struct offsite_copies copies;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     SCOPED_CLIENT *admin = offsite_admin_client();
     if (!admin)
         return false;
@@ -46,7 +46,7 @@ static bool remove_other_copy(const char *name)
  * deleted, because the user has written it. */
 static bool retire_file_by_hand(void)
 {
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
+    SCOPED_BUF from = {}, to = {};
     const char *old_path = offsite_config_path(OFFSITE_BY_HAND_FILE, &from);
     const char *new_path = offsite_config_path(OFFSITE_BY_HAND_FILE ".removed", &to);
     if (!rename(old_path, new_path) || errno == ENOENT)
@@ -79,7 +79,7 @@ static bool remove_own_copy(struct offsite_config *config)
     if (config->origin == OFFSITE_BY_HAND)
         return true;
 
-    struct offsite_store store = {0};
+    struct offsite_store store = {};
     const char *name = buf_text(&config->name);
     if (!offsite_store_connect_saved(&store, &config->token) || !forget(store.client, name))
         say("If the store still exists, run 'larder offsite remove %s' there.\n", name);
@@ -92,7 +92,7 @@ static bool remove_own_copy(struct offsite_config *config)
 
 int offsite_remove(const struct offsite_options *options)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     const char *name = options->argument;
     bool ok = offsite_config_load(&config);
     bool is_own = !name || (*name && !strcmp(name, buf_text(&config.name)));

@@ -21,7 +21,7 @@
 /* Returns whether the listed access key is enabled, has not expired, and can only read. */
 static bool is_usable_reader(const struct json *listed)
 {
-    SCOPED_ACCOUNT_TEXT account = {0};
+    SCOPED_ACCOUNT_TEXT account = {};
     if (account_text_parse_json(&account, listed))
         return false;
 
@@ -34,8 +34,8 @@ static bool is_usable_reader(const struct json *listed)
 
 static bool replace_secret_key(struct client *admin, struct offsite_token *token)
 {
-    SCOPED_ACCOUNT_TEXT wanted = {0}, stored = {0};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT wanted = {}, stored = {};
+    SCOPED_BUF why = {};
     if (durable_new_identity(token->secret_key))
         return false;
 
@@ -49,7 +49,7 @@ static bool replace_secret_key(struct client *admin, struct offsite_token *token
  * a Deny, and its limits. Whoever has removed or disabled it wants the copy to stop. */
 static bool rotate_reader(struct client *admin, struct offsite_token *token)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     SCOPED_JSON *list = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
     const struct json *listed =
         json_find(json_member(list, "accounts"), "access_key", token->access_key);
@@ -83,7 +83,7 @@ static enum renewal renew(struct offsite_config *config)
 /* Loads the configuration under its lock, because another process may have just changed it. */
 static enum renewal renew_under_lock(void)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     enum renewal result = RENEWAL_FAILED;
 
     int lock = offsite_config_lock();
@@ -97,7 +97,7 @@ static enum renewal renew_under_lock(void)
 
 enum renewal offsite_renew_token(void)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     enum renewal result = RENEWAL_FAILED;
 
     output_mute_errors(true);
@@ -113,7 +113,7 @@ enum renewal offsite_renew_token(void)
 
 void offsite_advise_new_tokens(struct buf *out, const struct offsite_copies *copies)
 {
-    SCOPED_BUF own = BUF_INIT, names = BUF_INIT;
+    SCOPED_BUF own = {}, names = {};
     offsite_config_read_name(&own);
     for (size_t i = 0; i < copies->count; i++)
         if (strcmp(copies->list[i].name, buf_text(&own)) != 0)

@@ -38,7 +38,7 @@ enum {
 
 static bool report_with(struct client *client, const struct offsite_config *config)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct offsite_copies copies;
     if (offsite_list(client, &copies, &why))
         return false;
@@ -73,7 +73,7 @@ static bool report_as_admin(struct offsite_config *config)
  * token's access key was revoked. It prints no errors, because the attempt has met them too. */
 static bool report_outcome(void)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     bool is_reported = false;
 
     output_mute_errors(true);
@@ -96,7 +96,7 @@ static void renew_token(void)
 
 static bool is_saved_token(const struct offsite_token *token)
 {
-    struct offsite_config saved = {0};
+    struct offsite_config saved = {};
     bool is_same = offsite_config_load(&saved) &&
                    buf_equal(&saved.token.masters, &token->masters) &&
                    buf_equal(&saved.token.ca, &token->ca) &&
@@ -248,7 +248,7 @@ static int keep_copying(const struct offsite_options *options, struct offsite_co
             renew_token();
 
         offsite_config_free(config);
-        *config = (struct offsite_config){0};
+        *config = (struct offsite_config){};
         if (!offsite_config_load(config))
             return EXIT_TROUBLE;
         if (config->origin != OFFSITE_SET_UP)
@@ -293,7 +293,7 @@ static int run_supervised(const struct offsite_options *options, struct offsite_
     if (setenv("LARDER_CONFIG_DIR", options->supervised, 1) || !offsite_config_load(config))
         return EXIT_TROUBLE;
 
-    struct offsite_outcome last = {0};
+    struct offsite_outcome last = {};
     offsite_outcome_load(&last);
     time_t due = offsite_first_attempt(&last, config->nightly, time(NULL));
 
@@ -316,7 +316,7 @@ int offsite_run_copy(const struct offsite_options *options)
         return EXIT_TROUBLE;
     }
 
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     interrupt_watch();
     int result =
         options->supervised ? run_supervised(options, &config) : keep_copying(options, &config);

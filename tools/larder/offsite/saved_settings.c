@@ -13,7 +13,7 @@
 bool offsite_fetch_settings(struct client *client, const char *bucket, struct json **settings)
 {
     struct shown_settings shown;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     bool good = settings_fetch(client, bucket, &shown);
 
     json_begin(&text);
@@ -69,7 +69,7 @@ static bool add_bucket(struct buf *array, struct client *client, const char *buc
 struct json *offsite_collect_settings(struct client *client, const struct json *known,
                                       bool *is_complete)
 {
-    SCOPED_BUF array = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF array = {}, why = {};
     struct bucket_list list;
     bool good = buckets_summarize(client, NULL, &list, &why);
     if (!good)
@@ -87,7 +87,7 @@ struct json *offsite_collect_settings(struct client *client, const struct json *
 
 struct json *offsite_join_settings(const struct json *present, const struct json *earlier)
 {
-    SCOPED_BUF array = BUF_INIT;
+    SCOPED_BUF array = {};
     json_open_array(&array, NULL);
     for (size_t i = 0; i < json_count(present); i++)
         add_item(&array, json_item(present, i));
@@ -105,7 +105,7 @@ bool offsite_settings_equal(const struct json *a, const struct json *b)
     if (!a || !b)
         return a == b;
 
-    SCOPED_BUF a_text = BUF_INIT, b_text = BUF_INIT;
+    SCOPED_BUF a_text = {}, b_text = {};
     json_add_value(&a_text, a);
     json_add_value(&b_text, b);
     return buf_ok(&a_text) && buf_equal(&a_text, &b_text);

@@ -28,7 +28,7 @@ enum { NIGHTLY_HOUR = 3, HOUR_SECONDS = 60 * 60 }; /* The timer has the same hou
 
 time_t offsite_next_night(time_t now)
 {
-    struct tm day = {0};
+    struct tm day = {};
     (void)localtime_r(&now, &day);
     struct tm night = {.tm_year = day.tm_year,
                        .tm_mon = day.tm_mon,
@@ -62,7 +62,7 @@ time_t offsite_first_attempt(const struct offsite_outcome *last, bool nightly, t
 
 bool offsite_lock(bool is_optional)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     int file = open(offsite_config_path(LOCK_FILE, &path), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (file < 0 && !is_optional)
         output_file_error("cannot create", buf_text(&path), strerror(errno));
@@ -81,7 +81,7 @@ bool offsite_lock(bool is_optional)
  * none. */
 static pid_t find_holder(void)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct flock lock = {.l_type = F_WRLCK};
     int file = open(offsite_config_path(LOCK_FILE, &path), O_RDONLY | O_CLOEXEC);
     if (file < 0)
@@ -118,7 +118,7 @@ bool offsite_interrupt(void)
 
 static bool systemctl(const char *verb, const char *option, const char *unit, struct buf *output)
 {
-    struct child command = {0};
+    struct child command = {};
     child_set_path(&command, "systemctl", "systemctl");
     child_add(&command, "--quiet");
     child_add(&command, "%s", verb);
@@ -134,7 +134,7 @@ static bool systemctl(const char *verb, const char *option, const char *unit, st
 
 bool offsite_has_units(void)
 {
-    SCOPED_BUF state = BUF_INIT;
+    SCOPED_BUF state = {};
     if (geteuid() != 0 || getenv("LARDER_CONFIG_DIR") || access("/run/systemd/system", F_OK))
         return false;
     (void)systemctl("show", "--property=LoadState", CONTINUOUS_UNIT, &state);
@@ -150,7 +150,7 @@ bool offsite_enable(bool nightly)
 
 bool offsite_is_unit_at_work(bool nightly)
 {
-    SCOPED_BUF state = BUF_INIT;
+    SCOPED_BUF state = {};
     if (!systemctl("show", "--property=SubState,Job", nightly ? NIGHTLY_UNIT : CONTINUOUS_UNIT,
                    &state))
         return false;
@@ -163,7 +163,7 @@ bool offsite_is_unit_at_work(bool nightly)
 
 bool offsite_is_timer_stopped(void)
 {
-    SCOPED_BUF state = BUF_INIT;
+    SCOPED_BUF state = {};
     return systemctl("show", "--property=ActiveState", NIGHTLY_TIMER, &state) &&
            !strstr(buf_text(&state), "=active");
 }
@@ -171,7 +171,7 @@ bool offsite_is_timer_stopped(void)
 /* A service that waits for its restart is "activating". */
 bool offsite_is_scheduled(void)
 {
-    SCOPED_BUF state = BUF_INIT;
+    SCOPED_BUF state = {};
     if (!offsite_has_units())
         return false;
 

@@ -50,7 +50,7 @@ static bool check_same_passphrase(const struct offsite_config *config, const cha
 static bool check_earlier_copy(const struct setup *setup)
 {
     const struct offsite_config *config = &setup->config;
-    SCOPED_BUF earlier = BUF_INIT, wanted = BUF_INIT;
+    SCOPED_BUF earlier = {}, wanted = {};
     if (!offsite_target_normalize(setup->options->argument, &wanted))
         return false;
     if (config->origin == OFFSITE_NONE)
@@ -138,7 +138,7 @@ static bool claim_target(struct setup *setup)
 /* Sets *seconds to the default period, which covers the nights of a mirror and of the catalog. */
 static bool find_default_keep(const struct setup *setup, uint64_t *seconds)
 {
-    struct nights old_nights = {0};
+    struct nights old_nights = {};
     bool is_listed = nights_list(&setup->target, &old_nights);
     *seconds = keep_default(&old_nights, loop_wall_ms());
     nights_free(&old_nights);
@@ -161,7 +161,7 @@ static bool find_default_keep(const struct setup *setup, uint64_t *seconds)
 static bool inherit_choices(struct setup *setup)
 {
     struct offsite_config *config = &setup->config;
-    struct list_head head = {0};
+    struct list_head head = {};
     bool is_read = copy_read_last_head(&setup->copy, NULL, &head);
     bool has_choices = head.has_choices;
     config->nightly = head.is_nightly;
@@ -201,7 +201,7 @@ static void choose_default_name(struct setup *setup)
         return;
 
     struct offsite_copies copies;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (offsite_list(setup->store.client, &copies, &why)) {
         output_error("another copy may have the name '%s' too: %s", plain, buf_text(&why));
         return;
@@ -224,7 +224,7 @@ static void announce(struct setup *setup)
 {
     struct offsite_config *config = &setup->config;
     const char *wanted = setup->options->name;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (wanted && config->name.len && strcmp(wanted, config->name.data) != 0) {
         (void)!offsite_forget(setup->store.client, config->name.data, &why);
         buf_clear(&config->name);

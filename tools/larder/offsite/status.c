@@ -24,7 +24,7 @@
 static bool list_copies(struct client *client, const char *name)
 {
     struct offsite_copies copies;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (offsite_list(client, &copies, &text)) {
         output_error("%s", buf_text(&text));
         return false;
@@ -95,7 +95,7 @@ static bool check_findings(const struct offsite_target *target)
         say("No check has passed on this machine yet. To read the whole copy, run: larder offsite "
             "check\n");
 
-    SCOPED_BUF tags = BUF_INIT;
+    SCOPED_BUF tags = {};
     findings_read(target, &tags);
     if (tags.len)
         output_error("a check has found corrupt files in the copy, or missing ones. The next night "
@@ -106,7 +106,7 @@ static bool check_findings(const struct offsite_target *target)
 
 static bool check_target(const struct offsite_config *config, const char *store)
 {
-    struct offsite_target target = {0};
+    struct offsite_target target = {};
     bool is_well = offsite_target_open(&target, buf_text(&config->target)) &&
                    offsite_target_check_store(&target, store);
     if (is_well) {
@@ -126,7 +126,7 @@ static bool check_own_copy(struct offsite_config *config)
     size_t shown = offsite_path_is_local(target) ? strlen(target) : strcspn(target, ",");
 
     /* Check the lock twice, so that an attempt that begins or ends now does not seem cut off. */
-    struct offsite_outcome outcome = {0};
+    struct offsite_outcome outcome = {};
     bool is_running = offsite_is_running();
     offsite_outcome_load(&outcome);
     is_running |= offsite_is_running();
@@ -148,7 +148,7 @@ static bool check_own_copy(struct offsite_config *config)
 
     is_well &= check_schedule(config->nightly, is_running);
 
-    struct offsite_store store = {0};
+    struct offsite_store store = {};
     if (offsite_store_connect_saved(&store, &config->token)) {
         is_well &= list_copies(store.client, buf_text(&config->name));
     } else {
@@ -188,7 +188,7 @@ static bool check(struct offsite_config *config, bool names_store)
 
 int offsite_status(const struct offsite_options *options)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
 
     /* The copy that `larder server` runs belongs to the store that --store names. */
     bool names_servers_store = !getenv("LARDER_MASTER") && offsite_is_supervised();

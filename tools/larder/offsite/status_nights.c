@@ -10,7 +10,7 @@ enum { NUMBER_WIDTH = 11 };
 
 static void add_column(struct buf *row, void (*format)(struct buf *, uint64_t), uint64_t number)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     format(&text, number);
     buf_addf(row, " %*s", NUMBER_WIDTH, buf_text(&text));
 }
@@ -18,7 +18,7 @@ static void add_column(struct buf *row, void (*format)(struct buf *, uint64_t), 
 /* `summary` is NULL for a night whose counts are not known. */
 static void show_night(uint64_t time_ms, bool is_complete, const struct night_summary *summary)
 {
-    SCOPED_BUF row = BUF_INIT;
+    SCOPED_BUF row = {};
     buf_adds(&row, night_of(time_ms, true).name);
     if (summary) {
         add_column(&row, progress_number, summary->objects);
@@ -65,7 +65,7 @@ static void show_copy(const struct nights *of_mirror, const struct catalog *cata
     if (has_night || of_mirror->count)
         show_table(of_mirror, catalog, head);
     if (has_night) {
-        SCOPED_BUF store = BUF_INIT;
+        SCOPED_BUF store = {};
         saved_store_describe(&store, head->store);
         say("%s\n", buf_text(&store));
     }
@@ -74,9 +74,9 @@ static void show_copy(const struct nights *of_mirror, const struct catalog *cata
 
 bool offsite_show_nights(const struct offsite_target *target, uint64_t keep_seconds)
 {
-    struct nights of_mirror = {0};
-    struct copy copy = {0};
-    struct list_head head = {0};
+    struct nights of_mirror = {};
+    struct copy copy = {};
+    struct list_head head = {};
     bool is_read = nights_list(target, &of_mirror) && copy_open(&copy, target) &&
                    copy_read_last_head(&copy, NULL, &head);
     if (is_read)

@@ -37,7 +37,7 @@ static const char *variable(const char *name)
 /* Loads the configuration of the store on this machine. It is no failure if there is none. */
 static bool find_local_store(void)
 {
-    SCOPED_BUF running = BUF_INIT;
+    SCOPED_BUF running = {};
     const char *dir = variable("LARDER_STORE");
     if (!dir)
         local_config_discover();
@@ -102,7 +102,7 @@ struct client *offsite_own_store_client(struct offsite_config *config)
 
 static bool run_larder(const char *const *words, struct buf *output)
 {
-    struct child command = {0};
+    struct child command = {};
     child_set_program(&command, "larder", "larder");
     for (; *words; words++)
         child_add(&command, "%s", *words);
@@ -111,7 +111,7 @@ static bool run_larder(const char *const *words, struct buf *output)
 
 void offsite_remove_local_key(const char *name)
 {
-    SCOPED_BUF ignored = BUF_INIT;
+    SCOPED_BUF ignored = {};
     if (*name)
         (void)run_larder((const char *[]){"key", "remove", "--", name, NULL}, &ignored);
 }
@@ -143,7 +143,7 @@ static bool read_input(struct buf *text)
 bool offsite_store_get_token(struct offsite_store *store, const struct offsite_options *options,
                              bool restores)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct stat input;
     const char *words[] = {"offsite", "token", restores ? "--restore" : NULL,
                            options->without_tags ? "--without-tags" : NULL, NULL};
@@ -266,7 +266,7 @@ bool offsite_store_connect(struct offsite_store *store)
 bool offsite_store_connect_saved(struct offsite_store *store, struct offsite_token *token)
 {
     store->token = *token;
-    *token = (struct offsite_token){0};
+    *token = (struct offsite_token){};
     return offsite_store_connect(store);
 }
 
@@ -276,5 +276,5 @@ void offsite_store_close(struct offsite_store *store)
         offsite_remove_local_key(store->token.access_key);
     client_free(store->client);
     offsite_token_free(&store->token);
-    *store = (struct offsite_store){0};
+    *store = (struct offsite_store){};
 }

@@ -77,7 +77,7 @@ static bool find_endpoints(struct offsite_store *store, struct endpoints *found)
 /* Returns the HTTP status of a read that demands one of these epochs, or 0 without a response. */
 static int probe_epochs(const struct endpoint *endpoint, const char *epochs)
 {
-    SCOPED_BUF header = BUF_INIT;
+    SCOPED_BUF header = {};
     struct remote remote;
     buf_addf(&header, HEADER_IF_EPOCH ":%s\n", epochs);
     if (remote_open(&remote, endpoint))
@@ -95,7 +95,7 @@ static int probe_epochs(const struct endpoint *endpoint, const char *epochs)
  * container's ports, a master's own address may lead to another store. */
 static bool leads_to_store(const struct endpoint *endpoint, struct client *client)
 {
-    SCOPED_BUF epochs = BUF_INIT;
+    SCOPED_BUF epochs = {};
     SCOPED_JSON *json = client_get_json(client, LINEAGE_PATH, NULL);
     const struct json *shards = json_member(json, "lineage");
     for (size_t i = 0; i < json_count(shards); i++)

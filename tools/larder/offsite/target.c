@@ -55,7 +55,7 @@ const char *offsite_target_record(const char *file, const struct offsite_target 
 
 bool offsite_directory_has(const char *path, const char *name)
 {
-    SCOPED_BUF entry = BUF_INIT;
+    SCOPED_BUF entry = {};
     return access(offsite_target_join(path, name, &entry), F_OK) == 0;
 }
 
@@ -137,7 +137,7 @@ bool offsite_target_normalize(const char *typed, struct buf *path)
 /* Returns a setting of the path's remote, from the environment or rclone's configuration, or "". */
 static const char *remote_setting(const struct json *remotes, const char *path, const char *setting)
 {
-    SCOPED_BUF name = BUF_INIT, variable = BUF_INIT;
+    SCOPED_BUF name = {}, variable = {};
     buf_add(&name, path, strcspn(path, ":,"));
     buf_addf(&variable, "RCLONE_CONFIG_%s_%s", buf_text(&name), setting);
     for (size_t i = 0; i < variable.len; i++)
@@ -152,7 +152,7 @@ static const char *remote_setting(const struct json *remotes, const char *path, 
  * base is then that of the whole remote. */
 static bool find_base(struct offsite_target *target)
 {
-    SCOPED_BUF dump = BUF_INIT, below = BUF_INIT;
+    SCOPED_BUF dump = {}, below = {};
     buf_adds(&target->base, buf_text(&target->path));
     if (offsite_path_is_local(buf_text(&target->base)))
         return false;
@@ -193,7 +193,7 @@ static bool find_base(struct offsite_target *target)
 /* Returns whether a file system, a desktop or a mirror's job has put this name into TARGET. */
 static bool is_litter(const char *name)
 {
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     buf_add(&folder, name, strcspn(name, "/"));
     if (!name[folder.len])
         return !strcmp(name, ".DS_Store");
@@ -268,7 +268,7 @@ static void note_undecryptable(void *found, const char *line)
  * empty, and only rclone's debug log says otherwise. */
 static bool check_passphrase(const char *path)
 {
-    SCOPED_BUF line = BUF_INIT, root = BUF_INIT;
+    SCOPED_BUF line = {}, root = {};
     bool found = false;
     struct rclone_run run = {
         .output = &line, .noise = EVERY_LINE, .on_line = note_undecryptable, .arg = &found};
@@ -288,7 +288,7 @@ bool offsite_target_open(struct offsite_target *target, const char *typed)
         return false;
     const char *location = target->location.data, *passphrase = passphrase_for(location);
     bool needs_rclone = *passphrase || !offsite_path_is_local(location);
-    if (needs_rclone && !rclone_check_version(&(struct rclone_remotes){0}))
+    if (needs_rclone && !rclone_check_version(&(struct rclone_remotes){}))
         return false;
 
     buf_adds(&target->path, location);
@@ -320,7 +320,7 @@ enum offsite_versions offsite_target_versions(const struct offsite_target *targe
     if (offsite_path_is_local(base))
         return OFFSITE_VERSIONS_NONE;
 
-    SCOPED_BUF state = BUF_INIT;
+    SCOPED_BUF state = {};
     if (!rclone_run(&(struct rclone_run){.output = &state, .noise = EVERY_LINE},
                     RCLONE_WORDS("backend", "versioning", "--", base)))
         return OFFSITE_VERSIONS_UNKNOWN;

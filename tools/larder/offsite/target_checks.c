@@ -57,12 +57,12 @@ static bool is_lost_with_container(const char *dir)
 static bool check_directory(const char *path, bool is_new)
 {
     /* Find the file system, and any directory of a store, among the path's ancestors. */
-    SCOPED_BUF nearest = BUF_INIT;
+    SCOPED_BUF nearest = {};
     bool is_in_store = false;
     for (size_t len = 0; len <= strlen(path); len++) {
         if (path[len] && path[len] != '/')
             continue;
-        SCOPED_BUF dir = BUF_INIT;
+        SCOPED_BUF dir = {};
         buf_addf(&dir, "%.*s/", (int)len, path);
         if (!access(buf_text(&dir), F_OK))
             buf_assign(&nearest, &dir);
@@ -95,7 +95,7 @@ static bool check_directory(const char *path, bool is_new)
  * or a missing disk would put the copy on whichever file system lies above. */
 static bool check_parent_exists(const char *path)
 {
-    SCOPED_BUF parent = BUF_INIT;
+    SCOPED_BUF parent = {};
     buf_adds(&parent, path);
     if (!offsite_path_remove_last(&parent) || !access(parent.data, F_OK) || errno != ENOENT)
         return true;
@@ -123,7 +123,7 @@ static bool has_other_entries(const char *path, const char *name)
 
 static bool is_mount_point(const char *path)
 {
-    SCOPED_BUF parent = BUF_INIT;
+    SCOPED_BUF parent = {};
     struct stat own, above;
     return !stat(path, &own) && !stat(offsite_target_join(path, "..", &parent), &above) &&
            own.st_dev != above.st_dev;
@@ -133,7 +133,7 @@ static bool is_mount_point(const char *path)
  * distinguishes a new disk from the empty mount point of a disk that is missing. */
 static bool is_on_empty_disk(const char *base)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, base);
 
     for (const char *name = ""; *buf_text(&path) == '/' && !has_other_entries(path.data, name);) {
@@ -160,7 +160,7 @@ static bool has_bucket(const struct bucket_list *buckets, const char *name, size
  */
 static bool check_contents(const struct target_check *check, struct bucket_list *buckets)
 {
-    SCOPED_BUF why = BUF_INIT, stray = BUF_INIT;
+    SCOPED_BUF why = {}, stray = {};
     enum object_lookup objects = object_list_find_folder(check->store->client, "", 0);
     if (objects == OBJECT_UNKNOWN && client_status(check->store->client) == 403) {
         output_error("could not list the store, because a bucket's policy denies that to the "
@@ -251,7 +251,7 @@ static bool check_remote(const struct target_check *check)
     if (!*folder)
         return true; /* A store would refuse the marker outside a bucket. */
 
-    SCOPED_BUF in_store = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF in_store = {}, path = {};
     struct key key;
     buf_addf(&in_store, "/%s", offsite_target_join(folder, OFFSITE_PROBE, &path));
     if (key_from_bytes(&key, buf_text(&in_store), in_store.len))
@@ -282,7 +282,7 @@ static bool is_copy(const char *path)
     if (offsite_path_is_local(path))
         return offsite_directory_has_copy(path);
 
-    SCOPED_BUF folders = BUF_INIT;
+    SCOPED_BUF folders = {};
     buf_addc(&folders, '\n');
     (void)rclone_run(&(struct rclone_run){.output = &folders, .noise = ""},
                      RCLONE_WORDS("lsf", "--dirs-only", "--retries=1", "--", path));
@@ -293,7 +293,7 @@ static bool is_copy(const char *path)
 /* Checks that no folder above `path` is a copy, whose job would prune this copy's files. */
 static bool check_parents(const char *path)
 {
-    SCOPED_BUF parent = BUF_INIT;
+    SCOPED_BUF parent = {};
     buf_adds(&parent, path);
     while (offsite_path_remove_last(&parent)) {
         if (!is_copy(parent.data))
@@ -318,7 +318,7 @@ bool offsite_check_target(const struct target_check *check)
     if (is_on_disk && !check->is_set_up && !check_parent_exists(target->base.data))
         return false;
 
-    struct bucket_list buckets = {0};
+    struct bucket_list buckets = {};
     bool is_usable = check_contents(check, &buckets);
     buckets_free(&buckets);
     if (!is_usable || is_on_disk || *target->store)
@@ -329,7 +329,7 @@ bool offsite_check_target(const struct target_check *check)
 /* Returns the record of the store on this machine, or NULL. */
 static struct membership *load_local_members(void)
 {
-    SCOPED_BUF running = BUF_INIT, path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF running = {}, path = {}, text = {};
     const char *dir = getenv("LARDER_STORE"), *why;
     if (!dir || !*dir)
         dir = local_config_disk();
@@ -346,7 +346,7 @@ void offsite_warn_of_shared_disk(const struct offsite_target *target)
     if (!offsite_target_is_on_disk(target))
         return;
 
-    SCOPED_BUF sharer = BUF_INIT;
+    SCOPED_BUF sharer = {};
     struct membership *members = load_local_members();
     for (size_t i = 0; members && i < members->disk_count && !sharer.len; i++)
         if (share_file_system(target->base.data, members->disks[i].path))

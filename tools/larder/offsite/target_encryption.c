@@ -20,10 +20,10 @@ static const unsigned char offsite_encrypted_readme[] = {
  * because other users can see a command's arguments. */
 static bool obscure(const char *passphrase, struct buf *obscured)
 {
-    SCOPED_BUF input = BUF_INIT;
+    SCOPED_BUF input = {};
     buf_addf(&input, "%s\n", passphrase);
 
-    struct child command = {0};
+    struct child command = {};
     child_set_path(&command, "rclone", "rclone");
     child_add(&command, "obscure");
     child_add(&command, "-");
@@ -38,7 +38,7 @@ static bool obscure(const char *passphrase, struct buf *obscured)
 
 bool target_encryption_begin(struct offsite_target *target, const char *passphrase)
 {
-    SCOPED_BUF obscured = BUF_INIT, folder = BUF_INIT;
+    SCOPED_BUF obscured = {}, folder = {};
     if (!obscure(passphrase, &obscured))
         return false;
 
@@ -75,7 +75,7 @@ static void note_name(void *is_used, const char *name UNUSED)
 /* With a wrong passphrase, a crypt remote seems to be empty, so this lists the folder below it. */
 bool target_encryption_check_unused(const struct offsite_target *target)
 {
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     bool is_used = false;
     offsite_target_join(target->location.data, OFFSITE_ENCRYPTED, &folder);
     if (!offsite_target_list_top(buf_text(&folder), note_name, &is_used))
@@ -89,7 +89,7 @@ bool target_encryption_check_unused(const struct offsite_target *target)
 
 bool target_encryption_write_readme(const struct offsite_target *target)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add(&text, offsite_encrypted_readme, sizeof offsite_encrypted_readme);
 
     /* This struct only borrows the paths. */

@@ -44,7 +44,7 @@ static bool list_directory(const char *path, void (*each)(void *arg, const char 
     if (!dir && errno == ENOENT)
         return true;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     for (const struct dirent *entry; dir && (errno = 0, entry = readdir(dir));) {
         struct stat info;
         bool is_folder = !fstatat(dirfd(dir), entry->d_name, &info, 0) && S_ISDIR(info.st_mode);
@@ -67,7 +67,7 @@ bool offsite_target_list_top(const char *path, void (*each)(void *arg, const cha
     if (offsite_path_is_local(path))
         return list_directory(path, each, arg);
 
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     struct rclone_run run = {.output = &line, .noise = NO_DIRECTORY, .on_line = each, .arg = arg};
     if (rclone_run(&run, RCLONE_WORDS("lsf", "--", path)) || run.found_no_directory)
         return true;
@@ -122,7 +122,7 @@ bool offsite_target_put(const struct offsite_target *target, const char *name,
 
 bool offsite_target_delete(const struct offsite_target *target, const char *name)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     buf_add(&names, name, strlen(name) + 1);
 
     struct medium *medium = medium_open(target);

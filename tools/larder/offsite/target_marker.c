@@ -49,7 +49,7 @@ bool offsite_target_read_marker(struct offsite_target *target)
     if (*target->store)
         return true;
 
-    SCOPED_BUF spare = BUF_INIT;
+    SCOPED_BUF spare = {};
     buf_clear(&target->marker);
     if (!offsite_target_get(target, SPARE_MARKER, &spare))
         return false;
@@ -81,7 +81,7 @@ bool offsite_target_admit_job(struct offsite_target *target, const char *job)
     }
 
     /* Without the variable, the command could remove the other job, if both share a machine. */
-    SCOPED_BUF variable = BUF_INIT;
+    SCOPED_BUF variable = {};
     const char *folder = getenv("LARDER_CONFIG_DIR");
     if (folder && *folder)
         buf_addf(&variable, "LARDER_CONFIG_DIR=%s ", folder);
@@ -146,7 +146,7 @@ static bool write_readme(struct offsite_target *target)
     if (offsite_target_is_encrypted(target) && !target_encryption_write_readme(target))
         return false;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add(&text, offsite_readme, sizeof offsite_readme);
     target->has_readme = offsite_target_put(target, OFFSITE_README, &text);
     return target->has_readme;
@@ -166,7 +166,7 @@ bool offsite_target_mark(struct offsite_target *target, const char *store, bool 
         (void)snprintf(target->store, sizeof target->store, "%s", store);
     target->needs_keys = needs_keys;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     format_marker(target, &text);
     if (!buf_equal(&text, &target->marker) && !write_marker(target, &text, was_marked))
         return false;

@@ -7,7 +7,7 @@
 
 static struct json *decode(const char *at)
 {
-    SCOPED_BUF digits = BUF_INIT, bytes = BUF_INIT;
+    SCOPED_BUF digits = {}, bytes = {};
     for (; *at; at++)
         if (!strchr(" \t\r\n", *at))
             buf_addc(&digits, *at);
@@ -52,7 +52,7 @@ static bool read_members(struct offsite_token *token, const struct json *json)
 
 const char *offsite_token_parse(struct offsite_token *token, const char *text, size_t len)
 {
-    SCOPED_BUF utf8 = BUF_INIT;
+    SCOPED_BUF utf8 = {};
     if (!text_decode(&utf8, text, len))
         return "out of memory";
 
@@ -66,7 +66,7 @@ const char *offsite_token_parse(struct offsite_token *token, const char *text, s
 
 void offsite_token_format(const struct offsite_token *token, struct buf *out)
 {
-    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF json = {};
     json_begin(&json);
     json_put_text(&json, "store", token->store);
     json_put_text(&json, "masters", buf_text(&token->masters));
@@ -91,5 +91,5 @@ void offsite_token_free(struct offsite_token *token)
     buf_free(&token->masters);
     buf_free(&token->ca);
     buf_free(&token->tag_readers);
-    *token = (struct offsite_token){0};
+    *token = (struct offsite_token){};
 }

@@ -35,7 +35,7 @@ bool token_command_set_ca(struct offsite_token *token, const char *masters, cons
     if (!path || !strcasestr(masters, "https://"))
         return true;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (durable_read(AT_FDCWD, path, &text)) {
         output_file_error("cannot read the CA certificate", path, strerror(errno));
         return false;
@@ -56,7 +56,7 @@ bool token_command_set_ca(struct offsite_token *token, const char *masters, cons
 static bool add_access_key(struct client *admin, const struct offsite_options *options,
                            struct offsite_token *token)
 {
-    SCOPED_ACCOUNT_TEXT wanted = {0}, stored = {0};
+    SCOPED_ACCOUNT_TEXT wanted = {}, stored = {};
     if (options->restore) {
         if (!options->without_tags && !restore_find_tag_readers(admin, &token->tag_readers))
             return false;
@@ -77,7 +77,7 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
                    options->restore ? "restore" : "offsite", suffix);
     buf_adds(&wanted.secret, token->secret_key);
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     const struct account_change change = {
         .action = ACCOUNT_ADD, .name = token->access_key, .wanted = &wanted, .generated = true};
     if (accounts_apply(admin, &change, &(struct accounts_call){.retries = true}, &stored, &why))
@@ -88,7 +88,7 @@ static bool add_access_key(struct client *admin, const struct offsite_options *o
 
 bool token_command_add_reader(struct client *admin, struct offsite_token *token)
 {
-    return add_access_key(admin, &(struct offsite_options){0}, token);
+    return add_access_key(admin, &(struct offsite_options){}, token);
 }
 
 void token_command_set_masters(struct offsite_token *token, struct client *client)
@@ -103,7 +103,7 @@ void token_command_set_masters(struct offsite_token *token, struct client *clien
 static bool has_plain_disks(struct client *admin)
 {
     enum status st;
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     (void)volume_list_read(&volumes, client_get_json(admin, ROUTE_VOLUMES, &st));
 
     for (size_t i = 0; i < volumes.count; i++)
@@ -135,7 +135,7 @@ static bool fill(struct offsite_token *token, const struct offsite_options *opti
 int offsite_token_command(const struct offsite_options *options)
 {
     struct offsite_token token = {.restores = options->restore};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (fill(&token, options))
         offsite_token_format(&token, &text);
     offsite_token_free(&token);

@@ -131,7 +131,7 @@ const struct scan_file *content_vote(const struct version *version, const char *
                                      bool is_partial)
 {
     const struct scan_file *best = NULL;
-    struct votes most = {0};
+    struct votes most = {};
     for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
         if (!content_is_shown(file))

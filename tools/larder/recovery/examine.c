@@ -652,7 +652,7 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
                                 struct findings *findings)
 {
     static const struct record absent;
-    struct fetched before = {0}, after = {0};
+    struct fetched before = {}, after = {};
     scan_group_clear(&examiner->fresh);
     examiner->fresh.key = *key;
     enum status st = fetch_records(examiner, key, &before);
@@ -714,7 +714,7 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
                      const struct findings *findings, bool print_error)
 {
     struct key alternate;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key = record_key(key, findings, &alternate);
     buf_adds(&path, ROUTE_FINDINGS);
     url_put_uint(&path, "generation", findings->generation);
@@ -772,7 +772,7 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
         if (!has_larder_name)
             continue;
 
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_adds(&path, ROUTE_FINDINGS);
         url_put_text(&path, "extra", file->location);
         char label[LABEL_TEXT];
@@ -816,7 +816,7 @@ static bool may_cover_file(const struct examiner *examiner, const struct scan_fi
 
 static bool drop_tombstone(struct examiner *examiner, const struct key *key, const char *location)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_FINDINGS);
     url_put_text(&path, "tombstone", location);
     url_put_bytes(&path, "key", key->bytes, key->len);

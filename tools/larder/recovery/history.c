@@ -89,8 +89,8 @@ bool history_is_held(const struct shard_map *map, const struct key *home)
 static struct record earlier_record(const struct key *home, struct version_records records)
 {
     const struct record *version = history_find(home, records);
-    struct record view = version ? *version : (struct record){0};
-    const struct record work = records.home ? *records.home : (struct record){0};
+    struct record view = version ? *version : (struct record){};
+    const struct record work = records.home ? *records.home : (struct record){};
     if (version == records.home)
         return view;
 
@@ -184,7 +184,7 @@ static enum status store_held(struct recovery_history *history)
     /* All entries but the last have `more` set, so that they are committed together. */
     if (!st && history->vacated.len)
         st = store(history,
-                   (struct history_entry){&history->vacated, &(struct record){0}, .more = true});
+                   (struct history_entry){&history->vacated, &(struct record){}, .more = true});
     if (!st && null->changed) {
         struct key key;
         st = version_key(&key, &history->object, null_id);
@@ -273,7 +273,7 @@ enum status history_finish(struct recovery_history *history, enum status st)
     record_free(&history->own.record);
     record_free(&history->null.record);
     record_free(&history->sidecar.record);
-    history->own = history->null = (struct held_record){0};
+    history->own = history->null = (struct held_record){};
     history->object.len = history->vacated.len = history->sidecar_key.len = 0;
     history->had_null = history->found_newest = false;
     history->first_written_ms = 0;
@@ -331,7 +331,7 @@ static enum status place_version(struct recovery_history *history, const struct 
 
 static void name_hidden(const struct key *home)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     history_full_name(&name, home);
     output_error(
         "%s: a file that is not served may be newer; see larder-recovery(7), 'Extra files'",
@@ -340,7 +340,7 @@ static void name_hidden(const struct key *home)
 
 static void name_abandoned(const struct key *home)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     history_full_name(&name, home);
     output_error("%s: left out a version, because only disks that missed a takeover have it; see "
                  "larder-recovery(7), 'A machine returns'",
@@ -351,7 +351,7 @@ static void name_abandoned(const struct key *home)
  * second copy of the disks would undo their changes. */
 static void name_unreadable(const struct key *home, bool lacks_manifest)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     history_full_name(&name, home);
     output_error("%s: cannot be read, because %s", buf_text(&name),
                  lacks_manifest
@@ -365,7 +365,7 @@ static void name_unreadable(const struct key *home, bool lacks_manifest)
 enum status history_add(struct recovery_history *history, struct scan_group *group,
                         const struct version_records *earlier, struct resolution *resolution)
 {
-    const struct version_records stored = earlier ? *earlier : (struct version_records){0};
+    const struct version_records stored = earlier ? *earlier : (struct version_records){};
     const struct record known = earlier_record(&group->key, stored);
     struct version_parts parts;
     bool is_history = version_key_split(group->key.bytes, group->key.len, &parts);

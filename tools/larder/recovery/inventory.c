@@ -357,7 +357,7 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
                             const struct option_list *without)
 {
     static const struct option_list none;
-    struct volume_list reported = {0};
+    struct volume_list reported = {};
     *created = NULL;
     enum status st = inventory_fetch_list(&reported, client);
     if (st)
@@ -575,7 +575,7 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
 {
     const struct inventory_volume *volume = probe->volume;
     struct http_fetcher *fetcher = probe->fetcher;
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, volume->address, "/.larder/");
     buf_adds(&url, file);
 
@@ -603,7 +603,7 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
 static enum status read_shards(const struct probe *probe, const struct volume_health *health,
                                struct owner_list *list)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = ST_OK;
     if (!health)
         st = read_webdav_file(probe, OWNER_LIST_FILE, &text);
@@ -651,7 +651,7 @@ static bool read_owners(struct probe *probe, const struct owner_list *list, cons
  * every second, so the files are read twice with a pause in between. */
 static void check_webdav_owners(struct probe *probe, const struct owner_list *list)
 {
-    SCOPED_BUF lines = BUF_INIT, later = BUF_INIT;
+    SCOPED_BUF lines = {}, later = {};
     if (read_owners(probe, list, NULL, &lines)) {
         interrupt_sleep(WEBDAV_WAIT_MS);
         (void)read_owners(probe, list, buf_text(&lines), &later);
@@ -723,7 +723,7 @@ static enum status fetch_health(struct probe *probe, struct volume_health *healt
 static enum status probe_volume(struct inventory *inventory, size_t i, struct http_fetcher *fetcher)
 {
     char why[VOLUME_WHY] = "";
-    SCOPED_VOLUME_HEALTH health = {0};
+    SCOPED_VOLUME_HEALTH health = {};
     struct listing *root = NULL;
     struct inventory_volume *volume = &inventory->volumes[i];
     struct probe probe = {.inventory = inventory, .volume = volume, .fetcher = fetcher};

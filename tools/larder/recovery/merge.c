@@ -57,7 +57,7 @@ static enum status read_record(struct keylist *list, struct scan *scan, struct i
  * a version, which other listings omit. Otherwise it copies those of history keys. */
 static enum status copy_records(struct keylist *list, struct scan *scan, bool work)
 {
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     if (list && !work)
         keylist_seek(list, KEY_HISTORY);

@@ -173,7 +173,7 @@ static void add_vote(void *arg, const struct scan_file *file)
 static bool has_sidecar(struct metadata *metadata, const struct key *object, uint64_t generation)
 {
     struct key key;
-    struct scan_group group = {0};
+    struct scan_group group = {};
     if (version_sidecar_key(&key, object, generation))
         return false;
 
@@ -282,7 +282,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     enum meta_verdict verdict;
     *meta = NULL;
     meta_votes_free(&metadata->votes);
-    metadata->evidence = (struct evidence){0};
+    metadata->evidence = (struct evidence){};
     metadata->record = record;
     metadata->is_empty = strcmp(record->md5, MD5_OF_EMPTY) == 0;
 
@@ -318,7 +318,7 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
     if (!meta)
         return st;
 
-    SCOPED_BUF text = BUF_INIT, encoded = BUF_INIT;
+    SCOPED_BUF text = {}, encoded = {};
     meta_encode(&text, meta, record->generation, record->md5);
     key_encode(&encoded, buf_text(&text), text.len);
     json_put_text(out, "meta", buf_text(&encoded));

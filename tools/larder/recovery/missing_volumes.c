@@ -165,7 +165,7 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
     bool empty = true;
     for (size_t i = 0; i < listing_count(listing) && empty; i++) {
         struct listing_item item;
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         /* Skip lost+found and hidden entries. A dot and a digit begin a replica's name, because the
          * name of a long key's file can be split just before ".GENERATION". */
         if (!listing_item(listing, i, &item) ||
@@ -370,7 +370,7 @@ static enum status refuse_old_disks(const struct lists *lists, const struct json
 {
     char location[INVENTORY_LOCATION], why[VOLUME_WHY];
     const struct inventory_volume *volume = find_member(lists, member);
-    SCOPED_VOLUME_HEALTH health = {0};
+    SCOPED_VOLUME_HEALTH health = {};
     if (!volume || !json_member(member, "given_up"))
         return ST_OK;
     if (volume_get_health(lists->fetcher, volume->address, 0, &health, why))
@@ -397,7 +397,7 @@ static enum status restore_zoning(struct client *client, const struct lists *lis
                                   const struct json *member)
 {
     const struct inventory_volume *volume = find_member(lists, member);
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     char weight[WEIGHT_TEXT];
     struct zoning listed;
     zoning_read(&listed, member);
@@ -480,7 +480,7 @@ static enum status send_disks(struct client *client, const struct json *member)
 {
     char location[INVENTORY_LOCATION];
     const char *disk;
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     json_begin(&body);
     json_put_text(&body, "volume", string_member(member, "name"));
     json_open_array(&body, "given_up");

@@ -317,7 +317,7 @@ static void remove_shadow(const char *shadow)
 static enum status read_old(const struct newindex *index,
                             enum status (*read)(struct ldb_iter *iter, void *to), void *to)
 {
-    const struct ldb_options options = {0};
+    const struct ldb_options options = {};
     char *shadow = NULL;
     struct ldb *db = NULL;
     if (asprintf(&shadow, "%s.rebuild-old", index->dir) < 0)
@@ -422,7 +422,7 @@ static enum status check_no_keys(const struct newindex *index)
 
 static enum status begin(struct newindex **made, const char *dir, bool restores)
 {
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     struct newindex *index = calloc(1, sizeof *index);
     *made = index;
     if (!index)
@@ -497,7 +497,7 @@ static enum status put(struct newindex *index, const char *prefix, const void *n
 {
     char key[KEY_CAPACITY + 16];
     size_t prefix_len = (size_t)(stpcpy(key, prefix) - key);
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     if (!buf_ok(value))
         return ST_NO_MEMORY;
     if (prefix_len + len > sizeof key)
@@ -528,7 +528,7 @@ static enum status put_number(struct newindex *index, const char *prefix, const 
  * janitor's pending work. */
 enum status newindex_add(struct newindex *index, const struct key *key, const struct record *record)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     enum status st = ST_OK;
     if (record_encode(record, key, &value))
         st = put(index, "", key->bytes, key->len, &value);
@@ -555,7 +555,7 @@ enum status newindex_add(struct newindex *index, const struct key *key, const st
 enum status newindex_add_meta(struct newindex *index, const struct key *key,
                               const struct record *record, const struct meta *meta)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     if (meta_is_encrypted(meta))
         index->marks |= FORMAT_CLIENT_KEYS;
     meta_encode(&value, meta, record->generation, record->md5);
@@ -567,7 +567,7 @@ enum status newindex_add_settings(struct newindex *index, const char *bucket, ui
                                   const char *json)
 {
     char key[sizeof INDEX_BUCKET + KEY_BUCKET_MAX];
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     buf_addf(&value, "%" PRIu64 " %s", generation, json);
     (void)snprintf(key, sizeof key, INDEX_BUCKET "%s", bucket);
     const struct entry_op op = {key, strlen(key), buf_text(&value), value.len};
@@ -591,7 +591,7 @@ enum status newindex_add_volume(struct newindex *index, const struct inventory *
 {
     const struct inventory_volume *volume = inventory_volume(inventory, position);
     const char *name = volume->name, *address = volume->address;
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     json_begin(&value);
     json_put_text(&value, "id", volume->identity);
     json_put_uint(&value, "added", index->now_ms);
@@ -641,7 +641,7 @@ enum status newindex_add_volume_list(struct newindex *index, const struct json *
 
 enum status newindex_add_map(struct newindex *index, const struct shard_map *map)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     shard_map_write(map, &value);
     enum status st = put(index, SHARD_MAP_ENTRY, "", 0, &value);
     if (!st && map->state != SHARD_NORMAL)
@@ -735,7 +735,7 @@ static enum status add_identity(struct newindex *index)
  * cancelled. A rebuild ignores signals here, since it may have taken hours and is almost done. */
 enum status newindex_finish(struct newindex *index, char **old)
 {
-    struct buf why = BUF_INIT;
+    struct buf why = {};
     *old = NULL;
     enum status st = ST_OK;
     if (!index->restores)

@@ -31,7 +31,7 @@ static void read_headers(const char *path, struct scan_file *file, struct buf *h
 
     /* Parse the lines and write them again. That drops a malformed line, which may have been a lock
      * or an encryption label, so the length must not change. */
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     for (const char *name, *value; stored_headers_next(&rest, &name, &value);)
         stored_headers_collect(&lines, name, value);
     file->bad_headers |=
@@ -64,7 +64,7 @@ static void read_identity(const char *path, struct compact_content *compact, str
 void old_attributes_read(const char *path, struct scan_file *file, struct buf *headers)
 {
     char value[MANIFEST_TEXT];
-    struct compact_content compact = {0};
+    struct compact_content compact = {};
     size_t len = get(path, COMPACT_ATTRIBUTE, value, COMPACT_ATTRIBUTE_SIZE, file);
     if (len)
         compact_attribute_decode(&compact, value, len);
@@ -106,8 +106,8 @@ static bool has_digest(int fd, const char *expected)
 
 enum old_check old_attributes_check(int fd, const char *md5)
 {
-    SCOPED_BUF headers = BUF_INIT;
-    struct scan_file file = {0};
+    SCOPED_BUF headers = {};
+    struct scan_file file = {};
     char path[32];
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
     old_attributes_read(path, &file, &headers);

@@ -215,7 +215,7 @@ static enum status compare_headers(struct comparison *comparison, const struct s
  * the location of the file that compare_object() gets next. */
 static enum status enter_location(struct comparison *comparison, const char *path, size_t len)
 {
-    struct location location = {0};
+    struct location location = {};
     uint32_t count = comparison->location_count;
     (void)snprintf(location.name, sizeof location.name, "%.*s", (int)len, path);
     if (len > VOLUME_NAME_MAX || count == LOCATIONS_MAX) {
@@ -305,7 +305,7 @@ static struct scan_file file_of(const FTSENT *entry)
  * or a lock. */
 static enum status compare_quarantined(struct comparison *comparison, const FTSENT *entry)
 {
-    SCOPED_BUF disk = BUF_INIT, former = BUF_INIT, headers = BUF_INIT;
+    SCOPED_BUF disk = {}, former = {}, headers = {};
     buf_add(&disk, entry->fts_path, entry->fts_parent->fts_pathlen - strlen(OLD_QUARANTINE));
     if (!old_quarantine_identify(buf_text(&disk), entry->fts_name, &former))
         return ST_OK;
@@ -347,7 +347,7 @@ static enum status compare_file(struct comparison *comparison, const FTSENT *ent
     if (st)
         return st;
 
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     old_attributes_read(path, &file, &headers);
     return compare_object(comparison, &key, &file);
 }
@@ -553,7 +553,7 @@ static void report_file(const struct old_disks *disks, const struct key *home,
 static enum status report_settings(const struct old_disks *disks, struct comparison *comparison,
                                    const struct scan_file *file)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     old_settings_compare(comparison->settings, &comparison->group, file, &why);
     if (why.len)
         report_file(disks, &comparison->group.key, file, buf_text(&why));
@@ -583,7 +583,7 @@ static bool may_return(const struct scan_group *store, const struct scan_group *
 static enum status explain_sidecar(struct comparison *comparison, struct scan_reader *unknown,
                                    const struct key *sidecar, const struct scan_file *file)
 {
-    struct scan_group version = {0};
+    struct scan_group version = {};
     enum status st = old_disk_find_version(unknown, sidecar, &version);
     if (st == ST_NOT_FOUND)
         st = old_disk_find_version(comparison->store, sidecar, &version);
@@ -622,7 +622,7 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
 
     struct scan_reader *reader = scan_reader_new(comparison->unknown);
     struct scan_reader *lookup = scan_reader_new(comparison->unknown);
-    struct scan_group group = {0};
+    struct scan_group group = {};
     enum status st = reader && lookup ? ST_OK : ST_NO_MEMORY;
     while (!st) {
         st = scan_next(reader, &group);

@@ -12,7 +12,7 @@
 /* Appends the former path from the note that has the file's ID and this suffix, if there is one. */
 static void read_note(const char *disk, const char *name, const char *suffix, struct buf *former)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     buf_addf(&path, "%s" OLD_QUARANTINE "/%.*s%s", disk, (int)strcspn(name, "."), name, suffix);
     if (durable_read(AT_FDCWD, buf_text(&path), &text))
         return;
@@ -23,7 +23,7 @@ static void read_note(const char *disk, const char *name, const char *suffix, st
 
 static bool is_replaced(const char *disk, const struct buf *former)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/%s", disk, buf_text(former));
     return access(buf_text(&path), F_OK) == 0;
 }
@@ -32,7 +32,7 @@ static bool is_replaced(const char *disk, const struct buf *former)
  * last file before the deletion, and the names sort by time. */
 static bool is_deleted(const char *disk, const char *name, const struct buf *former)
 {
-    SCOPED_BUF path = BUF_INIT, last = BUF_INIT;
+    SCOPED_BUF path = {}, last = {};
     char hash[BLOCK_DIGEST_HEX + 1];
     block_digest_hash128(buf_text(former), former->len, hash);
     buf_addf(&path, "%s" OLD_QUARANTINE "/.%s.deleted", disk, hash);

@@ -14,7 +14,7 @@ struct difference {
 
 static struct json *read_old(const struct key *key, const struct scan_file *old)
 {
-    SCOPED_BUF name = BUF_INIT, path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF name = {}, path = {}, text = {};
     if (name_path(&name, key, old->generation, old->naming, old->label))
         return NULL;
     buf_addf(&path, "%s%s", old->location, buf_text(&name));
@@ -57,7 +57,7 @@ void old_settings_compare(struct stored_settings *settings, const struct scan_gr
     if (old->md5[0] && !strcmp(old->md5, store->record.md5))
         return;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = stored_settings_read(settings, &store->key, &store->record, &text);
     SCOPED_JSON *current = st ? NULL : json_parse(buf_text(&text), text.len, NULL);
     SCOPED_JSON *former = read_old(&store->key, old);

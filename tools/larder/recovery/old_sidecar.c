@@ -40,7 +40,7 @@ void old_sidecar_name(struct buf *out, const struct key *home)
  * the stored headers if those are as long as the file, and otherwise from the file's content. */
 static bool read_properties(struct buf *lines, const struct key *sidecar, struct scan_file file)
 {
-    SCOPED_BUF name = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF name = {}, path = {};
     if (file.is_in_old_quarantine ||
         name_path(&name, sidecar, file.generation, file.naming, file.label))
         return false;
@@ -113,7 +113,7 @@ bool old_sidecar_is_needed(struct http_fetcher *fetcher, const struct inventory 
      * The content of a quarantined file is corrupt, so only its headers can be used. If either side
      * cannot be read, the old sidecar counts as needed.
      */
-    SCOPED_BUF ours = BUF_INIT, theirs = BUF_INIT;
+    SCOPED_BUF ours = {}, theirs = {};
     if (old->is_in_old_quarantine && old->headers[0])
         buf_adds(&theirs, old->headers);
     else if (!read_properties(&theirs, &store->key, *old))
@@ -136,7 +136,7 @@ static void print_property(const char *lines, const char *name, const char *labe
 void old_sidecar_print(const struct key *sidecar, const struct scan_file *file,
                        const struct scan_file *version)
 {
-    SCOPED_BUF name = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF name = {}, lines = {};
     char id[VERSION_ID_TEXT], until[ISO_TIME_TEXT];
     add_object(&name, sidecar);
     say(INDENT "key: %s\n", buf_text(&name));

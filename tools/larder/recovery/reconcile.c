@@ -106,7 +106,7 @@ static enum status fetch_status(struct client *client, struct store_status *stat
 
 enum status reconcile_is_needed(struct client *client, struct topology *topology, bool *needed)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     enum status st = topology_require_all(topology, client, "repair the store");
     *needed = false;
     for (size_t i = 0; !st && topology->map && i < topology->map->count; i++)
@@ -163,7 +163,7 @@ static void *renew(void *arg)
 static enum status wait_until_idle(struct client *client)
 {
     for (int i = 0; i < IDLE_TRIES && !interrupt_seen(); i++) {
-        SCOPED_STATUS status = {0};
+        SCOPED_STATUS status = {};
         client_find_leader(client);
         enum status st = fetch_status(client, &status);
         bool idle =
@@ -339,7 +339,7 @@ void reconcile_end(struct reconciler *reconciler)
  * ends the run. */
 static enum status send_batch(struct reconciler *reconciler)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!reconciler->batch.len && buf_ok(&reconciler->batch))
         return ST_OK;
 
@@ -376,7 +376,7 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     const struct key *key = entry->key;
     const struct record *record = entry->record;
     struct buf *out = &reconciler->batch;
-    struct buf value = BUF_INIT, work = BUF_INIT;
+    struct buf value = {}, work = {};
 
     json_open_object(out, NULL);
     json_put_key(out, "key", key->bytes, key->len);
@@ -482,7 +482,7 @@ static void copied_files_recognize(struct http_fetcher *fetcher, const struct in
  * operator must decide what to do with them. */
 static void count_quarantined(struct reconciler *reconciler, const struct scan_group *group)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     reconciler->quarantined++;
     if (reconciler->quarantined > KEYS_SHOWN)
         return;
@@ -496,7 +496,7 @@ static void count_quarantined(struct reconciler *reconciler, const struct scan_g
  * master writes them again from its index. */
 static void name_in_doubt(struct reconciler *reconciler, const struct key *home, bool was_lost)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     if (key_is_sidecar(home) || key_is_settings(home))
         return;
 
@@ -518,7 +518,7 @@ static void name_in_doubt(struct reconciler *reconciler, const struct key *home,
  * the last trace of the key, so the number of lines has no limit. */
 static void name_dropped(struct reconciler *reconciler, const struct key *home)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     if (!key_is_client_object(home))
         return;
     reconciler->has_dropped = true;
@@ -529,7 +529,7 @@ static void name_dropped(struct reconciler *reconciler, const struct key *home)
 static void count_uncertain(void *arg, const struct key *uncertain)
 {
     struct reconciler *reconciler = arg;
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     reconciler->may_be_old++;
     if (reconciler->may_be_old > KEYS_SHOWN)
         return;
@@ -648,7 +648,7 @@ static void report(const struct reconciler *reconciler, bool writes)
  * the same placement as the master. */
 static enum status make_resolver(struct reconciler *reconciler)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     enum status st = fetch_status(reconciler->client, &status);
     const struct resolve_options options = {.inventory = reconciler->options.inventory,
                                             .subvolumes = (unsigned)status.subvolumes,
@@ -686,7 +686,7 @@ static enum status report_unverified(const struct reconciler *reconciler)
         if (!volume->unverified_ms && !was_trusted)
             continue;
 
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_adds(&path, ROUTE_RECONCILE);
         url_put_text(&path, volume->unverified_ms ? "unverified" : "trusted", volume->name);
         st = buf_ok(&path) ? client_post(reconciler->client, buf_text(&path), NULL) : ST_NO_MEMORY;

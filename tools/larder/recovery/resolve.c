@@ -698,7 +698,7 @@ static enum status add_stand_ins(struct scan_group *group)
 static void remember_loss(struct resolution *resolution)
 {
     struct record *record = &resolution->record;
-    record->bad = (struct bad_replicas){0};
+    record->bad = (struct bad_replicas){};
     for (size_t i = 0; i < record->location_count; i++)
         record->bad.missing |= UINT64_C(1) << i;
     record->suspect = true;
@@ -1021,7 +1021,7 @@ static bool was_lost(const struct resolver *resolver)
 /* Copies a record that has a version into `to`, which must be empty. */
 static enum status copy_record(struct record *to, const struct key *key, const struct record *from)
 {
-    SCOPED_BUF value = BUF_INIT, work = BUF_INIT;
+    SCOPED_BUF value = {}, work = {};
     bool has_value = record_encode(from, key, &value);
     bool has_work = record_encode_work(from, &work);
     if (!buf_ok(&value) || !buf_ok(&work))

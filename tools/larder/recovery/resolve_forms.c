@@ -215,7 +215,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
                                  struct resolution *resolution)
 {
     struct record *record = &resolution->record;
-    size_t volumes[RECORD_REPLICAS_MAX] = {0};
+    size_t volumes[RECORD_REPLICAS_MAX] = {};
     uint64_t usable = 0; /* The bits of the files that are good, or that the store can restore. */
     enum status st = choose_manifests(version, chosen, known, record);
 

@@ -316,7 +316,7 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
 {
     unsigned char entry[ENTRY_MAX];
     struct version_parts parts;
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     (void)version_key_split(key->bytes, key->len, &parts);
 
     /*

@@ -87,7 +87,7 @@ enum status stored_settings_read(struct stored_settings *settings, const struct 
 static bool newest_may_lock(struct stored_settings *settings)
 {
     const struct scan_list *files = &settings->group.files;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     SCOPED_JSON *json = NULL;
     for (size_t i = files->count; i-- > 0 && !json;) {
         const struct scan_file *file = &files->items[i];

@@ -52,7 +52,7 @@ void topology_free(struct topology *topology)
 static const char *fetch_report(struct topology *topology, struct http_fetcher *fetcher, size_t i,
                                 const char *address, const struct buf *heartbeat)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     size_t len;
     struct shard_report *report = &topology->reports[i];
     url_begin(&url, address, ROUTE_SHARDS);
@@ -260,7 +260,7 @@ void topology_act_as(struct topology *topology, unsigned shard, const char *id)
 /* Sends a heartbeat in the name of `self` to all other shards, and collects their reports. */
 static enum status send_heartbeats(struct topology *topology, const struct shard *self)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct shard_report report = {.map = topology->map, .is_leader = true, .stale = true};
     memcpy(report.store, topology->store, sizeof report.store);
     memcpy(report.id, self->id, sizeof report.id);

@@ -80,7 +80,7 @@ static enum status check_entry(struct search *search, const char *location,
     if ((uint64_t)json_int(json_member(entry, "found"), 0) > search->recovered_ms)
         return ST_OK;
 
-    SCOPED_INFO at_home = {0}, at_alternate = {0};
+    SCOPED_INFO at_home = {}, at_alternate = {};
     const struct key *home = scan_home_key(&space, &key, file.generation, file.naming);
     enum status st = info_fetch(search->client, home, &at_home);
     if ((!st || st == ST_NOT_FOUND) && history_alternate_key(&alternate, home))
@@ -114,7 +114,7 @@ static enum status check_disk(struct search *search, const struct listed_volume 
 enum status uncertain_find(struct client *client, const struct inventory *inventory,
                            uncertain_visit *visit, void *arg)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     struct search search = {client, http_fetcher_new(), 0, visit, arg};
     if (!search.fetcher)
         return ST_NO_MEMORY;

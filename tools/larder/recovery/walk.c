@@ -202,7 +202,7 @@ static bool add_file(struct walker *walker, const char *directory, const struct 
     char path[DIRECTORY_MAX + 1024], headers[SCAN_HEADERS_MAX + 1];
     int len = snprintf(path, sizeof path, "%s%s", directory, item->name);
     struct key key;
-    struct scan_file file = {0};
+    struct scan_file file = {};
     if (len < 0 || (size_t)len >= sizeof path)
         return false;
 
@@ -387,7 +387,7 @@ static enum status add_quarantined(const struct walker *walker, const struct jso
         char headers[SCAN_HEADERS_MAX + 1];
         struct key key;
         struct listing_item item;
-        struct scan_file file = {0};
+        struct scan_file file = {};
         if (!path || json_bool(json_member(entry, "obsolete"), false))
             continue;
         st = name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label);

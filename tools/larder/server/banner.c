@@ -33,7 +33,7 @@ static void say_word(const char *word)
 {
     static const char safe[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+:@,=";
-    SCOPED_BUF quoted = BUF_INIT;
+    SCOPED_BUF quoted = {};
     text_quote_for_shell(&quoted, word);
     say("%s", word[strspn(word, safe)] ? buf_text(&quoted) : word);
 }
@@ -82,7 +82,7 @@ static void say_state(const struct machine *machine, const struct store_status *
 
 static void say_erasure(const struct machine *machine, const struct status_erasure *erasure)
 {
-    SCOPED_BUF scratch = BUF_INIT;
+    SCOPED_BUF scratch = {};
     const char *above =
         setting_resolve(machine, settings_find("erasure-above"), TO_MASTER, &scratch).text;
     const char *code = erasure->code, *waiting = erasure->waiting, *warning = erasure->warning;
@@ -177,7 +177,7 @@ static void say_sign_in(const struct machine *machine)
     say_word(machine->paths.credentials);
     say("\n");
 
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     if (!durable_read(AT_FDCWD, machine->paths.credentials, &content) &&
         strstr(buf_text(&content), " " CREDENTIALS_SPACES_MARK))
         say("If the second word starts with '%s', omit that, and type a space for %%20 and %% for "

@@ -46,7 +46,7 @@ bool files_read(const struct disk *disk, const char *name, struct buf *out)
 
 static bool has_content(const struct disk *disk, const char *name, const struct buf *content)
 {
-    SCOPED_BUF old = BUF_INIT;
+    SCOPED_BUF old = {};
     return files_read(disk, name, &old) && buf_equal(&old, content);
 }
 
@@ -213,7 +213,7 @@ static bool is_storable(const char *path)
 const char *files_make_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
 {
     char here[PATH_MAX] = "";
-    SCOPED_BUF full = BUF_INIT;
+    SCOPED_BUF full = {};
     const char *why = NULL;
     if (*typed != '/' && !getcwd(here, sizeof here))
         why = "the current directory does not exist any more";
@@ -258,7 +258,7 @@ bool files_absolute(const char *typed, bool resolve, char path[DISK_PATH_SIZE])
 
 void files_report_directory(const char *what, const char *path, int err)
 {
-    SCOPED_BUF cause = BUF_INIT, remedy = BUF_INIT;
+    SCOPED_BUF cause = {}, remedy = {};
     if (err == EACCES && file_advice_directory(path, NULL, ST_IO, &cause, &remedy))
         buf_addf(&cause, ". To correct that, %s", buf_text(&remedy));
     output_file_error(what, path, cause.len ? buf_text(&cause) : strerror(err));

@@ -117,7 +117,7 @@ static const char *find_path(const char *dir, enum job_request_kind kind, struct
 /* Returns NULL if the file is missing or invalid. */
 static struct json *read_request(const char *path)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!job_request_read_file(AT_FDCWD, path, &text))
         return NULL;
     return json_parse_names(buf_text(&text), text.len, NULL);
@@ -126,7 +126,7 @@ static struct json *read_request(const char *path)
 /* Writes a request with the time, and with one other member. Returns 0 or an errno. */
 static int write_request(const char *path, const char *member, const char *value)
 {
-    SCOPED_BUF text = BUF_INIT, dir = BUF_INIT;
+    SCOPED_BUF text = {}, dir = {};
     json_begin(&text);
     json_put_uint(&text, "time_ms", loop_wall_ms());
     json_put_text(&text, member, value);
@@ -172,7 +172,7 @@ static bool is_held(const char *path)
 
 bool job_request_create(const char *dir, enum job_request_kind kind, const char *subject)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     int error = write_request(find_path(dir, kind, &path), "subject", subject);
 
     /* The descriptor stays open, so that the kernel releases the lock when the job ends. */
@@ -185,14 +185,14 @@ bool job_request_create(const char *dir, enum job_request_kind kind, const char 
 
 bool job_request_is_waiting(const char *dir, enum job_request_kind kind)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     SCOPED_JSON *json = read_request(find_path(dir, kind, &path));
     return json && !json_member(json, "refusal");
 }
 
 void job_request_withdraw(const char *dir, enum job_request_kind kind)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     SCOPED_JSON *json = read_request(find_path(dir, kind, &path));
     const char *refusal = string_member(json, "refusal");
     if (*refusal)
@@ -221,7 +221,7 @@ void job_requests_begin(void)
 
 bool job_request_accept(const char *dir, enum job_request_kind kind, const char *subject)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     SCOPED_JSON *json = read_request(find_path(dir, kind, &path));
     if (!json || has_refused || json_member(json, "refusal"))
         return false;

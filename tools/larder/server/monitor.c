@@ -150,7 +150,7 @@ static bool find_lost(const struct machine *machine, const struct volume_list *l
 static const struct listed_volume *entry_of_disk(const struct disk *disk,
                                                  const struct volume_list *list)
 {
-    SCOPED_BUF id = BUF_INIT;
+    SCOPED_BUF id = {};
     bool has_id = files_read(disk, VOLUME_EVIDENCE, &id) && id.len >= IDENTITY_SIZE;
     buf_truncate(&id, IDENTITY_SIZE);
     return has_id ? volume_list_by_id(list, buf_text(&id)) : NULL;
@@ -180,7 +180,7 @@ static bool learn_names(struct machine *machine, const struct volume_list *list)
  * keeps that list of the store's volumes on each volume. */
 static bool is_in_member_list(const struct membership *members, const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     int64_t newest = 0;
     bool found = false;
     for (size_t i = 0; i < members->disk_count; i++) {
@@ -260,7 +260,7 @@ static bool learn_volumes(struct membership *members, const struct volume_list *
  * keeps it in its token, so that a lost first machine can get it back. */
 static void learn_replicas(struct machine *machine)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (!store_status_take(&status, master_client_get(machine, ROUTE_STATUS)))
         return;
 
@@ -311,7 +311,7 @@ static struct observation observe(struct machine *machine, const struct volume_l
  * does not come from another store. */
 struct observation monitor_check(struct machine *machine)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     bool responded = volume_list_read(&list, master_client_get(machine, ROUTE_VOLUMES));
     bool may_be_other_store =
         responded && role_of(machine->members) == ROLE_VOLUMES && machine->members->roster;

@@ -145,12 +145,12 @@ static ino_t identify_index(const struct machine *machine)
 
 static void log_rebuild_summary(const struct disk *home)
 {
-    SCOPED_BUF summary = BUF_INIT;
+    SCOPED_BUF summary = {};
     if (!files_read(home, REBUILD_SUMMARY_FILE, &summary))
         return;
 
     for (const char *rest = buf_text(&summary); *rest; rest += strspn(rest, "\n")) {
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         size_t len = strcspn(rest, "\n");
         buf_addf(&line, "[rebuild] %.*s", (int)len, rest);
         output_note(buf_text(&line));
@@ -439,7 +439,7 @@ static bool await_store(struct supervisor *supervisor)
         if (machine->provisions.created > created)
             until_ms = loop_now_ms() + READY_MS;
 
-        SCOPED_STATUS status = {0};
+        SCOPED_STATUS status = {};
         bool responded = store_status_take(&status, master_client_get(machine, ROUTE_STATUS));
         /* A restored index is not ready until the operator has run `larder verify --repair`. */
         bool settled =

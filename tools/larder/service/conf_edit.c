@@ -70,7 +70,7 @@ struct change {
 static void copy_rest(struct buf *out, const struct buf *text, const struct line *line,
                       const struct option_list *items, const struct change *change)
 {
-    SCOPED_BUF kept = BUF_INIT;
+    SCOPED_BUF kept = {};
     const char *at = strchr(line->text, '='), *end = line->text + line->len;
     bool has_changed = change->removes && !change->removed;
 
@@ -123,7 +123,7 @@ static bool copy_line(struct buf *out, const struct buf *text, const struct line
         return copy_flag(out, line, change->name);
 
     char *value = NULL;
-    struct option_list items = {0};
+    struct option_list items = {};
     bool is_dir = !strcmp(change->name, "dir") || !strcmp(change->name, "forget") ||
                   !strcmp(change->name, "without");
     const char *argument = is_dir ? "DIR" : NULL;
@@ -149,12 +149,12 @@ static bool copy_line(struct buf *out, const struct buf *text, const struct line
 
 static void apply(struct buf *text, const struct change *change)
 {
-    SCOPED_BUF lines = BUF_INIT;
-    struct buf out = BUF_INIT;
+    SCOPED_BUF lines = {};
+    struct buf out = {};
     size_t split = SIZE_MAX;
 
     /* The new line goes after the option's last line, or at the end if it has none. */
-    for (struct line line = {0}; next_line(text, &line);)
+    for (struct line line = {}; next_line(text, &line);)
         if (copy_line(&lines, text, &line, change))
             split = lines.len;
     split = split < lines.len ? split : lines.len;
@@ -203,7 +203,7 @@ static bool is_comment(const struct line *line, const char *beginning)
 void conf_edit_list_comments(const struct buf *text, const char *beginning, struct buf *rests)
 {
     size_t skipped = strlen("# ") + strlen(beginning);
-    for (struct line line = {0}; next_line(text, &line);) {
+    for (struct line line = {}; next_line(text, &line);) {
         if (!is_comment(&line, beginning))
             continue;
         buf_add(rests, line.text + skipped, line.len - skipped);
@@ -213,8 +213,8 @@ void conf_edit_list_comments(const struct buf *text, const char *beginning, stru
 
 void conf_edit_remove_comments(struct buf *text, const char *beginning)
 {
-    struct buf out = BUF_INIT;
-    for (struct line line = {0}; next_line(text, &line);)
+    struct buf out = {};
+    for (struct line line = {}; next_line(text, &line);)
         if (!is_comment(&line, beginning))
             buf_add(&out, line.text, line.full_len);
     replace_text(text, &out);

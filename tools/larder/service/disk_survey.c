@@ -26,7 +26,7 @@ static const struct surveyed *find_by_id(const struct disk_survey *survey, const
  * record that cannot be read counts as absent. */
 static const char *read_record(struct disk_survey *survey, struct surveyed *dir)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     const char *why = NULL;
     buf_addf(&path, "%s/" RECORD_FILE, dir->path);
     if (durable_read(AT_FDCWD, buf_text(&path), &text))
@@ -56,7 +56,7 @@ static const char *read_record(struct disk_survey *survey, struct surveyed *dir)
 
 bool disk_survey_add(struct disk_survey *survey, const char *listed)
 {
-    struct probe probe = {0};
+    struct probe probe = {};
     char path[DISK_PATH_SIZE];
     probe_start(&probe, listed);
     probe_await(&probe);

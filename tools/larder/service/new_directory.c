@@ -71,8 +71,8 @@ static int check_empty(int fd)
  * disk, and otherwise an errno. */
 static int examine(const struct service *service, const char *path, dev_t *device)
 {
-    struct stat info = {0};
-    struct statvfs system = {0};
+    struct stat info = {};
+    struct statvfs system = {};
     bool exists;
 
     service_become_root();
@@ -164,14 +164,14 @@ static bool check_path(const struct service *service, const char *path)
 
 static bool lacks_volume(const char *path)
 {
-    SCOPED_BUF evidence = BUF_INIT;
+    SCOPED_BUF evidence = {};
     buf_addf(&evidence, "%s/" VOLUME_EVIDENCE, path);
     return access(buf_text(&evidence), F_OK) && errno == ENOENT;
 }
 
 static bool is_mount_point(const char *path)
 {
-    SCOPED_BUF parent = BUF_INIT;
+    SCOPED_BUF parent = {};
     struct stat own, above;
     buf_addf(&parent, "%s/..", path);
     return !stat(path, &own) && !stat(buf_text(&parent), &above) && own.st_dev != above.st_dev;
@@ -195,7 +195,7 @@ static bool is_on_root(const char *path)
  * nothing, because a store may still need an index or a secret from there. */
 static void report_remains(const struct disk_survey *survey, const char *path)
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     if (disk_survey_find_disk(survey, path)) /* A replacement must have the old disk's path. */
         buf_adds(&advice, "Move them to another directory, and run this command again");
     else
@@ -241,7 +241,7 @@ static bool report_contents(const struct disk_survey *survey, const char *path, 
  * that are not empty would lead the operator to give that disk up. */
 static bool check_no_disk_inside(const struct service *service, const char *path)
 {
-    SCOPED_BUF inner = BUF_INIT;
+    SCOPED_BUF inner = {};
     bool has_disk = false;
     DIR *listing = opendir(path);
     for (const struct dirent *entry; listing && !has_disk && (entry = readdir(listing));) {
@@ -268,7 +268,7 @@ static bool check_no_disk_inside(const struct service *service, const char *path
 static bool check_neighbors(const struct service *service, const struct disk_survey *survey,
                             const char *path, dev_t device, bool may_share)
 {
-    struct stat root = {0};
+    struct stat root = {};
     const char *sharer = NULL;
     bool has_mounted_neighbor = false;
     (void)stat("/", &root);

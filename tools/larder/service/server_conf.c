@@ -43,7 +43,7 @@ static bool close_file(const struct service *service, struct edited_file *file, 
 
 static bool read_file(const struct service *service, const struct buf *path, struct buf *text)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct edited_file file;
     gain_access(service);
     bool ok = edited_file_open(&file, buf_text(path), false, &why) &&
@@ -54,7 +54,7 @@ static bool read_file(const struct service *service, const struct buf *path, str
 static bool write_file(const struct service *service, const struct buf *path,
                        const struct buf *text)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct edited_file file;
     gain_access(service);
     bool ok = edited_file_open(&file, buf_text(path), true, &why) && buf_ok(text);
@@ -107,14 +107,14 @@ void server_conf_find_password(const struct service *service, struct buf *path)
 
 bool server_conf_read_password(const struct service *service, struct buf *password)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     server_conf_find_password(service, &path);
     return read_file(service, &path, password);
 }
 
 bool server_conf_write_password(const struct service *service, const struct buf *password)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     server_conf_find_password(service, &path);
     return write_file(service, &path, password);
 }
@@ -234,8 +234,8 @@ void server_conf_describe_ports(const struct server_conf *conf, struct buf *text
  * reaches that option, so the command only checks the file. */
 bool server_conf_check(const struct service *service)
 {
-    SCOPED_BUF version = BUF_INIT;
-    struct child command = {0};
+    SCOPED_BUF version = {};
+    struct child command = {};
     if (!service->has_unit)
         return true;
 
@@ -254,7 +254,7 @@ bool server_conf_check(const struct service *service)
 static bool check_unedited(const struct service *service, const struct buf *path,
                            const struct buf *saved)
 {
-    SCOPED_BUF now = BUF_INIT;
+    SCOPED_BUF now = {};
     if (!read_file(service, path, &now))
         return false;
     if (buf_equal(&now, saved))

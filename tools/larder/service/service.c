@@ -180,7 +180,7 @@ void service_begin_setup(const struct service *service, struct child *command)
 /* Runs one of systemd's programs for the unit, as the present user. It prints no error itself. */
 static bool run_for_unit(const char *program, const char *const *words, struct buf *output)
 {
-    struct child command = {0};
+    struct child command = {};
     child_set_path(&command, program, program);
     for (; *words; words++)
         child_add(&command, "%s", *words);
@@ -204,7 +204,7 @@ static const char *show(const char *property, struct buf *value)
 /* Updates the service's state, and returns whether the unit has failed. */
 static bool learn_state(struct service *service)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     if (!service->has_unit) /* job_reload() learns the state from the disks' locks. */
         return false;
 
@@ -216,7 +216,7 @@ static bool learn_state(struct service *service)
 
 bool service_open(struct service *service, const char *by_hand)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     *service = (struct service){.has_unit = true};
     network_host_name(service->host_name);
     local_config_find_dir(&service->config_dir);
@@ -256,14 +256,14 @@ bool service_open(struct service *service, const char *by_hand)
 
 bool service_has_unit(void)
 {
-    SCOPED_BUF dir = BUF_INIT, user = BUF_INIT;
+    SCOPED_BUF dir = {}, user = {};
     local_config_find_dir(&dir);
     return dir.len && *show("User", &user);
 }
 
 bool service_open_without_unit(struct service *service, const char *dir)
 {
-    SCOPED_BUF record = BUF_INIT;
+    SCOPED_BUF record = {};
     struct stat info;
     *service = (struct service){.uid = geteuid(), .gid = getegid()};
     network_host_name(service->host_name);
@@ -337,7 +337,7 @@ const char *service_log_name(const struct service *service)
 
 enum lifetime service_lifetime_of(const struct service *service, const char *path)
 {
-    SCOPED_BUF value = BUF_INIT, pattern = BUF_INIT;
+    SCOPED_BUF value = {}, pattern = {};
     const char *top = files_is_inside(path, "/tmp") ? "/tmp" : "/var/tmp";
     if (!service->has_unit || !files_is_inside(path, top))
         return PATH_LASTS;
@@ -347,7 +347,7 @@ enum lifetime service_lifetime_of(const struct service *service, const char *pat
     for (const char *at = path + strlen(top); *at; at++)
         buf_addf(&pattern, "%s%c", strchr("*?[\\", *at) ? "\\" : "", *at);
 
-    glob_t found = {0};
+    glob_t found = {};
     service_become_root();
     bool is_private = strcmp(show("PrivateTmp", &value), "yes") == 0;
     bool exists = glob(buf_text(&pattern), 0, NULL, &found) == 0;
@@ -363,7 +363,7 @@ enum lifetime service_lifetime_of(const struct service *service, const char *pat
 
 bool service_lock(struct service *service)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (service->has_unit) {
         buf_adds(&path, LOCK_FILE);
         service_become_root();
@@ -397,7 +397,7 @@ void service_unlock(struct service *service)
  * because before systemd 254, --since and --lines otherwise select the first lines. */
 static void read_log(time_t since, struct buf *log)
 {
-    SCOPED_BUF option = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF option = {}, lines = {};
     buf_addf(&option, "--since=@%lld", (long long)since);
     const char *const words[] = {"-qn12", "-ocat", "--reverse", buf_text(&option), "-u", NULL};
     (void)run_for_unit("journalctl", words, &lines);
@@ -414,7 +414,7 @@ static void read_log(time_t since, struct buf *log)
  * After a failure, it prints the last lines that the unit has logged since. */
 static bool control(struct service *service, const char *verb, const char *option)
 {
-    SCOPED_BUF log = BUF_INIT;
+    SCOPED_BUF log = {};
     time_t began = time(NULL);
 
     service_become_root();

@@ -25,7 +25,7 @@ enum { KINDS = sizeof kinds / sizeof *kinds };
 static bool count_marks(const struct buf *marks, const char *path, const char *kind,
                         const char *subject, size_t *count)
 {
-    struct option_list subjects = {0};
+    struct option_list subjects = {};
     const struct option_spec spec = {.name = kind, .kind = OPTION_LIST, .target = &subjects};
     const struct option_program program = {.name = "larder", .options = &spec, .count = 1};
     bool ok = options_config_subset(&program, buf_text(marks), marks->len, path);
@@ -63,7 +63,7 @@ void unfinished_set(struct buf *marks, const char *kind, const char *subject, bo
 void unfinished_read_comments(struct buf *marks, const struct buf *conf)
 {
     for (size_t i = 0; i < KINDS; i++) {
-        SCOPED_BUF subjects = BUF_INIT;
+        SCOPED_BUF subjects = {};
         conf_edit_list_comments(conf, kinds[i].comment, &subjects);
         marks->failed |= subjects.failed;
 

@@ -41,7 +41,7 @@ static bool is_bool(const struct json *value)
  * is the indentation string. */
 static void print_scalar(void *arg, const char *name, const struct json *value)
 {
-    SCOPED_BUF number = BUF_INIT;
+    SCOPED_BUF number = {};
     const char *indent = arg;
     int64_t n = json_int(value, -1);
     if (n >= 0) {
@@ -209,7 +209,7 @@ static void print_figure(const char *label, bool was_sent, struct buf *text)
 
 void figures_print(const struct store_status *status)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     add_census(&text, &status->census);
     print_figure("keys", status->has_census, &text);
     add_space(&text, &status->room);
@@ -250,7 +250,7 @@ void figures_end_scrubs(struct scrub_lines *scrubs)
 void figures_print_scrub(const struct scrub_lines *scrubs, const struct listed_volume *volume,
                          const char *indent)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!volume_can_scrub(volume) || !scrubs->fetcher || loop_now_ms() >= scrubs->until_ms)
         return;
 

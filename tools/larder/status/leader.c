@@ -19,7 +19,7 @@ static struct json *ask_leader(const struct store_status *status, const char *pa
     if (!fetcher)
         return NULL;
 
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     struct json *json = NULL;
     url_begin(&url, address, path);
     const struct http_call_spec spec = {.method = "GET",
@@ -45,7 +45,7 @@ bool leader_fetch_status(struct store_status *leader, const struct store_status 
 void leader_mark_refused(struct volume_list *volumes, const struct store_status *status,
                          struct buf *why)
 {
-    SCOPED_VOLUME_LIST judged = {0};
+    SCOPED_VOLUME_LIST judged = {};
     if (!status->has_cluster || status->cluster.role != CLUSTER_ROLE_FOLLOWER)
         return;
     if (!volume_list_read(&judged, ask_leader(status, ROUTE_VOLUMES)))
@@ -65,7 +65,7 @@ void leader_mark_refused(struct volume_list *volumes, const struct store_status 
 
 void leader_describe_erasure(struct buf *out, const struct store_status *status)
 {
-    SCOPED_STATUS leader = {0};
+    SCOPED_STATUS leader = {};
     bool has_leader = false;
     if (report_lacks_conversions(status))
         has_leader = leader_fetch_status(&leader, status);

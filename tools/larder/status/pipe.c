@@ -15,7 +15,7 @@
  * volumes report no free space. */
 static void print_space(const struct volume_condition *now, int width)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (now->total)
         figures_add_bytes_of(&text, now->free, now->total);
     else
@@ -100,7 +100,7 @@ static const char *shown_kind(const struct listed_volume *volume)
 static void print_volumes(const struct volume_list *volumes)
 {
     struct scrub_lines scrubs = figures_begin_scrubs();
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     bool wide = has_zones_or_weights(volumes);
 
     say("%-33s %-10s %-8s %-16s %s\n", "VOLUME", "STATE", "KIND", "FREE",
@@ -140,7 +140,7 @@ static bool has_errors(const struct volume_list *volumes)
 /* Prints further "NAME VALUE" lines. They follow the figures, where they disturb no table. */
 static void print_remarks(const struct store_status *status, const struct volume_list *volumes)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     report_describe_count(&text, status);
     section_remark(0, "key_count            ", &text);
     report_describe_fit(&text, status, progress_bytes);

@@ -81,7 +81,7 @@ static void print_offsite(const struct store_status *status, unsigned columns)
 
     for (size_t i = 0; i < copies->count; i++) {
         const struct offsite_copy *copy = &copies->list[i];
-        SCOPED_BUF text = BUF_INIT, advice = BUF_INIT;
+        SCOPED_BUF text = {}, advice = {};
 
         offsite_describe(&text, copy);
         if (copy->overdue || copy->failing) {
@@ -194,7 +194,7 @@ static void print_machines(const struct store_status *status, const struct volum
     say("%-33s %-10s %s\n", "MACHINE", "MASTER", "ETCD");
     for (size_t i = 0; i < availability->machine_count; i++) {
         const struct status_machine *machine = &availability->machines[i];
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         add_machine(&name, machine->address, volumes);
 
         bool waits = is_waiting(status, machine);
@@ -208,7 +208,7 @@ static void print_machines(const struct store_status *status, const struct volum
 
 static void print_shards(const struct store_status *status)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!status->has_shards)
         return;
 
@@ -241,14 +241,14 @@ static bool is_complete(const struct store_status *status)
 
 static void print_count(uint64_t count, bool is_known)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_number(&text, count);
     say(" %10s", is_known ? buf_text(&text) : "?");
 }
 
 static void print_target(const struct status_webhook *target, bool has_counts)
 {
-    SCOPED_BUF age = BUF_INIT;
+    SCOPED_BUF age = {};
     uint64_t seconds = target->oldest_seconds;
     if (seconds || target->backlog)
         progress_duration(&age, seconds * 1000);
@@ -270,7 +270,7 @@ static void print_target(const struct status_webhook *target, bool has_counts)
  * waits briefly for its response. */
 static void webhook_table_print(const struct store_status *status)
 {
-    SCOPED_STATUS leader = {0};
+    SCOPED_STATUS leader = {};
     if (!status->webhook_count)
         return;
 
@@ -295,7 +295,7 @@ enum { BUCKETS_SHOWN = 20 };
 /* Prints a column with a size. A '+' shows that the sizes of some keys are not known. */
 static void print_size(uint64_t bytes, uint64_t unsized)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_bytes(&text, bytes);
     buf_adds(&text, unsized ? "+" : "");
     say(" %9s", buf_text(&text));
@@ -303,7 +303,7 @@ static void print_size(uint64_t bytes, uint64_t unsized)
 
 static void print_buckets(const struct totals_report *totals)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!totals->folder_count)
         return;
 

@@ -49,7 +49,7 @@ static void add_objects(struct buf *out, const struct store_status *status)
 static void print_summary(const struct store_status *status, const struct volume_list *volumes,
                           unsigned columns)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     report_describe_low_space(&text, status, volumes);
     section_remark(columns, "warning: ", &text);
     report_describe_fit(&text, status, progress_bytes);
@@ -115,7 +115,7 @@ static void print_row(const struct table *table, int indent, const char *place, 
                       const char *state, const struct volume_condition *now)
 {
     struct report_space space = report_space(now);
-    SCOPED_BUF left = BUF_INIT;
+    SCOPED_BUF left = {};
     int padding = table->place_width - indent - (int)text_characters(place);
     say("%*s%s%s%*s  %-*s  %-9s  ", indent, "", place, padding < 0 ? "\n" : "",
         padding < 0 ? table->place_width : padding, "", table->name_width, name, state);
@@ -145,7 +145,7 @@ static void print_disk(const struct table *table, const struct listed_volume *vo
 
 static void print_details(const struct table *table, const struct listed_volume *volume)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     char weight[WEIGHT_TEXT];
     buf_addf(&text, "weight %s; ", zoning_weight_text(&volume->zoning, weight));
     progress_counts(&text, "# request~ without a response since the master started",
@@ -159,7 +159,7 @@ static void print_details(const struct table *table, const struct listed_volume 
 
 static void print_remarks(const struct table *table, const struct listed_volume *volume)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     const char *why = volume->why;
     uint64_t errors = 0;
     if (strcmp(volume->address, volume_shown_name(volume->name, volume->address)) != 0)

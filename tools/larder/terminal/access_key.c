@@ -71,7 +71,7 @@ static void decode_secret(void)
  * works too. */
 static bool read_file(const char *path)
 {
-    SCOPED_BUF raw = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF raw = {}, text = {};
     enum status st = durable_read(AT_FDCWD, path, &raw);
     const char *why = st && st != ST_CORRUPT ? file_advice_unreadable(path, errno)
                                              : "expected a line ACCESS-KEY SECRET";
@@ -165,7 +165,7 @@ static void keep_if_admin(void *arg UNUSED, const struct account_line *line)
 
 static void load_local_admin(const char *path)
 {
-    SCOPED_BUF text = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF text = {}, why = {};
     if (durable_read(AT_FDCWD, path, &text) ||
         credentials_scan_eager(&text, path, keep_if_admin, NULL, &why))
         *name = *secret = 0;

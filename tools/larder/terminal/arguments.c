@@ -70,7 +70,7 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
 
 bool arguments_key(const char *text, bool raw, struct key *key)
 {
-    SCOPED_BUF bytes = BUF_INIT;
+    SCOPED_BUF bytes = {};
     bool ok = arguments_prefix(text, raw, &bytes);
     if (ok && key_from_bytes(key, bytes.data, bytes.len)) {
         output_error(
@@ -108,7 +108,7 @@ bool arguments_is_folder(const char *text)
 
 const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key)
 {
-    SCOPED_BUF bytes = BUF_INIT;
+    SCOPED_BUF bytes = {};
     buf_add(&bytes, prefix->data, prefix->len);
     buf_adds(&bytes, rest);
     enum status st = buf_ok(&bytes) ? key_from_bytes(key, bytes.data, bytes.len) : ST_NO_MEMORY;

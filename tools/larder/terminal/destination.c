@@ -149,7 +149,7 @@ bool destination_write(struct destination *output, const char *data, size_t len)
 
 bool destination_show(struct destination *output, const char *data, size_t len)
 {
-    SCOPED_BUF shown = BUF_INIT;
+    SCOPED_BUF shown = {};
     uint64_t before = output->written;
     if (data)
         control_filter_add(&output->filter, data, len, &shown);

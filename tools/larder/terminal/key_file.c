@@ -42,7 +42,7 @@ static bool parse_encoded(struct client_key *key, const struct buf *text)
 
 bool key_file_parse(struct client_key *key, const char *content, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     key->is_set = parse_raw(key, content, len);
     if (key->is_set || len <= CLIENT_KEY_SIZE)
         return key->is_set;

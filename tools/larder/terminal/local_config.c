@@ -66,7 +66,7 @@ static bool is_set(const char *text)
 /* Reads DIR/NAME into `parsed`. Returns 0, or an errno that is EINVAL if the file is invalid. */
 static int read_file(const char *dir, const char *name)
 {
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     buf_addf(&path, "%s/%s", dir, name);
     options_free(&program);
     parsed.port = DEFAULT_PORT;
@@ -145,7 +145,7 @@ void local_config_find_dir(struct buf *dir)
     char self[PATH_MAX] = "";
     ssize_t len = readlink("/proc/self/exe", self, sizeof self - 1);
     const char *name = len > 0 ? strrchr(self, '/') : NULL;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (name)
         buf_addf(&path, "%.*s/../share/larder/config-dir", (int)(name - self), self);
 
@@ -183,7 +183,7 @@ static bool is_lost(const struct buf *path)
  * and is lost, this replaces it with the copy on the disk `dir`. */
 static void prefer_surviving_copy(struct buf *path, const char *dir, const char *name)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     const char *folder = strstr(buf_text(path), "/security/");
     buf_addf(&copy, "%s/security-copy/%s", dir, name);
     if (folder && !strcmp(strrchr(folder, '/') + 1, name) && is_lost(path) && !is_lost(&copy)) {
@@ -234,7 +234,7 @@ static bool is_same_path(const char *a, const char *b)
 static struct option_list take_dirs(void)
 {
     struct option_list dirs = parsed.dirs;
-    parsed.dirs = (struct option_list){0};
+    parsed.dirs = (struct option_list){};
     return dirs;
 }
 
@@ -290,7 +290,7 @@ bool local_config_load_store(const char *dir)
 {
     int error = load_disk(dir);
     if (error != EACCES && !has_usable_disk()) {
-        SCOPED_BUF config_dir = BUF_INIT;
+        SCOPED_BUF config_dir = {};
         local_config_find_dir(&config_dir);
         if (config_dir.len)
             (void)try_server(config_dir.data, "server.conf", dir);
@@ -405,7 +405,7 @@ static bool try_volume(const char *config_dir)
  * MinIO. */
 void local_config_discover(void)
 {
-    SCOPED_BUF dir = BUF_INIT;
+    SCOPED_BUF dir = {};
     has_searched = true;
     local_config_find_dir(&dir);
 
@@ -427,7 +427,7 @@ bool local_config_is_service(void)
 
 bool local_config_awaits_store(void)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     local_config_find_dir(&path);
     if (!has_searched || master.len || has_skipped_file || !path.len)
         return false;
@@ -447,7 +447,7 @@ bool local_config_is_image(void)
 /* Another user's server could not read this user's files, and could make it write anywhere. */
 static void read_offsite(const char *dir, struct buf *folder)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct stat info;
     buf_addf(&path, "%s/client.conf", dir);
     bool is_own = !stat(buf_text(&path), &info) && info.st_uid == geteuid();
@@ -458,7 +458,7 @@ static void read_offsite(const char *dir, struct buf *folder)
 /* Tries each disk in the file `name` of the configuration's directory. */
 static void search_offsite(const char *name, struct buf *folder)
 {
-    SCOPED_BUF config_dir = BUF_INIT;
+    SCOPED_BUF config_dir = {};
     local_config_find_dir(&config_dir);
     if (!config_dir.len || read_file(config_dir.data, name))
         return;
@@ -474,7 +474,7 @@ static void search_offsite(const char *name, struct buf *folder)
 
 bool local_config_find_offsite(struct buf *folder)
 {
-    SCOPED_BUF running = BUF_INIT;
+    SCOPED_BUF running = {};
     const char *named = getenv("LARDER_STORE");
     buf_clear(folder);
 
@@ -568,7 +568,7 @@ static void add_missing_variables(struct buf *message, bool has_credentials)
 
 void local_config_advise(struct buf *message)
 {
-    SCOPED_BUF dir = BUF_INIT;
+    SCOPED_BUF dir = {};
     buf_adds(message, buf_text(&skipped));
     bool has_credentials = access_key_is_set() || secret_is_set();
     if (has_skipped_file)

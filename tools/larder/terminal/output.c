@@ -69,8 +69,8 @@ static void write_locked(FILE *stream, const char *text, size_t len)
         return;
     }
 
-    struct control_filter filter = {0};
-    SCOPED_BUF shown = BUF_INIT;
+    struct control_filter filter = {};
+    SCOPED_BUF shown = {};
     control_filter_add(&filter, text, len, &shown);
     control_filter_end(&filter, &shown);
     (void)fwrite(buf_text(&shown), 1, shown.len, stream);
@@ -114,7 +114,7 @@ void output_error(const char *format, ...)
 
 void output_file_error(const char *what, const char *path, const char *why)
 {
-    SCOPED_BUF shown = BUF_INIT;
+    SCOPED_BUF shown = {};
     for (; *path; path++)
         buf_add(&shown, (unsigned char)*path < ' ' ? "?" : path, 1);
     output_error("%s %s: %s", what, buf_text(&shown), why);
@@ -227,7 +227,7 @@ static void show_if_due_locked(struct progress *progress)
 
     progress->printed_ms = now;
     progress->figures.elapsed_ms = now - progress->started_ms;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     progress_text(&line, &progress->figures);
     if (progress->every_ms == TERMINAL_EVERY_MS)
         output_transient(buf_text(&line));
@@ -309,14 +309,14 @@ void progress_counts(struct buf *out, const char *text, const uint64_t *numbers)
 
 void progress_print(const char *text, const uint64_t *numbers)
 {
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     progress_counts(&out, text, numbers);
     say("%s\n", buf_text(&out));
 }
 
 void progress_row(int width, const char *what, uint64_t number, const char *meaning)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_number(&text, number);
     if (number || !*meaning)
         say("  %-*s %12s  %s\n", width, what, buf_text(&text), meaning);

@@ -16,7 +16,7 @@
 /* Returns whether the file DIR/NAME, with DIR relative to `at`, contains the text. */
 static bool contains(int at, const char *dir, const char *name, const char *text)
 {
-    SCOPED_BUF path = BUF_INIT, content = BUF_INIT;
+    SCOPED_BUF path = {}, content = {};
     buf_addf(&path, "%s/%s", dir, name);
     return buf_ok(&path) && !durable_read(at, path.data, &content) &&
            strstr(buf_text(&content), text);

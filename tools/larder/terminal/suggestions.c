@@ -114,7 +114,7 @@ static size_t smaller(size_t a, size_t b)
 static size_t count_edits(const char *word, const char *name)
 {
     size_t rows = strlen(word), columns = strlen(name);
-    size_t edits[WORD_MAX + 1][WORD_MAX + 1] = {0}; /* For the first i and j letters. */
+    size_t edits[WORD_MAX + 1][WORD_MAX + 1] = {}; /* For the first i and j letters. */
     for (size_t i = 0; i <= rows; i++)
         for (size_t j = 0; j <= columns; j++) {
             if (!i || !j) {

@@ -54,7 +54,7 @@ static enum status load_bytes(const char *bytes, size_t len)
 
     const bool is_reload = true;
     const bool is_optional = false;
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     enum status st = credentials_read(path, is_reload, is_optional, &lines, &why);
     if (st == ST_OK)
         ck_assert(credentials_replace(credentials, &lines, NULL));
@@ -162,7 +162,7 @@ TEST(an_invalid_file_leaves_the_old_credentials_in_force)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_addf(&text, "A a read\n%s", row->second_line);
 
         ck_row(load_credentials(buf_text(&text)) != ST_OK);
@@ -382,7 +382,7 @@ TEST(basic_authentication_needs_the_secret_key_of_a_real_account)
 
 static enum status check_signed_by(const char *access_key, const char *secret)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_adds(&text, "GET /b/k HTTP/1.1\r\nHost: h\r\n");
     signature_sign(&text, access_key, secret, NULL, "GET", "h", "/b/k", context.now_ms);
     enum status st = authenticate(buf_text(&text));
@@ -477,18 +477,18 @@ TEST(any_key_can_be_granted_and_signed_for)
         char key[20] = "/";
         for (size_t i = 1; i < sizeof key; i++)
             key[i] = (char)(1 + random_below(255));
-        SCOPED_BUF target = BUF_INIT;
+        SCOPED_BUF target = {};
         key_encode(&target, key, sizeof key);
 
         /* The account's only prefix is this random key. */
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         buf_addf(&line, "K secret read %s", buf_text(&target));
         ck_ok(load_credentials(buf_text(&line)));
 
         /* The request has the key in its path, and a part of the key in its query. */
         buf_adds(&target, "?start=");
         key_encode(&target, key, random_below(sizeof key));
-        SCOPED_BUF request = BUF_INIT;
+        SCOPED_BUF request = {};
         buf_addf(&request, "GET %s HTTP/1.1\r\nHost: h\r\n", buf_text(&target));
         signature_sign(&request, "K", "secret", NULL, "GET", "h", buf_text(&target),
                        context.now_ms);
@@ -597,7 +597,7 @@ TEST(a_body_must_match_its_hash_or_checksum)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF request = BUF_INIT;
+        SCOPED_BUF request = {};
         buf_addf(&request, PUT "%s\r\n", row->name);
 
         /* Each round cuts the body into other pieces. */

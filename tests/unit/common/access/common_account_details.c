@@ -18,7 +18,7 @@ static void set_random_detail(struct account_text *account, enum account_detail 
 {
     static const char *const pieces[] = {"a", " ", "\n",       "%",       "%41",         "#",
                                          "=", "+", "\xc2\xa0", " #+keys", " parent=root"};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     int count = 1 + rand_r(seed) % 4;
     for (int i = 0; i < count; i++)
         buf_adds(&text, pieces[rand_r(seed) % ROW_COUNT(pieces)]);
@@ -39,13 +39,13 @@ TEST(any_text_survives_the_line)
 
         /* A line with details looks expired, so that releases without details refuse the access
          * key. */
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         account_text_compose(&line, "job", &given, &given);
         ck_assert(strstr(line.data, "job secret download,expires=1970-") == line.data);
 
         /* This release reads the real expiry and the details back. */
-        struct account_text parsed = {0};
-        SCOPED_BUF why = BUF_INIT;
+        struct account_text parsed = {};
+        SCOPED_BUF why = {};
         ck_assert_msg(account_request_read_line(&parsed, line.data, &why), "%s", line.data);
         ck_assert_uint_eq(parsed.permissions, RIGHT_POLICY);
         ck_assert_uint_eq(parsed.expires_ms, given.expires_ms);
@@ -67,7 +67,7 @@ static const struct policy_reader reader = {parse_policy, free};
 
 static void load(struct credentials *set, const char *text)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, text);
     ck_assert(credentials_replace(set, &lines, NULL));
 }

@@ -30,8 +30,8 @@
 
 static void load(struct account_table *table, const char *lines)
 {
-    SCOPED_BUF text = BUF_INIT;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF text = {};
+    SCOPED_BUF why = {};
     buf_adds(&text, lines);
     enum status status = account_merge(table, &text, SOURCE_SEPARATE, &why);
     ck_assert_msg(status == ST_OK, "%s", buf_text(&why));
@@ -41,7 +41,7 @@ static void load(struct account_table *table, const char *lines)
  * omit is "hidden" in these tests. */
 static void export_lines(const char *lines, struct buf *file)
 {
-    struct account_table table = {0};
+    struct account_table table = {};
     load(&table, lines);
     account_table_set(&table, WEB_SECRET_ENTRY, WEB_SECRET_ENTRY " hidden download");
     account_export(&table, GUARD, file);
@@ -52,9 +52,9 @@ static void export_lines(const char *lines, struct buf *file)
 static enum status import_and_free_table(struct account_import import, struct account_table *table,
                                          struct buf *names)
 {
-    SCOPED_BUF why = BUF_INIT;
-    SCOPED_BUF before = BUF_INIT;
-    SCOPED_BUF after = BUF_INIT;
+    SCOPED_BUF why = {};
+    SCOPED_BUF before = {};
+    SCOPED_BUF after = {};
     account_table_add_lines(table, false, &before);
 
     enum status status = account_import(&import, table, &why);
@@ -128,14 +128,14 @@ TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
          .store = "", .added = ""},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         export_lines(row->saved, &file);
         ck_row(!strstr(file.data, "hidden"));
-        struct account_table table = {0};
+        struct account_table table = {};
         load(&table, row->store);
 
         const struct account_import import = {.file = &file, .guards = GUARD};
-        SCOPED_BUF added = BUF_INIT;
+        SCOPED_BUF added = {};
         ck_row(import_and_free_table(import, &table, &added) == ST_OK);
 
         ck_row(strcmp(buf_text(&added), row->added) == 0);
@@ -148,12 +148,12 @@ TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
 
 TEST(an_import_is_refused_if_the_store_lacks_a_guard)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     export_lines(A_B_AND_A_POLICY_ON_TAGS, &file);
-    struct account_table table = {0};
+    struct account_table table = {};
 
     const struct account_import import = {.file = &file, .guards = OTHER_GUARD};
-    SCOPED_BUF added = BUF_INIT;
+    SCOPED_BUF added = {};
     ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_CONDITION);
 
     ck_assert_str_eq(buf_text(&added), "");
@@ -161,18 +161,18 @@ TEST(an_import_is_refused_if_the_store_lacks_a_guard)
 
 TEST(force_overrides_guards_and_tags_but_no_revocation)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     export_lines(A_B_AND_A_POLICY_ON_TAGS, &file);
 
     /* The store has removed "a", and has revoked the secret key of "b". */
-    struct account_table table = {0};
+    struct account_table table = {};
     load(&table, "a secret read\n");
     account_table_import(&table, "a", NULL);
     const bool is_lasting = true;
     account_table_revoke(&table, "b secret read", is_lasting);
 
     const struct account_import import = {.file = &file, .guards = OTHER_GUARD, .force = true};
-    SCOPED_BUF added = BUF_INIT;
+    SCOPED_BUF added = {};
     ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
 
     ck_assert_str_eq(buf_text(&added), "policy#p");
@@ -189,17 +189,17 @@ TEST(a_policy_or_group_that_a_file_has_removed_is_imported_only_with_force)
         {"with force", .force = true, .added = "policy#p policy#q policy#group#g"},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         export_lines(POLICY("p", "{}") POLICY("q", "{}") GROUP_G("policies="), &file);
 
         /* Unlike a command, a file removes an entry without revoking it. */
-        struct account_table table = {0};
+        struct account_table table = {};
         load(&table, POLICY("p", "{}") GROUP_G("policies="));
         account_table_import(&table, "policy#p", NULL);
         account_table_import(&table, "policy#group#g", NULL);
 
         const struct account_import import = {.file = &file, .guards = GUARD, .force = row->force};
-        SCOPED_BUF added = BUF_INIT;
+        SCOPED_BUF added = {};
         ck_row(import_and_free_table(import, &table, &added) == ST_OK);
 
         ck_row(strcmp(buf_text(&added), row->added) == 0);
@@ -210,10 +210,10 @@ TEST(an_export_may_have_any_line_ends_but_must_be_complete)
 {
     unsigned seed = 1;
     for (int round = 0; round < 200; round++) {
-        struct account_table table = {0};
-        SCOPED_BUF original = BUF_INIT;
-        SCOPED_BUF file = BUF_INIT;
-        SCOPED_BUF added = BUF_INIT;
+        struct account_table table = {};
+        SCOPED_BUF original = {};
+        SCOPED_BUF file = {};
+        SCOPED_BUF added = {};
         const struct account_import import = {.file = &file, .guards = GUARD};
         export_lines(ANN_AS_ROOT("hidden") JOB_OF_ANN "app secret read /docs/\n", &original);
 
@@ -237,20 +237,20 @@ TEST(an_export_may_have_any_line_ends_but_must_be_complete)
 
 TEST(an_export_may_have_blanks_at_the_ends_of_its_lines)
 {
-    SCOPED_BUF original = BUF_INIT;
+    SCOPED_BUF original = {};
     export_lines(ANN_AS_ROOT("hidden") JOB_OF_ANN "app secret read /docs/\n", &original);
 
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     for (const char *at = original.data; *at; at++) {
         if (*at == '\n')
             buf_adds(&file, " \t ");
         buf_addc(&file, *at);
     }
 
-    struct account_table table = {0};
+    struct account_table table = {};
     load(&table, ANN_AS_ROOT("new"));
     const struct account_import import = {.file = &file, .guards = GUARD};
-    SCOPED_BUF added = BUF_INIT;
+    SCOPED_BUF added = {};
     ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
 
     ck_assert_str_eq(buf_text(&added), "app job");
@@ -258,10 +258,10 @@ TEST(an_export_may_have_blanks_at_the_ends_of_its_lines)
 
 TEST(a_policy_on_tags_is_imported_if_the_objects_have_their_tags_but_guards_still_count)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     export_lines(ANN_WITH_POLICY_P POLICY("p", "ExistingObjectTag"), &file);
-    struct account_table table = {0};
-    SCOPED_BUF added = BUF_INIT;
+    struct account_table table = {};
+    SCOPED_BUF added = {};
 
     struct account_import import = {.file = &file, .guards = OTHER_GUARD, .has_tags = true};
     ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_CONDITION);
@@ -293,18 +293,18 @@ TEST(a_restore_leaves_out_what_has_expired_and_what_depends_on_it)
     ck_assert(credentials_parse_time("2030-01-01", &now_ms));
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF whole = BUF_INIT;
-        SCOPED_BUF file = BUF_INIT;
-        struct account_table kept = {0};
+        SCOPED_BUF whole = {};
+        SCOPED_BUF file = {};
+        struct account_table kept = {};
         export_lines(row->saved, &whole);
         ck_row(account_export_keep_valid(buf_text(&whole), now_ms, &file, &kept));
         ck_row(strstr(buf_text(&file), GUARD));
 
-        struct account_table table = {0};
+        struct account_table table = {};
         if (strstr(row->saved, "#root-user"))
             load(&table, ANN_AS_ROOT("new"));
         const struct account_import import = {.file = &file, .guards = GUARD};
-        SCOPED_BUF added = BUF_INIT;
+        SCOPED_BUF added = {};
         ck_row(import_and_free_table(import, &table, &added) == ST_OK);
 
         ck_row(strcmp(buf_text(&added), row->added) == 0);

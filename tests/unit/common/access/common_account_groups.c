@@ -44,7 +44,7 @@ static void *parse_policy(const char *document, const char *dialect UNUSED)
 /* Imports a credentials file. The table's `refused` then has the names that did not follow it. */
 static enum status import_into(struct account_table *into, const char *lines)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     buf_adds(&file, lines);
     for (struct account_entry *entry = into->first; entry; entry = entry->next)
         entry->in_file = false;
@@ -80,7 +80,7 @@ static void start_with(const char *lines)
 static bool apply_group_request(const struct buf *body)
 {
     struct group_change change;
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     bool is_accepted = false;
     const char *fault = group_change_parse(&change, body, &memory);
     if (fault)
@@ -93,7 +93,7 @@ static bool apply_group_request(const struct buf *body)
 
 static bool apply_account_request(const struct buf *body)
 {
-    struct account_request request = {0};
+    struct account_request request = {};
     bool is_accepted = false;
     const char *fault = account_request_parse(&request, body);
     if (fault)
@@ -107,7 +107,7 @@ static bool apply_account_request(const struct buf *body)
 /* Applies a request for a group, an access key or a policy. Returns whether it is accepted. */
 static bool post(const char *action, const char *json_members)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     buf_addf(&body, "{'action':'%s',%s}", action, json_members);
     for (size_t i = 0; i < body.len; i++)
         if (body.data[i] == '\'')
@@ -122,7 +122,7 @@ static bool post(const char *action, const char *json_members)
 /* Reloads the credentials from the table, and returns this account, or NULL. */
 static struct account *reload_account(const char *name)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     const bool only_confirmed = false;
     account_table_add_lines(&table, only_confirmed, &lines);
     ck_assert(credentials_replace(credentials, &lines, NULL));
@@ -138,7 +138,7 @@ static bool ann_has(const char *expected)
     struct account *ann = reload_account("ann");
     ck_assert(!account_may_by_policy(ann, RIGHT_KEYS, "/", strlen("/")));
 
-    SCOPED_BUF actual = BUF_INIT;
+    SCOPED_BUF actual = {};
     if (account_is_disabled(ann))
         buf_adds(&actual, "disabled");
     else
@@ -430,7 +430,7 @@ TEST(a_line_with_overrides_counts_as_unchanged)
 TEST(an_override_is_recorded_even_in_a_full_table)
 {
     start_with(ANN_USES_READONLY);
-    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF stored = {};
     const uint64_t now_ms = 1;
     account_table_commit(&table, now_ms, &stored);
     table.size_limit = stored.len;
@@ -470,8 +470,8 @@ TEST(a_user_can_be_in_32_groups_of_32_policies_but_no_more)
 {
     /* Policies and groups have numbers as names. ann has the policies 0 to 31, the group 1 has 32
      * to 63, and so on. */
-    SCOPED_BUF file = BUF_INIT;
-    SCOPED_BUF all_documents = BUF_INIT;
+    SCOPED_BUF file = {};
+    SCOPED_BUF all_documents = {};
     for (int policy = 0; policy < (1 + MOST_GROUPS) * MOST_POLICIES; policy++) {
         buf_addf(&file, "policy#%d" IAM "document=%d\n", policy, policy);
         buf_addf(&all_documents, "%d", policy);

@@ -37,7 +37,7 @@ static void add_rights(struct buf *out, const struct account *account)
 {
     static const char *const keys[] = {"/a/k", "/b/k",           "/admin-logs/k", "/metrics/k",
                                        "/+/k", "/Admin/metrics", "/ciphertext"};
-    SCOPED_BUF policies = BUF_INIT;
+    SCOPED_BUF policies = {};
     for (size_t i = 0; account_policy(account, i); i++)
         buf_adds(&policies, account_policy(account, i));
     if (strstr(buf_text(&policies), POLICY_DENY_ALL))
@@ -74,7 +74,7 @@ static int list_rights(const struct buf *file, struct buf *rights)
 {
     static const struct policy_reader reader = {parse_policy, free};
     struct survey survey = {.set = credentials_new(&reader), .rights = rights};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     if (credentials_replace(survey.set, file, NULL))
         ck_assert(!credentials_scan_eager(file, "", survey_line, &survey, &why));
@@ -88,10 +88,10 @@ static int list_rights(const struct buf *file, struct buf *rights)
  * accounts. */
 static bool grants_same_when_stored(const struct buf *file, const struct buf *rights)
 {
-    struct account_table table = {0};
-    SCOPED_BUF why = BUF_INIT;
-    SCOPED_BUF lines = BUF_INIT;
-    SCOPED_BUF stored_rights = BUF_INIT;
+    struct account_table table = {};
+    SCOPED_BUF why = {};
+    SCOPED_BUF lines = {};
+    SCOPED_BUF stored_rights = {};
     /* An import refuses a misleading line unless the store has it already. */
     ck_assert_int_eq(account_merge(&table, file, SOURCE_SEPARATE, &why), ST_OK);
     ck_assert_int_eq(account_merge(&table, file, SOURCE_IMPORT, &why), ST_OK);
@@ -146,10 +146,10 @@ TEST(only_the_mistyped_line_is_disabled)
         "policy#readonly s download #iam document=D\nann s read #+iam policies=readonly",
     };
     FOR_EACH (text, texts) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         buf_addf(&file, ROOT_LINE "%s\n", *text);
 
-        SCOPED_BUF rights = BUF_INIT;
+        SCOPED_BUF rights = {};
         int mistyped_lines = list_rights(&file, &rights);
 
         ck_assert_msg(mistyped_lines == 1, "%s", *text);
@@ -178,10 +178,10 @@ TEST(text_that_only_resembles_a_mark_disables_nothing)
         "ann s read #+iam parent=root description=#+iam%20policies=p",
     };
     FOR_EACH (line, lines) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         buf_addf(&file, ROOT_LINE "%s\n", *line);
 
-        SCOPED_BUF rights = BUF_INIT;
+        SCOPED_BUF rights = {};
         int mistyped_lines = list_rights(&file, &rights);
 
         ck_assert_msg(mistyped_lines == 0, "%s", *line);
@@ -235,14 +235,14 @@ TEST(no_spelling_of_a_mark_grants_more)
     };
     unsigned seed = 1;
     FOR_EACH (pattern, patterns) {
-        SCOPED_BUF correct = BUF_INIT;
-        SCOPED_BUF intended = BUF_INIT;
+        SCOPED_BUF correct = {};
+        SCOPED_BUF intended = {};
         type_file(&correct, *pattern, NULL);
         ck_assert_int_eq(list_rights(&correct, &intended), 0);
 
         for (int round = 0; round < 300; round++) {
-            SCOPED_BUF file = BUF_INIT;
-            SCOPED_BUF rights = BUF_INIT;
+            SCOPED_BUF file = {};
+            SCOPED_BUF rights = {};
             type_file(&file, *pattern, &seed);
             if (list_rights(&file, &rights) == FILE_REFUSED)
                 continue;
@@ -260,15 +260,15 @@ TEST(no_spelling_of_a_mark_grants_more)
 TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 {
     /* This is the stored form of a table at revision 9, with one line from that revision. */
-    struct account_table table = {0};
+    struct account_table table = {};
     ck_assert(account_table_parse(&table, "9 0\n9 0 0 ann s download # +iam policies=p\n"));
 
     /* Write a mirror of it, whose revision line describes the accounts in their normalized form. */
-    SCOPED_BUF mirror = BUF_INIT;
+    SCOPED_BUF mirror = {};
     const bool only_confirmed = false;
     account_table_add_lines(&table, only_confirmed, &mirror);
-    struct account_table normalized = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct account_table normalized = {};
+    SCOPED_BUF why = {};
     ck_assert_int_eq(account_merge(&normalized, &mirror, SOURCE_SEPARATE, &why), ST_OK);
     revision_line_add(&mirror, table.revision, &normalized);
 
@@ -284,7 +284,7 @@ TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 TEST(a_comment_stays_a_comment_without_the_keys_mark)
 {
     SCOPED_ACCOUNT_TEXT old = {.permissions = RIGHT_ADMIN | RIGHT_KEYS};
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_adds(&old.secret, "s");
     buf_adds(&old.prefixes, " /a/");
     buf_adds(&old.comment, "/b/");
@@ -297,9 +297,9 @@ TEST(a_comment_stays_a_comment_without_the_keys_mark)
  * line resembles that of the root access key. */
 static bool is_stored_like_root(const char *pattern, unsigned *seed)
 {
-    struct account_table table = {0};
-    SCOPED_BUF file = BUF_INIT;
-    SCOPED_BUF why = BUF_INIT;
+    struct account_table table = {};
+    SCOPED_BUF file = {};
+    SCOPED_BUF why = {};
     type_file(&file, pattern, seed);
     ck_assert_int_eq(account_merge(&table, &file, SOURCE_MIRROR, &why), ST_OK);
 

@@ -73,7 +73,7 @@ static void write_mirror(const struct account_table *table)
 /* Writes a mirror as an earlier release did. */
 static void write_mirror_without_base(const struct account_table *table)
 {
-    const struct account_table no_base = {0};
+    const struct account_table no_base = {};
     buf_clear(&file);
     const bool only_confirmed = false;
     account_table_add_lines(table, only_confirmed, &file);
@@ -90,7 +90,7 @@ static void write_edited_mirror(const struct account_table *table, const char *l
 /* Merges the file that was written last into the store, and commits any change. */
 static void merge_file(enum account_source source)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status status = account_merge(&store, &file, source, &why);
     ck_assert_msg(status == ST_OK, "%s", buf_text(&why));
 
@@ -371,10 +371,10 @@ struct merge_row {
 
 static void add_revision_line(uint64_t revision, const char *base_lines)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, base_lines);
-    struct account_table base = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct account_table base = {};
+    SCOPED_BUF why = {};
     ck_assert_int_eq(account_merge(&base, &lines, SOURCE_SEPARATE, &why), ST_OK);
 
     revision_line_add(&file, revision, &base);

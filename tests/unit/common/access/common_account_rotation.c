@@ -51,7 +51,7 @@ static void commit(size_t limit)
  * of a JSON object that maps access keys to their new secret keys, with single quotes. */
 static enum status rotate(uint64_t revision, const char *secrets, size_t limit)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     buf_addf(&body, "{'revision':%u,'secret_keys':{%s}}", (unsigned)revision, secrets);
     for (size_t i = 0; i < body.len; i++)
         if (body.data[i] == '\'')
@@ -64,21 +64,21 @@ static enum status rotate(uint64_t revision, const char *secrets, size_t limit)
 /* Stores an account with the secret key "old", after which its line continues with `rest`. */
 static void add_account(const char *name, const char *rest)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s old%s", name, rest);
     account_table_set(&table, name, line.data);
 }
 
 static bool is_old_secret_revoked(const char *name, const char *rest)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s old%s", name, rest);
     return account_table_revoked_at(&table, line.data) != 0;
 }
 
 static bool has_line(const char *name, const char *secret, const char *rest)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s %s%s", name, secret, rest);
     return strcmp(account_table_line(&table, name), line.data) == 0;
 }
@@ -190,14 +190,14 @@ TEST(a_request_must_match_the_table)
  * "old". */
 static bool revives(const char *file, enum account_source source)
 {
-    struct account_table copy = {0};
+    struct account_table copy = {};
     ck_assert(account_table_parse(&copy, stored_form.data));
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     buf_adds(&content, file);
 
     ck_assert_int_eq(account_merge(&copy, &content, source, &why), ST_OK);
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     const bool only_confirmed = false;
     account_table_add_lines(&copy, only_confirmed, &lines);
     account_table_free(&copy);
@@ -220,8 +220,8 @@ TEST(no_old_file_revives_a_secret_key)
     };
     FOR_EACH (row, rows) {
         /* Store the users, root and "own", all with the secret key "old". */
-        SCOPED_BUF mirror = BUF_INIT;
-        SCOPED_BUF secrets = BUF_INIT;
+        SCOPED_BUF mirror = {};
+        SCOPED_BUF secrets = {};
         buf_adds(&secrets, "'root':'new','own':'new'");
         for (size_t i = 0; i < row->users; i++) {
             buf_addf(&mirror, "u%zu old read\n", i);
@@ -229,7 +229,7 @@ TEST(no_old_file_revives_a_secret_key)
         }
         buf_adds(&mirror, "root old" ROOT "\n");
         ck_row(account_merge(&table, &mirror, SOURCE_SEPARATE, &why) == ST_OK);
-        SCOPED_BUF imported = BUF_INIT;
+        SCOPED_BUF imported = {};
         buf_adds(&imported, "own old read\n");
         ck_row(account_merge(&table, &imported, SOURCE_IMPORT, &why) == ST_OK);
         const bool is_lasting = false;
@@ -276,7 +276,7 @@ static void take_steps(const enum step *steps)
         if (steps[i] == LEAK || steps[i] == LEAK_AND_ROTATION)
             account_rotation_demand(&table);
         if (steps[i] == ROTATION || steps[i] == LEAK_AND_ROTATION) {
-            SCOPED_BUF secrets = BUF_INIT;
+            SCOPED_BUF secrets = {};
             buf_addf(&secrets, "'root':'new%zu'", i);
             ck_assert_int_eq(rotate(table.revision, secrets.data, SPACIOUS), ST_OK);
         }
@@ -307,7 +307,7 @@ TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
         {"a leak after a rotation", {ROTATION, LEAK}, .is_due = true, .can_return = false},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF mirror = BUF_INIT;
+        SCOPED_BUF mirror = {};
         take_steps(row->steps);
         ck_row(account_rotation_is_due(&table) == row->is_due);
 

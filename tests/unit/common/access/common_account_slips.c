@@ -42,12 +42,12 @@ TEST(an_edit_of_a_separate_file_must_not_add_a_misleading_line)
         {"an override and its user", WRITER OVERRIDE, "", .is_accepted = true},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF before = BUF_INIT;
+        SCOPED_BUF before = {};
         buf_addf(&before, "root s keys\n%s", row->before);
-        SCOPED_BUF after = BUF_INIT;
+        SCOPED_BUF after = {};
         buf_addf(&after, "root s keys\n%s", row->after);
 
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         bool is_accepted = account_slips_check_edit(&before, &after, &why);
 
         ck_row(is_accepted == row->is_accepted);
@@ -83,10 +83,10 @@ TEST(a_limited_root_key_causes_a_warning)
  * /photos/. */
 TEST(a_guessed_root_mark_does_not_undo_later_limits)
 {
-    struct account_table table = {0};
-    SCOPED_BUF as_guessed = BUF_INIT;
-    SCOPED_BUF file = BUF_INIT;
-    SCOPED_BUF why = BUF_INIT;
+    struct account_table table = {};
+    SCOPED_BUF as_guessed = {};
+    SCOPED_BUF file = {};
+    SCOPED_BUF why = {};
     buf_adds(&as_guessed, "ann s read,write #root-user\n");
     buf_adds(&file, "ann s read,write # root-user\n");
     ck_assert(account_merge(&table, &as_guessed, SOURCE_IMPORT, &why) == ST_OK);

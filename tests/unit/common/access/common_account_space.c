@@ -97,9 +97,9 @@ TEST(no_old_file_brings_back_a_dropped_service_account)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         buf_adds(&file, ADMIN "\n" JOB "\n");
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         ck_row(account_merge(&table, &file, row->source, &why) == ST_OK);
         commit();
         if (row->has_revision_line)

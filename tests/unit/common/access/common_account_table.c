@@ -36,12 +36,12 @@ static void commit(void)
 /* Merges a file into the table, and commits the result. */
 static void merge(enum account_source source, const char *lines, uint64_t revision)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     buf_adds(&file, lines);
     if (revision != NO_REVISION)
         buf_addf(&file, REVISION_LINE_PREFIX "%" PRIu64 "\n", revision);
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status status = account_merge(&table, &file, source, &why);
     ck_assert_msg(status == ST_OK, "%s", buf_text(&why));
     commit();

@@ -57,8 +57,8 @@ TEST(an_edit_of_one_line_keeps_the_other_lines)
         const char *new_line = removes_line ? NULL : RANDOM_ELEMENT(samples);
 
         /* Write the file as it is before the edit, and as it must be afterwards. */
-        SCOPED_BUF before = BUF_INIT;
-        SCOPED_BUF expected = BUF_INIT;
+        SCOPED_BUF before = {};
+        SCOPED_BUF expected = {};
         bool has_byte_order_mark = random_below(2);
         if (has_byte_order_mark)
             encode(&before, encoding, "\ufeff");
@@ -73,7 +73,7 @@ TEST(an_edit_of_one_line_keeps_the_other_lines)
         if (edited_number == APPEND)
             encode_line(&expected, "UTF-8", new_line, ending);
 
-        SCOPED_BUF edited = BUF_INIT;
+        SCOPED_BUF edited = {};
         ck_assert(credentials_edit_line(&edited, &before, edited_number, new_line));
 
         ck_assert_uint_eq(edited.len, expected.len);
@@ -93,8 +93,8 @@ static void describe(void *out, const struct account_line *line)
 /* The word "download" is a permission only after a comma. Otherwise it is the prefix /download. */
 TEST(download_is_a_prefix_after_the_permissions)
 {
-    struct buf content = BUF_INIT;
-    struct buf out = BUF_INIT;
+    struct buf content = {};
+    struct buf out = {};
     buf_adds(&content, "\na b read download # why\nc d write, download\n");
     ck_assert(!credentials_scan_eager(&content, "file", describe, &out, &out));
     ck_assert_str_eq(buf_text(&out), "2 read /download[# why]3 download,write[]");

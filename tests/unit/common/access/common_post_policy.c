@@ -18,9 +18,9 @@ static struct post_verdict verdict;
 /* The form has the bucket "b", and `field` unless that is NULL. */
 static enum status submit(const char *policy, const char *field, const char *value, uint64_t now_ms)
 {
-    SCOPED_BUF json = BUF_INIT;
-    SCOPED_BUF encoded = BUF_INIT;
-    SCOPED_BUF fields = BUF_INIT;
+    SCOPED_BUF json = {};
+    SCOPED_BUF encoded = {};
+    SCOPED_BUF fields = {};
     add_json(&json, policy);
     base64_add(&encoded, json.data, json.len);
     buf_adds(&encoded, "\r\n");
@@ -35,7 +35,7 @@ static enum status submit(const char *policy, const char *field, const char *val
 /* Submits the form in time, under a policy that has these conditions and allows the bucket "b". */
 static enum status submit_with(const char *conditions, const char *field, const char *value)
 {
-    SCOPED_BUF policy = BUF_INIT;
+    SCOPED_BUF policy = {};
     buf_addf(&policy, "{" EXPIRATION ",'conditions':[{'bucket':'b'},%s]}", conditions);
     return submit(policy.data, field, value, EXPIRES_MS - 1);
 }

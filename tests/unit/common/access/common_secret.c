@@ -56,7 +56,7 @@ TEST(a_signature_is_for_one_request_and_15_minutes)
 
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         struct http_head head;
         elapsed_s = 0;
         buf_adds(&text, "GET /path?a=1 HTTP/1.1\r\nHost: h\r\n\r\n");
@@ -102,7 +102,7 @@ TEST(a_ticket_is_for_one_request_and_15_minutes)
 
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
-        SCOPED_BUF target = BUF_INIT;
+        SCOPED_BUF target = {};
         elapsed_s = 0;
         buf_adds(&target, "/path?a=1");
         redirect(&target, TICKET_FOR_VOLUME, NULL);
@@ -130,7 +130,7 @@ TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
 
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
-        SCOPED_BUF target = BUF_INIT;
+        SCOPED_BUF target = {};
         char holder[32];
         elapsed_s = 0;
         buf_adds(&target, row->target);
@@ -159,7 +159,7 @@ TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
 
 TEST(a_ticket_from_the_future_extends_nothing)
 {
-    SCOPED_BUF target = BUF_INIT;
+    SCOPED_BUF target = {};
     use_secret(CLUSTER_SECRET);
     buf_adds(&target, "/path?larder-ticket=1900000000.0");
     redirect(&target, TICKET_FOR_MASTER, NULL);
@@ -185,7 +185,7 @@ TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
 
     use_secret(CLUSTER_SECRET);
     FOR_EACH (row, rows) {
-        SCOPED_BUF lines = BUF_INIT;
+        SCOPED_BUF lines = {};
         elapsed_s = 0;
         secret_add_browser(&lines, head_of("GET", "/path", ""), "192.0.2.1");
         replace(&lines, row->from, row->to);
@@ -246,7 +246,7 @@ TEST(a_secret_that_begins_like_utf16_keeps_its_key)
          "x\xef\xbf\xbe\xef\xbf\xbf"},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF file = BUF_INIT, hashed = BUF_INIT;
+        SCOPED_BUF file = {}, hashed = {};
         buf_add(&file, row->file, row->len);
 
         ck_row(secret_normalize(&hashed, &file));
@@ -276,9 +276,9 @@ TEST(only_the_same_secret_and_purpose_decrypt)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
-        SCOPED_BUF encrypted = BUF_INIT;
-        SCOPED_BUF encrypted_again = BUF_INIT;
+        SCOPED_BUF text = {};
+        SCOPED_BUF encrypted = {};
+        SCOPED_BUF encrypted_again = {};
         char why[SECRET_WHY];
         use_secret(CLUSTER_SECRET);
         buf_adds(&text, "text");

@@ -40,7 +40,7 @@ static struct credentials *credentials;
 /* Replaces all accounts. Unless `why_incomplete` is NULL, further accounts may exist. */
 static void load_incomplete(const char *text, const char *why_incomplete)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, text);
     ck_assert_msg(credentials_replace(credentials, &lines, why_incomplete), "%s", text);
 }
@@ -68,7 +68,7 @@ static void teardown(void)
 
 static struct account *open_token(const char *access_key, const char *content)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     base64_add(&token, content, strlen(content));
     return session_open(credentials, access_key, buf_text(&token));
 }
@@ -156,7 +156,7 @@ static struct session_key issue_to_web_identity(const char *description)
 static enum status send_request(const struct session_key *key, unsigned after_s, unsigned age_s,
                                 bool is_native)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     struct signer signer;
     const struct signature_context context = {.now_ms = (NOW_S + after_s) * 1000,
                                               .age_ms = age_s * UINT64_C(1000),
@@ -270,7 +270,7 @@ TEST(changed_options_end_sessions)
                                       .client_id = "larder",
                                       .claim = "roles",
                                       .admin = "operators"}},
-        {"no issuer", .options = {0}},
+        {"no issuer", .options = {}},
         {"another cluster secret",
          .options = {.issuer = ISSUER, .client_id = "larder", .admin = "operators"},
          .secret = ANOTHER_SECRET},
@@ -313,7 +313,7 @@ TEST(an_identity_gets_what_the_options_grant_now)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF grants = BUF_INIT;
+        SCOPED_BUF grants = {};
         load_incomplete(SIGN_IN("1"), row->incomplete);
         struct account *identity = web_session_open(credentials, row->description);
         if (identity)
@@ -326,7 +326,7 @@ TEST(an_identity_gets_what_the_options_grant_now)
 /* Opens a web identity whose subject is this digit after 254 zeros. */
 static struct account *open_long_subject(int last_digit)
 {
-    SCOPED_BUF description = BUF_INIT;
+    SCOPED_BUF description = {};
     buf_addf(&description, "s3 %0255d   jobs", last_digit);
     return web_session_open(credentials, description.data);
 }

@@ -66,7 +66,7 @@ static inline void add_json(struct buf *out, const char *text)
 
 static inline struct json *json_of(const char *quoted)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     add_json(&text, quoted);
     struct json *json = json_parse(text.data, text.len, NULL);
     ck_assert_msg(json, "%s", quoted);
@@ -81,7 +81,7 @@ static inline void replace(struct buf *text, const char *from, const char *to)
     SCOPED_BUF old = *text;
     const char *at = strstr(old.data, from);
     ck_assert_msg(at, "no '%s' in %s", from, old.data);
-    *text = (struct buf)BUF_INIT;
+    *text = (struct buf){};
     buf_addf(text, "%.*s%s%s", (int)(at - old.data), old.data, to, at + strlen(from));
 }
 

@@ -9,7 +9,7 @@
 
 TEST(empty_buffer_is_an_empty_text)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     ck_assert(buf_ok(&b));
     ck_assert_str_eq(buf_text(&b), "");
     ck_assert_uint_eq(b.len, 0);
@@ -19,7 +19,7 @@ TEST(empty_buffer_is_an_empty_text)
 
 TEST(additions_follow_each_other)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     buf_adds(&b, "one");
     buf_addc(&b, ' ');
     buf_add(&b, "two!!", 3);
@@ -32,7 +32,7 @@ TEST(additions_follow_each_other)
 
 TEST(any_byte_is_kept_and_a_nul_follows)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     for (int i = 0; i < 256; i++)
         buf_addc(&b, (char)i);
     ck_assert_uint_eq(b.len, 256);
@@ -44,7 +44,7 @@ TEST(any_byte_is_kept_and_a_nul_follows)
 
 TEST(grows_to_megabytes)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     for (int i = 0; i < 300000; i++)
         buf_addf(&b, "%07d,", i);
     ck_assert(buf_ok(&b));
@@ -59,7 +59,7 @@ TEST(one_long_format_fits)
     ck_assert_ptr_nonnull(text);
     memset(text, 'x', 100000);
     text[100000] = 0;
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     buf_addf(&b, "<%s>", text);
     ck_assert_uint_eq(b.len, 100002);
     ck_assert_int_eq(b.data[0], '<');
@@ -70,7 +70,7 @@ TEST(one_long_format_fits)
 
 TEST(truncate_shortens_only)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     buf_truncate(&b, 0); /* This buffer has no memory yet. */
     buf_adds(&b, "abcdef");
     buf_truncate(&b, 10);
@@ -84,7 +84,7 @@ TEST(truncate_shortens_only)
 
 TEST(clear_keeps_the_memory)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     buf_adds(&b, "something");
     size_t cap = b.cap;
     buf_clear(&b);
@@ -98,7 +98,7 @@ TEST(clear_keeps_the_memory)
  * additions. */
 TEST(failure_is_remembered)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     buf_adds(&b, "kept");
     volatile size_t far_too_much = SIZE_MAX - 2;
     buf_add(&b, "x", far_too_much);
@@ -111,7 +111,7 @@ TEST(failure_is_remembered)
 
 TEST(clear_forgets_the_failure)
 {
-    struct buf b = BUF_INIT;
+    struct buf b = {};
     volatile size_t far_too_much = SIZE_MAX - 2;
     buf_add(&b, "x", far_too_much);
     ck_assert(!buf_ok(&b));

@@ -33,7 +33,7 @@ static void remove_dir(void)
 
 static void check_file(const char *name, const char *expected)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert_int_eq(durable_read(dir_fd, name, &out), ST_OK);
     ck_assert_str_eq(buf_text(&out), expected);
     buf_free(&out);
@@ -96,7 +96,7 @@ TEST(leftovers_of_a_crash_do_not_hinder)
 
 TEST(missing_files_are_not_found)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert_int_eq(durable_read(dir_fd, "absent", &out), ST_NOT_FOUND);
     ck_assert_int_ne(durable_write(dir_fd, "absent/f", "1", 1), ST_OK);
     ck_assert_int_eq(durable_write(-1, "f", "1", 1), ST_IO);
@@ -109,7 +109,7 @@ TEST(files_have_a_largest_size)
     char *text = calloc(1, len + 1);
     ck_assert_ptr_nonnull(text);
     memset(text, 'x', len + 1);
-    struct buf out = BUF_INIT;
+    struct buf out = {};
 
     /* A file of 1 MiB can be read, and a larger one cannot. */
     ck_assert_int_eq(durable_write(dir_fd, "f", text, len), ST_OK);

@@ -8,7 +8,7 @@
 
 static void check_string(const char *bytes, size_t len, const char *expected)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     json_add_string(&out, bytes, len);
     ck_assert(buf_ok(&out));
     ck_assert_str_eq(buf_text(&out), expected);
@@ -18,7 +18,7 @@ static void check_string(const char *bytes, size_t len, const char *expected)
 TEST(what_a_terminal_obeys_is_escaped)
 {
     static const char text[] = "\x7f\xc2\x9b\xe2\x80\xae\xe2\x80\xac£€";
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     json_add_string(&out, text, sizeof text - 1);
     ck_assert_str_eq(out.data, "\"\\u007f\\u009b\\u202e\\u202c£€\"");
 }
@@ -36,7 +36,7 @@ TEST(control_characters_are_escaped)
 {
     char c;
     for (c = 1; c < 0x20; c++) {
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         json_add_string(&out, &c, 1);
         for (size_t i = 0; i < out.len; i++)
             ck_assert_int_ge((unsigned char)out.data[i], 0x20);
@@ -59,7 +59,7 @@ TEST(bytes_that_are_no_utf8_survive)
 /* Any UTF-8 string can be written and read back. names_need_not_be_utf8 covers other bytes. */
 TEST(what_is_written_can_be_read)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     buf_adds(&out, "[");
     char all[0x7f];
     for (int i = 1; i < 0x80; i++)
@@ -88,7 +88,7 @@ TEST(names_need_not_be_utf8)
     };
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        struct buf text = BUF_INIT;
+        struct buf text = {};
         buf_addf(&text, "[%s]", names[i][0]);
         struct json *json = json_parse_names(text.data, text.len, NULL);
         const char *name = json_text(json_item(json, 0));

@@ -396,7 +396,7 @@ TEST(a_group_keeps_the_order_for_each_loop)
     static char letters[] = "aXbcY";
     struct loop *loops[] = {loop_new(), loop_new()};
     struct loop_message messages[sizeof letters - 1];
-    struct loop_group group = {0};
+    struct loop_group group = {};
 
     for (size_t i = 0; letters[i]; i++) {
         messages[i] = (struct loop_message){.fn = note_letter, .arg = &letters[i]};

@@ -476,7 +476,7 @@ TEST(only_a_percentage_may_have_its_sign)
 
 TEST(only_the_kind_decides_whether_a_value_is_split)
 {
-    struct option_list split = {0}, verbatim = {0};
+    struct option_list split = {}, verbatim = {};
     const struct option_spec lists[] = {
         {"split", 0, OPTION_LIST, &split, 0, 0, NULL, "KEY", ""},
         {"verbatim", 0, OPTION_REPEATED, &verbatim, 0, 0, NULL, "NAME", ""}};

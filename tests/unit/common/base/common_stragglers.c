@@ -26,7 +26,7 @@ TEST(only_a_small_group_waits_after_a_slow_shared_commit)
     };
 
     FOR_EACH (row, cases) {
-        struct stragglers history = {0};
+        struct stragglers history = {};
         uint64_t ended_ms = START_MS + row->commit_ms;
         stragglers_note_commit(&history, row->committed, START_MS, ended_ms);
 
@@ -36,7 +36,7 @@ TEST(only_a_small_group_waits_after_a_slow_shared_commit)
 
 TEST(a_writer_stops_waiting_after_the_others_have_stopped)
 {
-    struct stragglers history = {0};
+    struct stragglers history = {};
     stragglers_note_commit(&history, 8, START_MS, START_MS + 16);
 
     stragglers_note_commit(&history, 1, START_MS + 600, START_MS + 616);
@@ -46,7 +46,7 @@ TEST(a_writer_stops_waiting_after_the_others_have_stopped)
 
 TEST(a_commit_without_a_sync_does_not_count_as_fast)
 {
-    struct stragglers history = {0};
+    struct stragglers history = {};
     stragglers_note_commit(&history, 8, START_MS, START_MS + 16);
 
     stragglers_note_commit(&history, 0, START_MS + 16, START_MS + 16);

@@ -16,7 +16,7 @@ static void assert_text_and_free(struct buf *out, const char *text)
 
 TEST(commas_separate_members_and_elements)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     json_begin(&out);
     json_open_array(&out, "none");
     json_close_array(&out);
@@ -39,7 +39,7 @@ TEST(commas_separate_members_and_elements)
 
 TEST(text_cannot_pass_for_structure)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     json_begin(&out);
     json_put_text(&out, "a\"", "{");
     json_put_bytes(&out, "b", "[\n", 2);
@@ -50,7 +50,7 @@ TEST(text_cannot_pass_for_structure)
 
 TEST(a_comma_goes_before_a_line_break)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     for (int document = 0; document < 2; document++) {
         json_begin(&out);
         json_break(&out);
@@ -65,7 +65,7 @@ TEST(a_comma_goes_before_a_line_break)
 
 TEST(parameters_are_separated_and_encoded)
 {
-    struct buf url = BUF_INIT;
+    struct buf url = {};
     url_begin(&url, "host:1", "/admin/keys");
     url_put_text(&url, "start", "/a b&c=d?+");
     url_put_flag(&url, "local");

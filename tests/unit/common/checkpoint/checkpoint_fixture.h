@@ -71,7 +71,7 @@ static inline void make_stream(char mark)
                                            "fedcba9876543210fedcba9876543210", 77, 1700000000000,
                                            0};
     struct checkpoint_position point;
-    struct buf entries = BUF_INIT;
+    struct buf entries = {};
     buf_clear(&stream);
     ck_assert_int_eq(checkpoint_begin(&stream, &head, &point), ST_OK);
     for (int block = 0; block < BLOCKS; block++) {
@@ -148,7 +148,7 @@ static inline void make_index(const char *path, const char *key)
 static inline const char *value_in(const char *path, const char *key)
 {
     static struct buf value;
-    const struct ldb_options options = {0};
+    const struct ldb_options options = {};
     struct ldb *db;
     buf_clear(&value);
     ck_assert_int_eq(ldb_open(&db, path, &options, NULL), ST_OK);

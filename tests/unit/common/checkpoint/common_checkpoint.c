@@ -73,8 +73,8 @@ static const struct checkpoint_header some_head = {"0123456789abcdef0123456789ab
 
 static struct buf make_stream(void)
 {
-    struct buf out = BUF_INIT;
-    struct buf entries = BUF_INIT;
+    struct buf out = {};
+    struct buf entries = {};
     struct checkpoint_position point;
     ck_assert_int_eq(checkpoint_begin(&out, &some_head, &point), ST_OK);
     for (int block = 0; block < BLOCKS; block++) {
@@ -100,7 +100,7 @@ static enum status feed(struct checkpoint_reader *reader, const char *data, size
 /* Returns whether the stream is valid and complete. */
 static bool reads_whole(const char *data, size_t len)
 {
-    struct told told = {0};
+    struct told told = {};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     ck_assert_ptr_nonnull(reader);
     enum status st = feed(reader, data, len, len);
@@ -126,11 +126,11 @@ static void find_blocks(const struct buf *stream, struct told *told)
 TEST(what_is_written_is_read)
 {
     struct buf stream = make_stream();
-    struct buf first = BUF_INIT;
+    struct buf first = {};
 
     /* Pieces of any size give the same entries and the same bytes. */
     for (size_t piece = 1; piece <= stream.len; piece += piece < 40 ? 1 : 97) {
-        struct told told = {0};
+        struct told told = {};
         struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
         ck_assert(!checkpoint_reader_begun(reader));
         ck_assert_int_eq(feed(reader, stream.data, stream.len, piece), ST_OK);
@@ -157,7 +157,7 @@ TEST(what_is_written_is_read)
 
 TEST(an_empty_index_has_a_checkpoint)
 {
-    struct buf stream = BUF_INIT;
+    struct buf stream = {};
     struct checkpoint_position point;
     ck_assert_int_eq(checkpoint_begin(&stream, &some_head, &point), ST_OK);
     ck_assert_int_eq(checkpoint_end(&stream, &point), ST_OK);
@@ -194,13 +194,13 @@ TEST(damage_at_any_byte_is_met)
 TEST(blocks_that_are_lost_doubled_or_moved_are_met)
 {
     struct buf stream = make_stream();
-    struct told told = {0};
+    struct told told = {};
     find_blocks(&stream, &told);
 
     for (size_t i = 0; i + 1 < told.end_count; i++) {
         size_t from = told.ends[i];
         size_t to = told.ends[i + 1];
-        struct buf other = BUF_INIT;
+        struct buf other = {};
         buf_add(&other, stream.data, from); /* The block is missing. */
         buf_add(&other, stream.data + to, stream.len - to);
         ck_assert(!reads_whole(other.data, other.len));
@@ -229,14 +229,14 @@ TEST(blocks_that_are_lost_doubled_or_moved_are_met)
 TEST(it_goes_on_behind_any_block)
 {
     struct buf stream = make_stream();
-    struct told all = {0};
+    struct told all = {};
     find_blocks(&stream, &all);
 
     /* The connection breaks up to nine bytes after a block, and resumes at the block's end. */
     for (size_t i = 0; i < all.end_count; i++) {
         size_t end = all.ends[i];
         size_t part = stream.len - end < 9 ? stream.len - end : 9;
-        struct told told = {0};
+        struct told told = {};
         struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
         ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, end + part), ST_OK);
         ck_assert_uint_eq(checkpoint_reader_offset(reader), end);
@@ -257,16 +257,16 @@ TEST(it_goes_on_behind_any_block)
 TEST(a_second_writer_continues_the_first)
 {
     struct buf stream = make_stream();
-    struct told told = {0};
+    struct told told = {};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
-    struct told all = {0};
+    struct told all = {};
     find_blocks(&stream, &all);
 
     ck_assert_int_eq(checkpoint_reader_feed(reader, stream.data, all.ends[2]), ST_OK);
     struct checkpoint_position point = *checkpoint_reader_position(reader);
 
-    struct buf rest = BUF_INIT;
-    struct buf entries = BUF_INIT;
+    struct buf rest = {};
+    struct buf entries = {};
     for (int block = 2; block < BLOCKS; block++) {
         add_entries(&entries, block);
         ck_assert_int_eq(checkpoint_block(&rest, &entries, PER_BLOCK, &point), ST_OK);
@@ -288,8 +288,8 @@ TEST(a_second_writer_continues_the_first)
  * `claimed` entries. */
 static bool block_reads(const char *const *keys, size_t count, uint64_t claimed)
 {
-    struct buf out = BUF_INIT;
-    struct buf entries = BUF_INIT;
+    struct buf out = {};
+    struct buf entries = {};
     struct checkpoint_position point;
     ck_assert_int_eq(checkpoint_begin(&out, &some_head, &point), ST_OK);
     for (size_t i = 0; i < count; i++)
@@ -318,7 +318,7 @@ TEST(what_a_bad_writer_makes_is_refused)
 
 TEST(what_is_none_is_refused_at_once)
 {
-    struct told told = {0};
+    struct told told = {};
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, &told);
     char huge[] = "LARDERCP\0\0\0\1H\xff\xff\xff\xff";
 

@@ -101,7 +101,7 @@ static void stop_master(void)
 static enum status fetch_index(const char *other)
 {
     const char *const masters[] = {other ? other : master.url, other ? master.url : NULL, NULL};
-    struct checkpoint_header head = {0};
+    struct checkpoint_header head = {};
     enum status st = checkpoint_load_fetch(masters, dir, NULL, NULL, &head, &why);
     if (!st) {
         ck_assert_uint_eq(head.sequence, 77);

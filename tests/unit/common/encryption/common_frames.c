@@ -107,8 +107,8 @@ static struct buf open_in_order(const struct buf *stored, const char *order,
     if (span)
         frames_expect(frames, span);
 
-    struct buf opened = BUF_INIT;
-    SCOPED_BUF text = BUF_INIT;
+    struct buf opened = {};
+    SCOPED_BUF text = {};
     for (const char *letter = order; *letter; letter++) {
         uint64_t offset = (uint64_t)(*letter - 'a') * FRAME_MAX;
         if (!open_at(frames, stored, &offset, &text))
@@ -142,11 +142,11 @@ TEST(frames_open_only_in_their_original_order)
     /* The frames are "ab" of part 1, "cd" of part 2, "ef" of its second attempt, and "gh" of a
      * single PUT. The layout describes "abcd". */
     enum { TWO_FRAMES = 2 * FRAME_TEXT };
-    SCOPED_BUF stored = BUF_INIT;
-    SCOPED_BUF plain = BUF_INIT;
+    SCOPED_BUF stored = {};
+    SCOPED_BUF plain = {};
     add_segment(&stored, &plain, (struct segment){.part = 1, .size = TWO_FRAMES});
     add_segment(&stored, &plain, (struct segment){.part = 2, .size = TWO_FRAMES});
-    struct frame_span span = {0};
+    struct frame_span span = {};
     ck_assert(segments_read_layout(&span.cursor, "262144 2x131072", stored.len));
     add_segment(&stored, &plain, (struct segment){.part = 2, .size = TWO_FRAMES});
     add_segment(&stored, &plain, (struct segment){.part = 0, .size = TWO_FRAMES});
@@ -178,8 +178,8 @@ TEST(a_frame_is_bound_to_its_object)
         {"an object that ends here", &key, &name, id, FRAME_TEXT, .opens = false},
     };
 
-    SCOPED_BUF stored = BUF_INIT;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF stored = {};
+    SCOPED_BUF text = {};
     add_segment(&stored, &text, (struct segment){.part = 0, .size = FRAME_TEXT + 1});
     FOR_EACH (row, rows) {
         struct frames *frames = frames_new(row->key, row->object, row->id);
@@ -193,8 +193,8 @@ TEST(a_frame_is_bound_to_its_object)
 
 TEST(no_changed_label_is_valid)
 {
-    SCOPED_BUF lines = BUF_INIT;
-    SCOPED_BUF unused = BUF_INIT;
+    SCOPED_BUF lines = {};
+    SCOPED_BUF unused = {};
     struct cipher_label label;
 
     const bool is_upload = true;
@@ -240,7 +240,7 @@ static void check_ranges(const struct buf *lines, const struct buf *stored, cons
 
         struct frame_span span = segments_span(first, stored->len, offset, length);
         struct frames *frames = frames_new(&key, &name, id);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         frames_expect(frames, &span);
         while (span.offset < span.end)
             ck_assert(open_at(frames, stored, &span.offset, &text));
@@ -266,8 +266,8 @@ TEST(random_ranges_decrypt_to_their_text)
 {
     static const size_t part_counts[] = {MANY_PARTS, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
     FOR_EACH (count, part_counts) {
-        SCOPED_BUF stored = BUF_INIT;
-        SCOPED_BUF plain = BUF_INIT;
+        SCOPED_BUF stored = {};
+        SCOPED_BUF plain = {};
         struct segment segments[MANY_PARTS];
         unsigned part = 0;
         for (size_t i = 0; i < *count; i++) {
@@ -282,8 +282,8 @@ TEST(random_ranges_decrypt_to_their_text)
         struct cipher_label upload;
         const bool is_upload = true;
         ck_assert(cipher_label_make(&upload, &key, &name, id, is_upload));
-        SCOPED_BUF lines = BUF_INIT;
-        SCOPED_BUF index_lines = BUF_INIT;
+        SCOPED_BUF lines = {};
+        SCOPED_BUF index_lines = {};
         ck_assert(cipher_label_join(&lines, &index_lines, &upload, segments, *count));
 
         bool has_sizes = *count < MANY_PARTS;
@@ -306,7 +306,7 @@ struct unsized {
 static struct unsized random_unsized(void)
 {
     enum { COUNT = 12 };
-    struct unsized object = {0};
+    struct unsized object = {};
     struct segment segments[COUNT];
     for (unsigned i = 0; i < COUNT; i++) {
         size_t full_frames = 1 + random_below(4);
@@ -335,7 +335,7 @@ static struct frame_span read_cached(const struct unsized *object, struct layout
     struct layout_read read = {.id = layout_id};
     const struct frame_span span = layout_cache_span(&read, object->first, offset, length);
     struct frames *frames = frames_new(&key, &name, id);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     frames_expect(frames, &span);
 
     for (uint64_t at = span.offset; text.len < span.skip + length;) {

@@ -58,7 +58,7 @@ TEST(every_naming_gives_the_end_of_the_key)
         if (strlen(expected) > DOWNLOAD_NAME_MAX)
             expected = key.bytes + key.len - DOWNLOAD_NAME_MAX;
 
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         enum naming naming = (enum naming)(round % (NAMING_VERSION + 1)); /* Each in turn. */
         uint64_t generation = naming == NAMING_MKV ? 0 : 7; /* minikeyvalue has no generations. */
         ck_assert_int_eq(name_path(&path, &key, generation, naming, REPLICA_LABEL), ST_OK);

@@ -22,8 +22,8 @@ static void encode(struct buf *out, struct buf *ops)
 
 TEST(an_entry_comes_back)
 {
-    struct buf out = BUF_INIT;
-    struct buf ops = BUF_INIT;
+    struct buf out = {};
+    struct buf ops = {};
     struct entry entry;
     struct entry_op op;
     encode(&out, &ops);
@@ -52,8 +52,8 @@ TEST(an_entry_comes_back)
 
 TEST(every_flipped_bit_is_noticed)
 {
-    struct buf out = BUF_INIT;
-    struct buf ops = BUF_INIT;
+    struct buf out = {};
+    struct buf ops = {};
     struct entry entry;
     encode(&out, &ops);
 
@@ -75,10 +75,10 @@ TEST(every_flipped_bit_is_noticed)
 /* A truncated operation is refused even if the entry's digest is right. */
 TEST(operations_must_be_whole)
 {
-    struct buf ops = BUF_INIT;
+    struct buf ops = {};
     entry_add_op(&ops, "", "/key", 4, "value", 5);
     for (size_t len = 1; len <= ops.len; len++) {
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         struct entry entry = {.first = 1, .count = 1, .ops = ops.data, .ops_len = len};
         ck_assert_int_eq(entry_encode(&out, &entry), ST_OK);
         ck_assert_int_eq(entry_decode(&entry, out.data, out.len),
@@ -95,7 +95,7 @@ TEST(numbers_that_make_no_sense)
         uint32_t count;
     } bad[] = {{0, 1}, {1, 0}, {UINT64_MAX, 1}, {UINT64_MAX - 1, 4}};
     for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         struct entry entry = {.first = bad[i].first, .count = bad[i].count, .ops = ""};
         ck_assert_int_eq(entry_encode(&out, &entry), ST_OK);
         ck_assert_int_eq(entry_decode(&entry, out.data, out.len), ST_CORRUPT);
@@ -105,7 +105,7 @@ TEST(numbers_that_make_no_sense)
 
 TEST(an_entry_has_a_limit)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     char *ops = calloc(1, ENTRY_OPS_MAX + 1);
     ck_assert_ptr_nonnull(ops);
     struct entry entry = {.first = 1, .count = 1, .ops = ops, .ops_len = ENTRY_OPS_MAX + 1};
@@ -128,7 +128,7 @@ TEST(base64_is_strict)
     ck_assert_int_eq(base64_decode(to, 2, "AAAA", 4), -1);
 
     /* Long texts survive a round trip. */
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     char bytes[10000];
     char back[10000];
     for (size_t i = 0; i < sizeof bytes; i++)

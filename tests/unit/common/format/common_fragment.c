@@ -75,7 +75,7 @@ TEST(a_manifest_is_read_back_only_if_complete)
         for (unsigned i = 0; i < code_fragments(manifest.code); i++)
             memset(manifest.fragments[i], MD5_B[random_below(16)], MD5_HEX);
 
-        struct buf text = BUF_INIT;
+        struct buf text = {};
         manifest_encode(&text, &manifest);
         ck_assert_uint_lt(text.len, MANIFEST_TEXT);
         struct manifest parsed;
@@ -94,7 +94,7 @@ TEST(a_manifest_is_read_back_only_if_complete)
 static void check_name(const struct key *key, uint64_t generation, enum naming naming)
 {
     struct label label = random_label();
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     ck_assert_int_eq(name_path(&path, key, generation, naming, label), ST_OK);
 
     const char *file_name = strrchr(buf_text(&path), '/') + 1;
@@ -138,7 +138,7 @@ static struct key key_a(void)
 static struct record sample_record(void)
 {
     const char *value = FILES " " MANIFEST;
-    struct record record = {0};
+    struct record record = {};
     ck_assert_int_eq(record_decode(&record, value, strlen(value), WORK, strlen(WORK)), ST_OK);
     return record;
 }
@@ -149,7 +149,7 @@ TEST(a_fragments_path_has_a_fixed_form)
     const uint64_t generation = 17;
     const struct label label = {.code = {.data = 4, .parity = 2}, .number = 2};
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     ck_assert_int_eq(name_path(&path, &key, generation, NAMING_VERSION, label), ST_OK);
 
     /* The path has two bytes of the key's MD5, the key in base64, the version and the label. */
@@ -176,7 +176,7 @@ TEST(a_record_has_the_form_for_fragments_only_while_it_has_fragments)
     struct record copy = {.state = KEY_LIVE, .naming = NAMING_MKV, .md5 = MD5_A};
     ck_assert_int_eq(record_copy_files(&copy, &record), ST_OK);
 
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     ck_assert(record_encode(&copy, &key, &value));
     ck_assert_str_eq(value.data, FILES " " MANIFEST);
     const struct entry_op put = {"/a", strlen("/a"), value.data, value.len};
@@ -196,7 +196,7 @@ TEST(pending_work_on_fragments_has_a_fixed_form)
 {
     struct record record = sample_record();
 
-    SCOPED_BUF work = BUF_INIT;
+    SCOPED_BUF work = {};
     ck_assert(record_encode_work(&record, &work));
 
     ck_assert_str_eq(work.data, WORK);
@@ -232,7 +232,7 @@ TEST(malformed_records_are_corrupt)
         "L2 live 0 mkv " MD5_B " 1of2+1@a:1 " MANIFEST, /* another MD5 */
         "L2 live 0 mkv " MD5_A " 1of4+2@a:1 " MANIFEST, /* another code */
     };
-    struct record record = {0};
+    struct record record = {};
     FOR_EACH (text, texts) {
         enum status status = record_decode(&record, *text, strlen(*text), NULL, 0);
         ck_assert_msg(status == ST_CORRUPT, "%s", *text);
@@ -241,7 +241,7 @@ TEST(malformed_records_are_corrupt)
 
 TEST(a_record_accepts_no_more_files_than_it_can_store)
 {
-    struct record record = {0};
+    struct record record = {};
     for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)
         ck_assert_int_eq(record_add_file(&record, replica_at("a:1")), ST_OK);
     ck_assert_int_eq(record_add_file(&record, replica_at("a:1")), ST_TOO_LARGE);

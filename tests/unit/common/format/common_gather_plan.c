@@ -24,7 +24,7 @@
 TEST(a_plan_is_written_as_it_was_read_without_other_parameters)
 {
     struct gather_plan plan;
-    struct buf url = BUF_INIT;
+    struct buf url = {};
     ck_assert(gather_plan_parse(PLAN "&avoid=x", strlen(PLAN "&avoid=x"), &plan));
     ck_assert_str_eq(plan.sources[0].address, "[::1]:1/sv00");
     ck_assert_str_eq(plan.manifest.fragments[2], MD5_B); /* This is fragment 3. */
@@ -89,7 +89,7 @@ TEST(the_largest_plan_has_every_fragment_and_fits_in_a_url)
 {
     struct gather_plan plan = {
         .manifest = {.code = {.data = 8, .parity = 4}, .size = INT64_MAX, .md5 = MD5_A}};
-    struct buf url = BUF_INIT;
+    struct buf url = {};
     char address[GATHER_ADDRESS_SIZE - 1];
     memset(address, 'h', sizeof address);
 

@@ -82,7 +82,7 @@ static const struct row {
 TEST(each_volume_gets_its_zone_and_keeps_its_weight)
 {
     FOR_EACH (row, rows) {
-        struct zoning given[VOLUMES_MAX] = {0};
+        struct zoning given[VOLUMES_MAX] = {};
         struct zoned_volume list[VOLUMES_MAX];
         size_t count = 0;
         for (const struct volume_case *volume = row->volumes; volume->address; volume++, count++) {

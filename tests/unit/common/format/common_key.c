@@ -106,7 +106,7 @@ TEST(raw_bytes_have_the_same_limits)
 
 TEST(encoding_leaves_only_unreserved_bytes)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     static const char bytes[] = "/aZ09-._~/ \"%?#+&\r\n\xc3\xa9";
     key_encode(&out, bytes, strlen(bytes));
     ck_assert_str_eq(buf_text(&out), "/aZ09-._~/%20%22%25%3F%23%2B%26%0D%0A%C3%A9");
@@ -118,7 +118,7 @@ TEST(every_byte_survives_a_round_trip)
     char bytes[256] = "/";
     for (int i = 1; i < 256; i++)
         bytes[i] = (char)i;
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     key_encode(&out, bytes, sizeof bytes);
     ck_assert(buf_ok(&out));
     struct key key;

@@ -61,7 +61,7 @@ static void put(struct ldb *db, const char *key, const char *value)
 
 static void check_value(struct ldb *db, const char *key, const char *expected)
 {
-    struct buf value = BUF_INIT;
+    struct buf value = {};
     enum status st = ldb_get(db, key, strlen(key), &value);
     ck_assert_int_eq(st, expected ? ST_OK : ST_NOT_FOUND);
     ck_assert_str_eq(buf_text(&value), expected ? expected : "");
@@ -86,7 +86,7 @@ TEST(value_is_appended)
 {
     struct ldb *db = open_db();
     put(db, "/a", "value");
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     buf_adds(&out, "the ");
     ck_assert_int_eq(ldb_get(db, "/a", 2, &out), ST_OK);
     ck_assert_str_eq(buf_text(&out), "the value");
@@ -106,7 +106,7 @@ TEST(any_bytes_are_keys_and_values)
     ck_assert_int_eq(ldb_write(db, batch, true, NULL), ST_OK);
     ldb_batch_free(batch);
 
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert_int_eq(ldb_get(db, bytes, sizeof bytes, &out), ST_OK);
     ck_assert_uint_eq(out.len, sizeof bytes);
     ck_assert_mem_eq(out.data, bytes, sizeof bytes);
@@ -294,7 +294,7 @@ TEST(what_an_open_table_loses_is_an_error)
     int errors = 0;
     for (int i = 0; i < 1000; i++) {
         char key[32];
-        struct buf value = BUF_INIT;
+        struct buf value = {};
         (void)snprintf(key, sizeof key, "/key-%d", i);
         enum status st = ldb_get(db, key, strlen(key), &value);
         ck_assert_msg(st == ST_OK || st == ST_CORRUPT || st == ST_IO, "%s: %s", key,

@@ -154,10 +154,10 @@ static void step_reader(struct model *model, struct model_reader *reader)
 
 TEST(no_order_of_steps_hides_an_entry)
 {
-    struct model model = {0};
+    struct model model = {};
     for (unsigned round = 0; round < 1000; round++) {
-        struct model_write writes[WRITERS] = {0};
-        struct model_reader readers[READERS] = {0};
+        struct model_write writes[WRITERS] = {};
+        struct model_reader readers[READERS] = {};
         model.seed = round;
         model.gaps = ldb_gaps_new();
         unsigned active_writers = 1 + round % WRITERS;
@@ -189,8 +189,8 @@ static struct buf *set_numbered_key(struct buf *key, unsigned number)
 /* Reports a range twice, which makes it a gap. `weight` is its cost in slow steps. */
 static void learn_gap(struct ldb_gaps *gaps, unsigned first, unsigned end, uint64_t weight)
 {
-    struct buf from = BUF_INIT;
-    struct buf to = BUF_INIT;
+    struct buf from = {};
+    struct buf to = {};
     set_numbered_key(&from, first);
     set_numbered_key(&to, end);
     for (int i = 0; i < 2; i++)
@@ -201,8 +201,8 @@ static void learn_gap(struct ldb_gaps *gaps, unsigned first, unsigned end, uint6
 
 static bool is_skipped(struct ldb_gaps *gaps, unsigned number)
 {
-    struct buf key = BUF_INIT;
-    struct buf next = BUF_INIT;
+    struct buf key = {};
+    struct buf next = {};
     bool skipped =
         ldb_gaps_skip(gaps, ldb_gaps_horizon(gaps), set_numbered_key(&key, number), &next);
     buf_free(&key);
@@ -232,7 +232,7 @@ TEST(a_gap_that_is_filled_again_leaves_few_pieces)
     learn_gap(gaps, 0, GAP_END, WEIGHT);
 
     /* Every odd number gets an entry, which could cut the gap into 1,000 pieces. */
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     for (unsigned i = 1; i < FILLED_END; i += 2) {
         set_numbered_key(&key, i);
         ldb_gaps_put(gaps, key.data, key.len);
@@ -258,7 +258,7 @@ static atomic_bool scans_ended;
 /* Every write moves one entry, so an iterator must always find exactly one. */
 static void *move_entry(void *arg UNUSED)
 {
-    struct buf key = BUF_INIT;
+    struct buf key = {};
     struct ldb_batch *batch = ldb_batch_new();
     set_key(&key, 0);
     unsigned seed = 1;

@@ -91,7 +91,7 @@ static const struct example {
 /* Adds the votes of the row's replicas in this order, and checks the result. */
 static void check_order(const struct example *row, const size_t order[REPLICAS])
 {
-    struct meta_votes votes = {0};
+    struct meta_votes votes = {};
     for (size_t i = 0; i < REPLICAS; i++) {
         const struct replica *replica = &row->replicas[order[i]];
         const struct meta vote = {
@@ -102,7 +102,7 @@ static void check_order(const struct example *row, const size_t order[REPLICAS])
     const struct record record = {.generation = row->generation,
                                   .naming = row->generation ? NAMING_VERSION : NAMING_LARDER};
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct meta meta;
     enum meta_verdict verdict;
     ck_row(meta_votes_count(&votes, &record, &text, &meta, &verdict) == ST_OK);
@@ -126,7 +126,7 @@ TEST(the_result_is_the_same_in_every_order)
 
 TEST(a_hold_keeps_the_other_headers)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_adds(&text, "Larder-Legal-Hold: OFF\n" LOCK TYPE);
     struct meta meta = {.headers = buf_text(&text)};
     ck_assert_int_eq(meta_add_hold(&meta, &text), ST_OK);

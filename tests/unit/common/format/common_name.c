@@ -34,7 +34,7 @@ static struct key long_key(char fill, size_t len)
 static void check_path(struct key key, uint64_t generation, enum naming naming,
                        const char *expected)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert_int_eq(name_path(&out, &key, generation, naming, REPLICA_LABEL), ST_OK);
     ck_assert_str_eq(buf_text(&out), expected);
     buf_free(&out);
@@ -70,7 +70,7 @@ TEST(generations_are_a_suffix)
 TEST(path_is_appended)
 {
     struct key key = text_key("/hello");
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     buf_adds(&out, "http://host:1/sv00");
     ck_assert_int_eq(name_path(&out, &key, 0, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     ck_assert_str_eq(buf_text(&out), "http://host:1/sv00/3e/d1/L2hlbGxv");
@@ -80,7 +80,7 @@ TEST(path_is_appended)
 /* Returns the part of a path that follows "/aa/bb/". */
 static char *name_of(struct key key, uint64_t generation)
 {
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert_int_eq(name_path(&out, &key, generation, NAMING_LARDER, REPLICA_LABEL), ST_OK);
     char *name = strdup(buf_text(&out) + strlen("/aa/bb/"));
     ck_assert_ptr_nonnull(name);
@@ -136,7 +136,7 @@ TEST(namings_agree_for_most_keys)
 
 static void check_round_trip(struct key key, uint64_t generation, enum naming naming)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     ck_assert_int_eq(name_path(&path, &key, generation, naming, REPLICA_LABEL), ST_OK);
     for (size_t skip = 0; skip < 2; skip++) { /* with the leading '/' and without */
         struct key found;
@@ -182,7 +182,7 @@ TEST(nested_names_come_back)
 /* Web servers merge '//' into '/'. The path on the disk must still yield the key. */
 static void check_merged(struct key key)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     ck_assert_int_eq(name_path(&path, &key, 0, NAMING_MKV, REPLICA_LABEL), ST_OK);
     char merged[3 * KEY_MAX];
     size_t len = 0;

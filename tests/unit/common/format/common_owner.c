@@ -29,7 +29,7 @@ static void random_word(char *to, const char *letters, size_t len)
 static struct owner random_owner(void)
 {
     static const char names[] = "abcxyz019.-:/[]%";
-    struct owner owner = {0};
+    struct owner owner = {};
     random_word(owner.store, "0123456789abcdef", IDENTITY_SIZE);
     random_word(owner.epoch.id, "0123456789abcdef", IDENTITY_SIZE);
     /* The number has any magnitude. */
@@ -51,7 +51,7 @@ static void check_same(const struct owner *a, const struct owner *b)
 
 TEST(an_owner_line_is_read_as_it_was_written)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct owner parsed;
     struct epoch epoch;
     seed = 1;
@@ -80,8 +80,8 @@ TEST(an_owner_line_is_read_as_it_was_written)
 /* A truncated or partly overwritten line is either refused, or means exactly what its text says. */
 TEST(a_corrupt_line_is_refused_or_well_formed)
 {
-    struct buf text = BUF_INIT;
-    struct buf rewritten = BUF_INIT;
+    struct buf text = {};
+    struct buf rewritten = {};
     static const struct owner nobody;
     seed = 2;
 
@@ -171,13 +171,13 @@ TEST(a_shard_list_is_read_as_it_was_written)
 {
     seed = 3;
     for (int i = 0; i < 2000; i++) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         bool is_listed[1 + LAST_SHARD];
         add_random_list(&text, is_listed);
 
         struct owner_list list;
         ck_assert_msg(owner_parse_list(&list, buf_text(&text)), "seed 3, %d: %s", i, text.data);
-        SCOPED_BUF rewritten = BUF_INIT;
+        SCOPED_BUF rewritten = {};
         owner_write_list(&list, &rewritten);
         ck_assert_str_eq(buf_text(&rewritten), buf_text(&text));
 

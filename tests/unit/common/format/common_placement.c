@@ -91,7 +91,7 @@ TEST(every_volume_is_ranked_once)
     struct key key = make_key("/some/key");
     ck_assert_int_eq(placement_rank(&key, volumes, 100, 1, locations), ST_OK);
 
-    int seen[100] = {0};
+    int seen[100] = {};
     for (size_t i = 0; i < 100; i++) {
         ck_assert_uint_lt(locations[i].volume, 100);
         seen[locations[i].volume]++;

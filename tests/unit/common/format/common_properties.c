@@ -20,10 +20,10 @@ static void random_text(struct buf *out, unsigned *seed, size_t characters)
 TEST(random_tags_are_found_and_sorted)
 {
     unsigned seed = 25;
-    struct buf key = BUF_INIT;
-    struct buf value = BUF_INIT;
-    struct buf tags = BUF_INIT;
-    struct buf lines = BUF_INIT;
+    struct buf key = {};
+    struct buf value = {};
+    struct buf tags = {};
+    struct buf lines = {};
 
     for (size_t round = 0; round < 50; round++) {
         buf_clear(&tags);
@@ -65,7 +65,7 @@ TEST(random_tags_are_found_and_sorted)
 
 TEST(a_tag_header_is_sorted_and_encoded_again)
 {
-    SCOPED_BUF tags = BUF_INIT;
+    SCOPED_BUF tags = {};
 
     ck_assert_ptr_null(tags_add_header(&tags, "b=x+y%2B&a&c=1=2"));
 
@@ -85,7 +85,7 @@ TEST(a_malformed_tag_header_is_refused)
         "a=%3C",   /* the character '<' */
     };
     FOR_EACH (header, bad) {
-        SCOPED_BUF tags = BUF_INIT;
+        SCOPED_BUF tags = {};
         ck_assert_msg(tags_add_header(&tags, *header) != NULL, "accepted %s", *header);
     }
 }

@@ -30,7 +30,7 @@ static void check_same(const char *value, const char *work)
     struct record rec;
     ck_assert_msg(decode(&rec, value, work) == ST_OK, "'%s' '%s'", value ? value : "",
                   work ? work : "");
-    struct buf out = BUF_INIT;
+    struct buf out = {};
     ck_assert(record_encode(&rec, &key, &out) == (value != NULL));
     ck_assert_str_eq(buf_text(&out), value ? value : "");
     buf_clear(&out);
@@ -209,7 +209,7 @@ START_TEST(the_older_form_where_it_is_true)
         strcpy(rec.md5, HEX32);
         ck_assert_int_eq(record_add_file(&rec, replica_at("h:1")), ST_OK);
         struct key key = text_key(rows[i].key);
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         ck_assert(record_encode(&rec, &key, &out));
         ck_assert_str_eq(buf_text(&out), rows[i].text);
         buf_free(&out);
@@ -298,7 +298,7 @@ END_TEST
 
 START_TEST(too_many_locations_are_damage)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     for (int i = 0; i < RECORD_REPLICAS_MAX; i++)
         buf_addf(&text, "%sh:%d", i ? "," : "", i + 1);
     struct record rec;
@@ -321,7 +321,7 @@ START_TEST(nothing_to_write_for_states_without_a_value)
         struct record rec;
         record_init(&rec);
         rec.state = states[i];
-        struct buf out = BUF_INIT;
+        struct buf out = {};
         ck_assert(!record_encode(&rec, &key, &out));
         ck_assert_uint_eq(out.len, 0);
         ck_assert(record_encode_work(&rec, &out) == (states[i] == KEY_PENDING));

@@ -60,7 +60,7 @@ TEST(a_new_shard_takes_an_even_share_from_each)
 {
     enum { KEYS = 12000, OLD_SHARDS = 3 };
     struct shard_map *map = map_while_shard_4_joins(1);
-    unsigned keys_given_by[1 + OLD_SHARDS] = {0};
+    unsigned keys_given_by[1 + OLD_SHARDS] = {};
 
     for (unsigned n = 0; n < KEYS; n++) {
         char key[16];
@@ -201,7 +201,7 @@ TEST(a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard)
         for (size_t i = 1; i <= random_bytes; i++)
             map->sent[i] = (char)(1 + random_below(255));
 
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         shard_map_write(map, &text);
         struct shard_map *copy = read_text(&text);
         ck_assert_ptr_nonnull(copy);

@@ -4,7 +4,7 @@
 
 TEST(a_lost_etag_does_not_leave_only_the_size)
 {
-    struct buf match = BUF_INIT;
+    struct buf match = {};
     /* The buffer is empty because the allocation for its ETag has failed. */
     match.failed = true;
 

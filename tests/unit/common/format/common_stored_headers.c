@@ -14,7 +14,7 @@
 
 TEST(added_lines_are_read_back_in_order_without_the_empty_headers)
 {
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     const char *name, *value;
 
     /* A missing or empty header adds no line. */
@@ -35,7 +35,7 @@ TEST(added_lines_are_read_back_in_order_without_the_empty_headers)
 
 TEST(the_size_limit_applies_to_all_lines_together)
 {
-    struct buf lines = BUF_INIT;
+    struct buf lines = {};
     char value[STORED_HTTP_MAX];
     memset(value, 'x', sizeof value);
     value[STORED_HTTP_MAX - strlen("Expires: \n")] = '\0';
@@ -51,7 +51,7 @@ TEST(the_size_limit_applies_to_all_lines_together)
 
 TEST(an_unknown_header_is_ignored_but_empty_user_metadata_is_stored)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
 
     ck_assert_int_eq(stored_headers_add(&lines, "Cookie", "a"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
@@ -61,7 +61,7 @@ TEST(an_unknown_header_is_ignored_but_empty_user_metadata_is_stored)
 
 TEST(the_number_of_lines_is_limited)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
     for (unsigned count = 1; count < STORED_LINES_MAX; count++)
         ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_OK);
@@ -79,7 +79,7 @@ static void check_metadata(const char *headers, const char *md5, const char *oth
     meta.stored_size = (uint64_t)rand_r(&seed) << shift;
     meta.time_ms = (uint64_t)rand_r(&seed);
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     meta_encode(&text, &meta, generation, md5);
 
     struct meta decoded;

@@ -54,7 +54,7 @@ static struct key random_key(void)
 
 static char *path_of(const struct key *key, uint64_t generation, enum naming naming)
 {
-    struct buf path = BUF_INIT;
+    struct buf path = {};
     ck_assert_int_eq(name_path(&path, key, generation, naming, REPLICA_LABEL), ST_OK);
     return path.data;
 }

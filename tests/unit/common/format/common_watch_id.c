@@ -59,7 +59,7 @@ TEST(a_random_id_survives_a_round_trip)
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
         const struct watch_id id = random_id(round, &seed);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         watch_id_write(&id, &text);
 
         assert_parses_as(text.data, &id);
@@ -71,7 +71,7 @@ TEST(the_text_fits_into_its_buffer)
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
         const struct watch_id id = random_id(round, &seed);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         watch_id_write(&id, &text);
 
         ck_assert_uint_lt(text.len, WATCH_ID_TEXT);
@@ -85,7 +85,7 @@ TEST(another_position_is_accepted_unless_the_id_is_full_or_ends_in_left)
         const struct watch_id id = random_id(round, &seed);
         bool is_full = id.count == SHARDS_MAX;
         bool ends_in_left = watch_id_find(&id, id.last) == NULL;
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         watch_id_write(&id, &text);
         buf_addf(&text, "-%u.0", id.last + 1);
 
@@ -102,7 +102,7 @@ TEST(a_space_anywhere_is_refused)
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
         const struct watch_id id = random_id(round, &seed);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         watch_id_write(&id, &text);
         text.data[(size_t)rand_r(&seed) % text.len] = ' ';
 

@@ -19,7 +19,7 @@ static const char plain_file[] = "thumbs https://app.example/A?b s3#cr3t";
 static void assert_means_the_same_as_plain_file(const char *text, size_t len)
 {
     static struct webhook_targets targets;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool accepted = webhook_targets_parse(&targets, text, len, &why);
 
     ck_assert_msg(accepted, "%s", buf_text(&why));
@@ -45,7 +45,7 @@ TEST(ordinary_spellings_give_the_same_target)
 
 TEST(a_file_in_utf16_is_accepted)
 {
-    SCOPED_BUF utf16 = BUF_INIT;
+    SCOPED_BUF utf16 = {};
     buf_adds(&utf16, "\xff\xfe"); /* The byte order mark for little-endian. */
     for (const char *at = plain_file; *at; at++) {
         const char code_unit[] = {*at, 0};
@@ -59,7 +59,7 @@ TEST(a_file_in_utf16_is_accepted)
 static void assert_refused(const char *text, const char *part_of_message)
 {
     static struct webhook_targets targets;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     ck_assert(!webhook_targets_parse(&targets, text, strlen(text), &why));
     ck_assert_msg(strstr(why.data, part_of_message), "%s", why.data);
     ck_assert_msg(!strstr(why.data, "hush"), "a secret is quoted: %s", why.data);
@@ -80,7 +80,7 @@ TEST(a_refusal_names_its_cause_and_quotes_no_secret)
 
 TEST(one_target_too_many_is_refused)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     for (int i = 0; i < WEBHOOK_TARGETS_MAX + 1; i++)
         buf_addf(&file, "t%d http://h/\n", i);
 
@@ -100,10 +100,10 @@ TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
 {
     unsigned seed = 1;
     for (unsigned round = 0; round < 2000; round++) {
-        SCOPED_BUF key = BUF_INIT;
+        SCOPED_BUF key = {};
         buf_adds(&key, "/photos/");
         add_random_text(&key, &seed);
-        SCOPED_BUF rule = BUF_INIT;
+        SCOPED_BUF rule = {};
         add_random_text(&rule, &seed);
         struct notification_entry entry = {.event = "s3:ObjectCreated:Put",
                                            .time_ms = 1000,
@@ -117,11 +117,11 @@ TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
                                            .least_sequencer = round};
 
         /* The notification is stored, read back, and turned into the body for the webhook. */
-        SCOPED_BUF stored = BUF_INIT;
+        SCOPED_BUF stored = {};
         notification_entry_encode(&stored, &entry);
         ck_assert(notification_entry_decode(&entry, stored.data));
         ck_assert_uint_eq(entry.least_sequencer, round);
-        SCOPED_BUF body = BUF_INIT;
+        SCOPED_BUF body = {};
         notification_entry_json(&body, &entry, round);
 
         /* The tags stay private. */
@@ -139,7 +139,7 @@ TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
         ck_assert_str_eq(string_member(metadata, "X-Amz-Meta-A-B"), "\"c\"");
 
         /* The object's key is encoded as in a query, so the parser for queries decodes it. */
-        SCOPED_BUF query = BUF_INIT;
+        SCOPED_BUF query = {};
         buf_addf(&query, "k=%s", string_member(object, "key"));
         char decoded[64];
         ck_assert_int_gt(key_query(query.data, query.len, "k", decoded, sizeof decoded), 0);

@@ -67,7 +67,7 @@ TEST(a_document_with_nine_levels_is_refused)
 
 TEST(a_document_with_one_element_too_many_is_refused)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, "<a>"); /* The root counts too. */
     for (int i = 0; i < XML_ELEMENTS_MAX; i++)
         buf_adds(&text, "<b/>");
@@ -108,12 +108,12 @@ TEST(random_trees_survive_a_round_trip)
 {
     unsigned seed = 1;
     for (int round = 0; round < 500; round++) {
-        SCOPED_BUF original = BUF_INIT;
+        SCOPED_BUF original = {};
         add_random_tree(&original, &seed);
 
         struct xml *root = parse(original.data);
         ck_assert_ptr_nonnull(root);
-        SCOPED_BUF written = BUF_INIT;
+        SCOPED_BUF written = {};
         xml_add_element(&written, root);
 
         ck_assert_str_eq(written.data, original.data);

@@ -52,7 +52,7 @@ static void add_entry(struct archive *archive, size_t name_len, size_t content_l
  * `name_len` bytes and up to two bytes of content. */
 static struct archive random_archive(size_t name_len, unsigned *seed)
 {
-    struct archive archive = {.bytes = BUF_INIT, .expected_log = BUF_INIT};
+    struct archive archive = {.bytes = {}, .expected_log = {}};
     add_entry(&archive, 1, (size_t)rand_r(seed) % sizeof content);
     add_entry(&archive, name_len, (size_t)rand_r(seed) % 3);
     const char central_directory[30] = "PK\1\2"; /* This ends the entries. */
@@ -87,7 +87,7 @@ TEST(any_pieces_give_the_same_entries)
     unsigned seed = 1;
     for (size_t piece_max = 1; piece_max <= 50; piece_max++) {
         struct archive archive = random_archive(ZIP_NAME_MAX, &seed);
-        SCOPED_BUF log = BUF_INIT;
+        SCOPED_BUF log = {};
         struct zip_stream *zip = zip_stream_new(log_entry, &log);
 
         bool accepted = feed(zip, &archive.bytes, piece_max, &seed);
@@ -105,7 +105,7 @@ TEST(a_name_that_is_too_long_is_refused)
     unsigned seed = 1;
     for (size_t piece_max = 1; piece_max <= 50; piece_max += 10) {
         struct archive archive = random_archive(ZIP_NAME_MAX + 1, &seed);
-        SCOPED_BUF log = BUF_INIT;
+        SCOPED_BUF log = {};
         struct zip_stream *zip = zip_stream_new(log_entry, &log);
 
         bool accepted = feed(zip, &archive.bytes, piece_max, &seed);

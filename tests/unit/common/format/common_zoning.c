@@ -114,7 +114,7 @@ TEST(random_weights_survive_a_round_trip_as_json)
     unsigned seed = 1;
     for (unsigned round = 0; round < 5000; round++) {
         const struct zoning original = random_zoning(round, &seed);
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         buf_adds(&text, "{\"id\":1"); /* zoning_describe() adds members to an open object. */
         zoning_describe(&text, &original);
         buf_addc(&text, '}');

@@ -32,7 +32,7 @@ struct response {
 static struct response request_range(const char *header, uint64_t object_size)
 {
     const struct conditions conditions = {.range = header};
-    struct response response = {0};
+    struct response response = {};
     response.status = conditions_status(&conditions, etag, modified, object_size, &response.offset,
                                         &response.length);
     return response;
@@ -79,7 +79,7 @@ TEST(a_time_that_is_out_of_range_is_still_written_as_a_valid_date)
 
 TEST(no_condition_gives_200)
 {
-    ck_assert_int_eq(status_for((struct conditions){0}), 200);
+    ck_assert_int_eq(status_for((struct conditions){}), 200);
 }
 
 /* The comparison is weak, which means that it ignores the prefix W/. */

@@ -242,7 +242,7 @@ TEST(a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled)
     send_mixed_batch();
 
     ck_assert_uint_eq(batches[0].count, 3);
-    SCOPED_BUF expected_put = BUF_INIT;
+    SCOPED_BUF expected_put = {};
     buf_addf(&expected_put,
              "PUT /2 HTTP/1.1\r\nHost: 127.0.0.1:%u\r\nContent-MD5: x\r\n"
              "Content-Length: 4\r\n\r\ndata",

@@ -55,8 +55,8 @@ TEST(random_frames_survive_a_round_trip)
 {
     for (unsigned round = 0; round < SEEDS; round++) {
         unsigned seed = round;
-        SCOPED_BUF body = BUF_INIT;
-        size_t lengths[HTTP_BATCH_REQUESTS_MAX] = {0};
+        SCOPED_BUF body = {};
+        size_t lengths[HTTP_BATCH_REQUESTS_MAX] = {};
         unsigned count = add_random_frames(&body, lengths, &seed);
 
         struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
@@ -107,7 +107,7 @@ TEST(malformed_requests_are_rejected)
 TEST(a_batch_with_one_request_too_many_is_rejected)
 {
     const size_t frame_len = 0;
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     for (unsigned i = 0; i < HTTP_BATCH_REQUESTS_MAX + 1; i++)
         http_batch_begin_frame(&body, i, frame_len);
 
@@ -121,7 +121,7 @@ TEST(a_response_is_read)
         "HTTP/1.1 100 Continue\r\nEarly: 1\r\n\r\n"
         "HTTP/1.1 206 Partial\r\nEmpty:\r\nETag:  \"a:b\" \r\nContent-Length: 4\r\n\r\n\r\n\r\n";
     struct http_batch_frame frame = {.data = text, .len = strlen(text)};
-    struct http_response response = {0};
+    struct http_response response = {};
 
     /* The interim response and its headers are skipped. */
     ck_assert(http_batch_read_response(&frame, &response));
@@ -151,7 +151,7 @@ TEST(malformed_responses_are_rejected)
 
     FOR_EACH (row, rows) {
         struct http_batch_frame frame = {.data = row->text, .len = strlen(row->text)};
-        struct http_response response = {0};
+        struct http_response response = {};
         ck_row(!http_batch_read_response(&frame, &response));
         http_response_free(&response);
     }

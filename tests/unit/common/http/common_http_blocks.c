@@ -58,7 +58,7 @@ TEST(blocks_leave_whole)
 TEST(head_of_a_block)
 {
     client_send(client, "HEAD /block?5000 HTTP/1.1\r\nHost: x\r\n\r\n" GET("/hello"));
-    struct buf head = BUF_INIT;
+    struct buf head = {};
     client_take_to(client, &head, "\r\n\r\n");
     ck_assert_ptr_nonnull(strstr(buf_text(&head), "\r\nContent-Length: 5000\r\n"));
     buf_free(&head);

@@ -89,7 +89,7 @@ static void run(struct outcome *of, struct http_call_spec spec)
 
 TEST(answer_comes_back)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/hello")});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_int_eq(of.status, 200);
@@ -100,29 +100,29 @@ TEST(answer_comes_back)
 /* One response comes in pieces after a 100, and another ends with its connection. */
 TEST(answers_of_all_kinds)
 {
-    struct outcome pieces = {0};
+    struct outcome pieces = {};
     run(&pieces, (struct http_call_spec){.method = "GET", .url = url("/pieces")});
     ck_assert_str_eq(pieces.body, "hello");
     ck_assert_str_eq(pieces.word, "two");
 
-    struct outcome end = {0};
+    struct outcome end = {};
     run(&end, (struct http_call_spec){.method = "GET", .url = url("/until-end")});
     ck_assert_int_eq(end.st, ST_OK);
     ck_assert_str_eq(end.body, "hello");
 
     /* Stray bytes after a response are discarded, and do not reach another call. */
-    struct outcome more = {0};
+    struct outcome more = {};
     run(&more, (struct http_call_spec){.method = "GET", .url = url("/more")});
     ck_assert_str_eq(more.body, "more");
 
-    struct outcome junk = {0};
+    struct outcome junk = {};
     run(&junk, (struct http_call_spec){.method = "GET", .url = url("/junk")});
     ck_assert_int_eq(junk.st, ST_PEER);
 }
 
 TEST(any_status_is_an_answer)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/absent")});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_int_eq(of.status, 404);
@@ -131,7 +131,7 @@ TEST(any_status_is_an_answer)
 
 TEST(redirects_are_not_followed)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/moved")});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_int_eq(of.status, 302);
@@ -139,7 +139,7 @@ TEST(redirects_are_not_followed)
 
 TEST(head_has_no_body)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "HEAD", .url = url("/head"), .timeout_ms = 5000});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_int_eq(of.status, 200);
@@ -149,7 +149,7 @@ TEST(head_has_no_body)
 
 TEST(request_is_sent_as_it_was_asked_for)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     const char *const fields[] = {"X-One: 1", "Larder-Tombstone: 7", NULL};
     char expected[300];
 
@@ -179,7 +179,7 @@ TEST(urls_that_are_none)
     };
 
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        struct outcome of = {0};
+        struct outcome of = {};
         run(&of, (struct http_call_spec){.method = "GET", .url = bad[i]});
         ck_assert_msg(of.st == ST_BAD_REQUEST, "%s", bad[i]);
     }
@@ -195,14 +195,14 @@ TEST(large_body_in_memory)
     struct http_call_spec spec = {
         .method = "PUT", .url = url("/put"), .has_body = true, .body = body, .body_length = LARGE};
 
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, spec);
     ck_assert_int_eq(of.status, 404);
     ck_assert_uint_eq(strspn(strstr(last_request, "\r\n\r\n") + 4, "u"), LARGE);
 
     /* The server responds before it has read the body. */
     spec.url = url("/early");
-    struct outcome early = {0};
+    struct outcome early = {};
     run(&early, spec);
     /* The peer closes with unread bytes, so a reset may destroy the response. */
     ck_assert(early.st == ST_PEER || (early.st == ST_OK && early.status == 507));
@@ -294,7 +294,7 @@ static size_t give_once_then_pause(void *arg, char *to, size_t max UNUSED)
 LOOP_TEST(server_gives_up_while_the_body_is_paused, 3)
 {
     static const char *const paths[] = {"/early?507", "/early?close", "/early?201"};
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "PUT",
                                      .url = url(paths[_i]),
                                      .has_body = true,
@@ -318,7 +318,7 @@ static size_t give_up(void *arg, char *to, size_t max)
 
 TEST(body_that_breaks_off)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "PUT",
                                      .url = url("/put"),
                                      .has_body = true,
@@ -343,7 +343,7 @@ static bool take(void *arg, const char *data, size_t len)
 
 TEST(answer_in_pieces)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/big"), .write = take});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_uint_eq(of.taken, BIG);
@@ -351,7 +351,7 @@ TEST(answer_in_pieces)
 
 TEST(answer_in_pieces_with_pauses)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     of.resume = loop_timer_new(loop, resume_later, &of);
     run(&of, (struct http_call_spec){
                  .method = "GET", .url = url("/big"), .write = take, .pause_after_write = true});
@@ -367,7 +367,7 @@ static bool refuse(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
 
 TEST(answer_that_is_refused)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/big"), .write = refuse});
     ck_assert_int_ne(of.st, ST_OK);
 }
@@ -376,11 +376,11 @@ TEST(answer_that_is_refused)
  * subvolumes, and truncates a much larger body. */
 TEST(answer_that_nobody_takes)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/big")});
     ck_assert_int_eq(of.st, ST_OK);
     ck_assert_uint_eq(of.body_len, BIG);
-    struct outcome cut = {0};
+    struct outcome cut = {};
     run(&cut, (struct http_call_spec){.method = "GET", .url = url("/long")});
     ck_assert_int_eq(cut.st, ST_OK);
     ck_assert_uint_ge(cut.body_len, BIG);
@@ -389,10 +389,10 @@ TEST(answer_that_nobody_takes)
 
 TEST(broken_answers_and_timeouts)
 {
-    struct outcome cut = {0};
+    struct outcome cut = {};
     run(&cut, (struct http_call_spec){.method = "GET", .url = url("/cut")});
     ck_assert_int_eq(cut.st, ST_PEER);
-    struct outcome slow = {0};
+    struct outcome slow = {};
     uint64_t began = loop_now_ms();
     run(&slow, (struct http_call_spec){.method = "GET", .url = url("/slow"), .timeout_ms = 1000});
     ck_assert_int_eq(slow.st, ST_PEER_TIMEOUT);
@@ -402,10 +402,10 @@ TEST(broken_answers_and_timeouts)
 /* This must not count as an unreachable server, because the request may have been carried out. */
 TEST(timeout_on_a_kept_connection)
 {
-    struct outcome first = {0};
+    struct outcome first = {};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/hello"), .stall_ms = 9000});
     ck_assert_int_eq(first.status, 200);
-    struct outcome slow = {0};
+    struct outcome slow = {};
     run(&slow, (struct http_call_spec){
                    .method = "GET", .url = url("/slow"), .stall_ms = 9000, .timeout_ms = 1000});
     ck_assert_int_eq(slow.st, ST_PEER_TIMEOUT);
@@ -419,7 +419,7 @@ TEST(nobody_there)
     close(fd);
     char text[60];
     (void)snprintf(text, sizeof text, "http://127.0.0.1:%d/", free_port);
-    struct outcome of = {0};
+    struct outcome of = {};
     run(&of, (struct http_call_spec){.method = "GET", .url = text});
     ck_assert_int_eq(of.st, ST_UNAVAILABLE);
 }
@@ -445,7 +445,7 @@ TEST(connections_are_kept)
 {
     /* Calls in sequence share one connection. */
     for (int i = 0; i < 5; i++) {
-        struct outcome of = {0};
+        struct outcome of = {};
         run(&of, (struct http_call_spec){.method = "GET", .url = url("/hello")});
         ck_assert_int_eq(of.status, 200);
     }
@@ -499,7 +499,7 @@ TEST(a_slow_connection_after_one_that_timed_out)
     ck_assert_int_eq(poll(&backlog, 1, 10000), 1);
     char hello[64];
     (void)snprintf(hello, sizeof hello, "http://127.0.0.1:%d/hello", full_port);
-    struct outcome first = {0}, second = {0};
+    struct outcome first = {}, second = {};
     run(&first, (struct http_call_spec){.method = "GET", .url = hello, .connect_timeout_ms = 100});
     ck_assert_int_eq(first.st, ST_UNAVAILABLE);
 
@@ -547,7 +547,7 @@ static const struct stale_row {
 LOOP_TEST(a_stale_connection_is_no_failure, ROW_COUNT(stale_rows))
 {
     const struct stale_row *row = &stale_rows[_i];
-    struct outcome last = {0};
+    struct outcome last = {};
     run(&last, (struct http_call_spec){.method = "GET", .url = url("/last")});
 
     /* Wait for the close. The test's timeout is the deadline. */
@@ -579,7 +579,7 @@ TEST(kept_connections_give_way)
 {
     struct rlimit usual;
     ck_assert_int_eq(getrlimit(RLIMIT_NOFILE, &usual), 0);
-    struct outcome first = {0};
+    struct outcome first = {};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/hello")});
 
     /* Use up the descriptors, and call another server. */
@@ -590,7 +590,7 @@ TEST(kept_connections_give_way)
     close(next);
     struct rlimit few = {.rlim_cur = (rlim_t)next, .rlim_max = usual.rlim_max};
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &few), 0);
-    struct outcome unanswered = {0};
+    struct outcome unanswered = {};
     run(&unanswered,
         (struct http_call_spec){.method = "GET", .url = url("/hello"), .stall_ms = 200});
     ck_assert_int_eq(setrlimit(RLIMIT_NOFILE, &usual), 0);
@@ -599,7 +599,7 @@ TEST(kept_connections_give_way)
     /* The first server's idle connection was closed, so this call needs a new one. */
     close(other);
     port = used;
-    struct outcome again = {0};
+    struct outcome again = {};
     run(&again, (struct http_call_spec){.method = "GET", .url = url("/hello")});
     ck_assert_int_eq(atomic_load(&connections), 2);
 }
@@ -608,7 +608,7 @@ TEST(kept_connections_give_way)
 TEST(many_stale_connections_in_a_row)
 {
     for (int i = 0; i < 20; i++) {
-        struct outcome of = {0};
+        struct outcome of = {};
         run(&of, (struct http_call_spec){.method = "GET", .url = url("/once")});
         ck_assert_int_eq(of.st, ST_OK);
         ck_assert_str_eq(of.body, "once");
@@ -642,7 +642,7 @@ static const struct change_row {
 LOOP_TEST(a_change_is_repeated_only_if_the_caller_allows_it, ROW_COUNT(change_rows))
 {
     const struct change_row *row = &change_rows[_i];
-    struct outcome first = {0}, change = {0};
+    struct outcome first = {}, change = {};
     run(&first, (struct http_call_spec){.method = "GET", .url = url("/once")});
 
     run(&change, (struct http_call_spec){.method = row->method,
@@ -657,7 +657,7 @@ LOOP_TEST(a_change_is_repeated_only_if_the_caller_allows_it, ROW_COUNT(change_ro
 
 TEST(proxy_variables_are_ignored)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     ck_assert_int_eq(setenv("http_proxy", url(""), 1), 0);
     ck_assert_int_eq(setenv("all_proxy", url(""), 1), 0);
     run(&of, (struct http_call_spec){.method = "GET", .url = url("/hello")});
@@ -667,7 +667,7 @@ TEST(proxy_variables_are_ignored)
 
 TEST(cancelled_calls_are_silent)
 {
-    struct outcome of = {0};
+    struct outcome of = {};
     struct http_call_spec spec = {
         .method = "GET", .url = url("/slow"), .done = call_over, .arg = &of};
 
@@ -694,7 +694,7 @@ TEST(what_is_given_up_is_not_sent_later)
     static char body[1024 * 1024];
     struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t len = sizeof at;
-    struct outcome of = {0};
+    struct outcome of = {};
     char to[64];
 
     int listening = socket(AF_INET, SOCK_STREAM, 0);

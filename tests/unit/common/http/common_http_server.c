@@ -13,7 +13,7 @@ static struct client *client;
 
 static void start(void)
 {
-    start_server((struct http_server_options){0});
+    start_server((struct http_server_options){});
     client = client_new();
 }
 
@@ -64,7 +64,7 @@ END_TEST
 
 START_TEST(peers)
 {
-    struct sockaddr_in self = {0};
+    struct sockaddr_in self = {};
     socklen_t len = sizeof self;
     char text[64];
     ck_assert_int_eq(getsockname(client->fd, (struct sockaddr *)&self, &len), 0);
@@ -135,7 +135,7 @@ START_TEST(statuses)
     ck_assert(status_has(ST_METHOD, "\r\nAllow: GET, "));
     ck_assert(status_has(ST_NOT_FOUND, "\r\nContent-Length: 0\r\n"));
     client_send(client, GET("/status/exists"));
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_addf(&text, "%s\n", status_text(ST_EXISTS));
     client_expect(client, 403, buf_text(&text));
     buf_free(&text);
@@ -185,7 +185,7 @@ END_TEST
 START_TEST(long_pipelines)
 {
     enum { MANY = 20000 };
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     for (int i = 0; i < MANY; i++)
         buf_adds(&text, i % 100 ? GET("/hello") : GET("/code/204"));
 
@@ -438,7 +438,7 @@ END_TEST
 START_TEST(files_that_are_too_short)
 {
     client_send(client, GET("/file?3145720-100"));
-    struct buf head = BUF_INIT;
+    struct buf head = {};
     client_take_to(client, &head, "\r\n\r\n");
     buf_free(&head);
     size_t got = client->len;

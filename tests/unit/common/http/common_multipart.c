@@ -29,9 +29,9 @@ TEST(a_random_form_arrives_unchanged_unless_it_is_truncated)
     unsigned seed = 1;
     for (int round = 0; round < 5000; round++) {
         /* The field "Key" and the file have the same content. Every second form has a preamble. */
-        SCOPED_BUF content = BUF_INIT;
+        SCOPED_BUF content = {};
         make_random_content(&content, &seed);
-        SCOPED_BUF body = BUF_INIT;
+        SCOPED_BUF body = {};
         if (round % 2 == 1)
             buf_adds(&body, "preamble\r\n");
         buf_addf(&body, PART "name=Key\r\n\r\n%s\r\n", buf_text(&content));
@@ -42,7 +42,7 @@ TEST(a_random_form_arrives_unchanged_unless_it_is_truncated)
         size_t step = 1 + (size_t)rand_r(&seed) % 30;
         size_t bite = 1 + (size_t)rand_r(&seed) % 9;
         struct multipart form;
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         ck_assert_int_eq(read_form(&form, body.data, body.len, step, bite, &file), MULTIPART_OK);
         ck_assert_str_eq(buf_text(&file), buf_text(&content));
         ck_assert_str_eq(multipart_field(&form.fields, "key"), buf_text(&content));
@@ -71,11 +71,11 @@ TEST(file_names_are_decoded_and_lose_their_path)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF body = BUF_INIT;
+        SCOPED_BUF body = {};
         buf_addf(&body, PART "%s; name=\"file\"\r\n\r\n\r\n--B-B--\r\n", row->parameters);
 
         struct multipart form;
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         enum multipart_result result =
             read_form(&form, body.data, body.len, ALL_AT_ONCE, ALL_AT_ONCE, &file);
 
@@ -109,10 +109,10 @@ TEST(random_policies_allow_only_what_they_say)
     unsigned seed = 1;
     for (unsigned max_size = 0; max_size < 2000; max_size++) {
         const char *key = random_value(&seed);
-        SCOPED_BUF fields = BUF_INIT;
+        SCOPED_BUF fields = {};
         buf_addf(&fields, "key%c%s%c", '\0', key, '\0');
 
-        SCOPED_BUF policy = BUF_INIT;
+        SCOPED_BUF policy = {};
         buf_adds(&policy, "{\"expiration\": \"2030-01-01T00:00:00Z\", \"conditions\": [");
         int conditions = rand_r(&seed) % 3;
         bool allowed = conditions > 0; /* A field without a condition is denied. */
@@ -122,7 +122,7 @@ TEST(random_policies_allow_only_what_they_say)
                 allowed = false;
         }
         buf_addf(&policy, "[\"content-length-range\", 0, %u]]}", max_size);
-        SCOPED_BUF encoded = BUF_INIT;
+        SCOPED_BUF encoded = {};
         base64_add(&encoded, policy.data, policy.len);
 
         struct post_verdict verdict;

@@ -65,7 +65,7 @@ TEST(the_warning_begins_in_time)
     const int64_t ca_start = 0; /* The CA dates from 1970. */
 
     FOR_EACH (row, rows) {
-        struct tls_expiry chain = {0};
+        struct tls_expiry chain = {};
         tls_expiry_add(&chain, now + row->start, now + row->end);
         tls_expiry_add(&chain, ca_start, now + row->ca_end);
         tls_expiry_set(chain);

@@ -109,7 +109,7 @@ static inline void sum_end(void *arg, enum status st)
     int len =
         snprintf(text, sizeof text, "%zu %llx", flow->body.len, (unsigned long long)flow->sum);
     atomic_store(&last_end, (int)st);
-    flow->body = (struct buf)BUF_INIT;
+    flow->body = (struct buf){};
     if (flow == stuck)
         stuck = NULL;
     if (st)
@@ -272,7 +272,7 @@ static inline void send_test_file(struct http_request *req)
 static inline void reply_stats(struct http_request *req)
 {
     const struct http_server_stats *stats = http_server_stats(server);
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     buf_addf(&text, "connections %llu requests %llu refused %llu in %llu", //
              (unsigned long long)stats->connections, (unsigned long long)stats->requests,
              (unsigned long long)stats->refused, (unsigned long long)stats->bytes_in);
@@ -408,7 +408,7 @@ static inline void stop_server(void)
 /* Returns one number from /stats. */
 static inline unsigned long long stat_of(const char *name)
 {
-    struct buf body = BUF_INIT;
+    struct buf body = {};
     ck_assert_int_eq(ask("GET /stats HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n", &body),
                      200);
     const char *at = strstr(buf_text(&body), name);

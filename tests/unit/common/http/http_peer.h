@@ -140,7 +140,7 @@ static inline bool answer(int fd, const char *text)
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nlast");
     else if (strncmp(path, "/once ", 6) == 0) { /* It hangs up after reading the next request. */
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nonce");
-        (void)!recv(fd, (char[1024]){0}, 1024, 0);
+        (void)!recv(fd, (char[1024]){}, 1024, 0);
         return false;
     } else if (strncmp(path, "/junk ", 6) == 0)
         send_text(fd, "220 mail.example.com ESMTP\r\n\r\n");
@@ -153,7 +153,7 @@ static inline bool answer(int fd, const char *text)
     else if (strncmp(path, "/early?201 ", 11) == 0)
         send_text(fd, "HTTP/1.1 201 Created\r\nContent-Length: 0\r\n\r\n");
     else if (strncmp(path, "/slow ", 6) == 0)
-        return recv(fd, (char[1]){0}, 1, 0) > 0; /* It never gets a response. */
+        return recv(fd, (char[1]){}, 1, 0) > 0; /* It never gets a response. */
     else if (strncmp(path, "/early?close ", 13) != 0)
         send_text(fd, "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n");
     static const char *const ends[] = {"/cut ", "/until-end ", "/last ", "/early ",

@@ -109,12 +109,12 @@ static inline void client_take_chunks(struct client *client, struct buf *to)
 {
     size_t len;
     do {
-        struct buf line = BUF_INIT;
+        struct buf line = {};
         client_take_to(client, &line, "\r\n");
         len = strtoul(buf_text(&line), NULL, 16);
         buf_free(&line);
         client_take(client, to, len);
-        struct buf end = BUF_INIT;
+        struct buf end = {};
         client_take(client, &end, 2);
         ck_assert_str_eq(buf_text(&end), "\r\n");
         buf_free(&end);
@@ -134,8 +134,8 @@ static inline void answer_free(struct answer *answer)
 /* Reads one response. With `to_head`, it is the response to a HEAD, and has no body. */
 static inline struct answer client_answer_to(struct client *client, bool to_head)
 {
-    struct answer answer = {.body = BUF_INIT};
-    struct buf head = BUF_INIT;
+    struct answer answer = {.body = {}};
+    struct buf head = {};
     client_take_to(client, &head, "\r\n\r\n");
     ck_assert_uint_lt(head.len, sizeof answer.head);
     memcpy(answer.head, buf_text(&head), head.len + 1);

@@ -20,7 +20,7 @@ TEST(a_report_survives_a_round_trip)
     ck_assert_uint_eq(report.prefix_count, 1);
     ck_assert(report.prefixes[0].list);
 
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     account_report_write(&out, &report);
     ck_assert_str_eq(buf_text(&out), text);
     wire_memory_free(&report.memory);

@@ -121,7 +121,7 @@ TEST(a_failure_counts_unless_a_shard_knows_a_later_success)
 TEST(the_reader_skips_invalid_names_and_surplus_copies)
 {
     struct offsite_copies copies;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, "{\"offsite\":[7,{\"name\":\"<b>\"}");
     for (int i = 0; i < 2 * OFFSITE_COPIES_MAX; i++)
         buf_addf(&text, ",{\"name\":\"copy%d\"}", i);

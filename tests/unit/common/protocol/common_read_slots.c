@@ -115,7 +115,7 @@ TEST(every_entry_of_the_index_has_its_slot)
 
 static void note_entry_with_change(struct read_slots *slots, const char *name, struct entry entry)
 {
-    SCOPED_BUF ops = BUF_INIT;
+    SCOPED_BUF ops = {};
     entry_add_op(&ops, KEY_UPLOADS, UPLOAD, strlen(UPLOAD), "", 0);
     entry_add_op(&ops, name, "", 0, NULL, 0); /* This operation removes `name`. */
     entry.ops = buf_text(&ops);
@@ -205,7 +205,7 @@ TEST(the_longest_request_fits_and_one_more_slot_is_refused)
     uint64_t slots[READ_SLOTS_ASKED];
     for (size_t i = 0; i < READ_SLOTS_ASKED; i++)
         slots[i] = READ_SLOTS - 1;
-    SCOPED_BUF longest = BUF_INIT;
+    SCOPED_BUF longest = {};
     read_slots_write(&longest, slots, READ_SLOTS_ASKED);
 
     ck_assert_uint_lt(longest.len, READ_SLOTS_REQUEST_SIZE);
@@ -230,7 +230,7 @@ TEST(a_response_has_a_number_for_each_slot_or_one_for_all)
         uint64_t needed[READ_SLOTS_ASKED];
         ck_assert(read_slots_parse_response(row->text, REQUESTED_SLOTS, needed));
 
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         read_slots_write(&text, needed, REQUESTED_SLOTS);
         ck_assert_str_eq(buf_text(&text), row->rewritten);
     }

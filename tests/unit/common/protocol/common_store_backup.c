@@ -41,7 +41,7 @@ TEST(only_chosen_values_are_saved_and_a_secret_is_not_in_the_clear)
 {
     char url[] = "https://user:hidden@s3.example", off[] = "false";
     struct roster roster = {.replicas = 3, .failover = FAILOVER_ON};
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct backup_settings settings = store_backup_settings(&roster, &memory);
     for (size_t i = 0; i < SHARED_SETTINGS; i++)
         ck_assert_str_eq(settings.values[i], "");
@@ -50,7 +50,7 @@ TEST(only_chosen_values_are_saved_and_a_secret_is_not_in_the_clear)
     roster.failover = FAILOVER_OFF;
     roster.options[SHARED_S3_URL] = url;
     roster.options[SHARED_OVERWRITE] = off;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     store_backup_write(&text,
                        &(struct store_backup){.settings = store_backup_settings(&roster, &memory),
                                               .keys = BACKUP_KEYS_NO_PASSWORD,
@@ -67,8 +67,8 @@ TEST(only_chosen_values_are_saved_and_a_secret_is_not_in_the_clear)
 
 static bool opens(const char *encrypted, const char *password)
 {
-    struct backup_content content = {0};
-    struct wire_memory memory = {0};
+    struct backup_content content = {};
+    struct wire_memory memory = {};
     bool is_open = store_backup_decrypt(encrypted, password, &content, &memory);
     wire_memory_free(&memory);
     return is_open;
@@ -76,16 +76,16 @@ static bool opens(const char *encrypted, const char *password)
 
 TEST(the_content_opens_only_unchanged_and_with_its_password)
 {
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct backup_content content = {.store = "id",
                                      .time_ms = 7,
                                      .settings = store_backup_settings(NULL, &memory),
                                      .export = "app s\xe9 read\n"};
     content.settings.values[SHARED_S3_URL] = "https://s3.example/?token";
-    SCOPED_BUF encrypted = BUF_INIT;
+    SCOPED_BUF encrypted = {};
     ck_assert(store_backup_encrypt(&content, PASSWORD, &encrypted));
 
-    struct backup_content opened = {0};
+    struct backup_content opened = {};
     ck_assert(store_backup_decrypt(encrypted.data, PASSWORD, &opened, &memory));
     ck_assert_str_eq(opened.store, content.store);
     ck_assert_uint_eq(opened.time_ms, content.time_ms);
@@ -103,9 +103,9 @@ TEST(the_content_opens_only_unchanged_and_with_its_password)
 
 TEST(another_message_under_the_same_password_is_no_backup)
 {
-    SCOPED_BUF text = BUF_INIT;
-    SCOPED_BUF message = BUF_INIT;
-    SCOPED_BUF encrypted = BUF_INIT;
+    SCOPED_BUF text = {};
+    SCOPED_BUF message = {};
+    SCOPED_BUF encrypted = {};
     buf_adds(&text, "{\"store\":\"id\"}\nthief secret keys\n");
     ck_assert(password_encrypt(PASSWORD, &text, &message));
     base64_add(&encrypted, message.data, message.len);

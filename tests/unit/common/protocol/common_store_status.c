@@ -75,12 +75,12 @@ static void parse(struct store_status *status, const char *text)
 
 TEST(a_status_survives_a_round_trip)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, full);
     /* The reader does not keep the JSON of the cluster's members, so the test supplies it. */
     status.cluster.members_json = MEMBERS;
 
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     store_status_write(&status, &out);
 
     ck_assert_str_eq(buf_text(&out), full);
@@ -88,7 +88,7 @@ TEST(a_status_survives_a_round_trip)
 
 TEST(a_problem_is_found_by_its_code)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, full);
 
     ck_assert_ptr_eq(problems_find(&status.problems, PROBLEM_CODE_MASTER_SICK),
@@ -98,7 +98,7 @@ TEST(a_problem_is_found_by_its_code)
 /* The second problem, "y", has no advice, and the first problem, "x y", already quotes it. */
 TEST(a_problem_that_another_problem_quotes_is_a_repetition)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, full);
 
     ck_assert(!problems_is_repetition(&status.problems, 0));
@@ -107,7 +107,7 @@ TEST(a_problem_that_another_problem_quotes_is_a_repetition)
 
 TEST(words_are_read_as_their_constants)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, full);
 
     ck_assert_int_eq(status.problems.list[0].refuses, HEALTH_SOME_READS);
@@ -119,7 +119,7 @@ TEST(words_are_read_as_their_constants)
 
 TEST(an_impossible_erasure_code_is_skipped)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, full); /* Its stored codes are 4+2 and 99+9. */
 
     const struct code valid = {.data = 4, .parity = 2};
@@ -128,7 +128,7 @@ TEST(an_impossible_erasure_code_is_skipped)
 
 TEST(the_roles_in_the_cluster_are_read)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, full);
 
     /* The master that has sent the status calls itself a follower. */
@@ -146,7 +146,7 @@ static const char sparse[] = "{\"problems\":[{\"problem\":\"p\",\"advice\":\"Use
 
 TEST(a_problem_of_another_release_gets_fallbacks)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, sparse);
 
     const struct status_problem *problem = &status.problems.list[0];
@@ -158,7 +158,7 @@ TEST(a_problem_of_another_release_gets_fallbacks)
 
 TEST(missing_members_get_fallbacks)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     parse(&status, sparse);
 
     ck_assert(status.has_room);

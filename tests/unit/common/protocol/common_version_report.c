@@ -20,12 +20,12 @@ TEST(a_page_is_read_as_it_was_written)
                                  .headers = "x-amz-meta-a%3A%20%FF%0AExpires%3A%200%0A"};
     struct version_report report = {
         .has_headers = true, .next = "/b/c%01", .entries = &sent, .count = 1};
-    SCOPED_BUF body = BUF_INIT, lines = BUF_INIT;
+    SCOPED_BUF body = {}, lines = {};
     struct wire wire = wire_writer(&body);
     wire_version_report(&wire, &report);
     wire_close(&wire);
 
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     ck_assert_ptr_null(version_report_parse(&report, &memory, body.data, body.len));
     ck_assert_str_eq(report.next, "/b/c%01");
     ck_assert_uint_eq(report.count, 1);
@@ -61,7 +61,7 @@ TEST(a_page_that_would_mislead_a_backup_is_refused)
 
     FOR_EACH (row, rows) {
         struct version_report report;
-        struct wire_memory memory = {0};
+        struct wire_memory memory = {};
         const char *why = version_report_parse(&report, &memory, row->body, strlen(row->body));
         ck_row(why && strstr(why, row->why));
         wire_memory_free(&memory);
@@ -82,7 +82,7 @@ TEST(headers_are_complete_only_if_the_entry_says_so)
 
     FOR_EACH (row, rows) {
         struct version_report report;
-        struct wire_memory memory = {0};
+        struct wire_memory memory = {};
         ck_row(!version_report_parse(&report, &memory, row->body, strlen(row->body)));
         ck_row(report.entries[0].state == row->state);
         wire_memory_free(&memory);

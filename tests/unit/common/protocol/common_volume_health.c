@@ -48,7 +48,7 @@ TEST(a_report_is_written_as_it_was_read)
     const char *const texts[] = {brief_report, full_report};
     FOR_EACH (text, texts) {
         SCOPED_VOLUME_HEALTH health = parsed(*text);
-        SCOPED_BUF out = BUF_INIT;
+        SCOPED_BUF out = {};
         volume_health_write(&out, &health);
         ck_assert_str_eq(buf_text(&out), *text);
     }
@@ -106,7 +106,7 @@ TEST(the_response_of_another_server_is_no_report)
     const char *const texts[] = {"", "<html>nginx</html>", "[]", "{\"server\":\"other\"}"};
 
     FOR_EACH (text, texts) {
-        SCOPED_VOLUME_HEALTH health = {0};
+        SCOPED_VOLUME_HEALTH health = {};
         struct json *json = json_parse(*text, strlen(*text), NULL);
         ck_assert_int_eq(volume_health_read(&health, json), ST_NOT_FOUND);
     }
@@ -116,7 +116,7 @@ TEST(a_scrub_report_is_written_as_it_was_read)
 {
     SCOPED_JSON *json = json_parse(SCRUB, strlen(SCRUB), NULL);
 
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     scrub_report_write(&out, scrub_report_read(json));
 
     ck_assert_str_eq(buf_text(&out), SCRUB);

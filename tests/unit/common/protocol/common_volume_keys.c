@@ -10,7 +10,7 @@
 static struct volume_keys round_trip(const char *text)
 {
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     struct volume_keys count = volume_keys_read(json);
     volume_keys_write(&out, count);
     ck_assert_str_eq(buf_text(&out), text);

@@ -29,7 +29,7 @@ static bool read_text(struct volume_list *list, const char *text)
 
 TEST(a_list_survives_a_round_trip)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(read_text(&list, current));
 
     ck_assert_int_eq(list.items[0].now.state, VOLUME_LOST);
@@ -37,14 +37,14 @@ TEST(a_list_survives_a_round_trip)
     ck_assert_int_eq(list.items[1].now.state, VOLUME_UNRECOGNIZED);
     ck_assert(list.items[1].check_age_ms == NEVER_CHECKED);
 
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     volume_list_json(&out, &list);
     ck_assert_str_eq(buf_text(&out), current);
 }
 
 TEST(a_volume_is_found_by_its_name_address_or_id)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(read_text(&list, current));
 
     ck_assert_ptr_eq(volume_list_by_name(&list, "c:3"), &list.items[1]);
@@ -57,7 +57,7 @@ TEST(a_volume_is_found_by_its_name_address_or_id)
 
 TEST(a_disk_is_found_by_its_name)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(read_text(&list, current));
     const struct listed_volume *volume = &list.items[0];
 
@@ -67,7 +67,7 @@ TEST(a_disk_is_found_by_its_name)
 
 TEST(a_shared_address_finds_the_volume_that_is_not_lost)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(read_text(&list, current));
     list.items[1].address = "b:2"; /* The first volume, which is lost, has this address too. */
 
@@ -97,7 +97,7 @@ TEST(an_exact_match_is_preferred_to_one_in_another_letter_case)
 
 TEST(an_old_list_gets_the_fallbacks)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(read_text(&list, "{\"volumes\":[{\"name\":\"a:1\",\"free\":5,\"total\":9,"
                                "\"subvolumes\":{\"\":{\"free\":2,\"total\":1}}}]}"));
     const struct listed_volume *volume = list.items;
@@ -116,7 +116,7 @@ TEST(an_old_list_gets_the_fallbacks)
 
 TEST(a_missing_response_is_refused_and_empties_the_list)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(read_text(&list, current));
 
     ck_assert(!volume_list_read(&list, NULL));
@@ -125,7 +125,7 @@ TEST(a_missing_response_is_refused_and_empties_the_list)
 
 TEST(the_volumes_must_be_an_array_which_may_be_empty)
 {
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     ck_assert(!read_text(&list, "{\"volumes\":3}"));
 
     ck_assert(read_text(&list, "{\"volumes\":[]}"));
@@ -171,7 +171,7 @@ TEST(each_state_has_its_traits)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF states = BUF_INIT;
+        SCOPED_BUF states = {};
         for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++) {
             if (!row->has(state))
                 continue;

@@ -59,10 +59,10 @@ static void check_rewritten(const char *text, const char *expected)
     struct wire_memory memory = {.json = json_parse(text, strlen(text), NULL)};
     ck_assert_ptr_nonnull(memory.json);
     struct wire reader = wire_reader(memory.json, &memory);
-    struct shelf shelf = {0};
+    struct shelf shelf = {};
     wire_shelf(&reader, &shelf);
 
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     struct wire writer = wire_writer(&out);
     wire_shelf(&writer, &shelf);
 
@@ -93,7 +93,7 @@ TEST(missing_unknown_and_mistyped_members_are_empty)
 
 TEST(a_copied_text_is_independent_of_the_original)
 {
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     char text[] = "abc";
 
     const char *copy = wire_copy(&memory, text);
@@ -106,7 +106,7 @@ TEST(a_copied_text_is_independent_of_the_original)
 
 TEST(an_allocation_whose_size_overflows_fails)
 {
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     const size_t count = SIZE_MAX / 8;
     const size_t item_size = 16;
 

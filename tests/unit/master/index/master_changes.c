@@ -32,7 +32,7 @@ static void teardown(void)
 
 static void stage(enum changes_event event, const char *key)
 {
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     changes_encode(&text, event, 5, strcmp(key, "/n") == 0 ? "" : MD5);
     changes_stage(changes, key, strlen(key), text.data, text.len);
     buf_free(&text);

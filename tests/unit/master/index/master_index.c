@@ -225,7 +225,7 @@ TEST(a_second_one_is_refused)
 TEST(damage_is_no_absence)
 {
     struct ldb *db;
-    struct ldb_options as = {0};
+    struct ldb_options as = {};
     struct ldb_batch *batch = ldb_batch_new();
     close_index();
 
@@ -289,8 +289,8 @@ static bool see_state(void *arg UNUSED, const char *key, size_t len, enum key_st
 /* Returns the keys that a scan sees. It stops after `most` keys, unless that is 0. */
 static const char *scan(const char *prefix, const char *start, int most)
 {
-    struct buf as = BUF_INIT;
-    struct buf from = BUF_INIT;
+    struct buf as = {};
+    struct buf from = {};
     buf_adds(&as, prefix);
     buf_adds(&from, start);
     seen[0] = 0;
@@ -309,7 +309,7 @@ static const char *scan(const char *prefix, const char *start, int most)
 
 static const char *scan_work(const char *start, int most)
 {
-    struct buf from = BUF_INIT;
+    struct buf from = {};
     buf_adds(&from, start);
     seen[0] = 0;
     stop_after = most;
@@ -463,7 +463,7 @@ static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED
 TEST(a_scan_holds_up_nobody)
 {
     enum { KEYS = 300 }; /* These take several pages. */
-    const struct buf all = BUF_INIT;
+    const struct buf all = {};
     char name[32];
     unsigned keys = 0;
     for (int i = 0; i < KEYS; i++) {

@@ -122,7 +122,7 @@ static void save_headers(const char *headers)
         .stored_size = OBJECT_SIZE, .time_ms = OBJECT_TIME_MS, .headers = headers};
     struct commit commit;
     begin_change(&commit);
-    index_change_meta(&commit.change, &key, &(struct record){0}, headers ? &meta : NULL);
+    index_change_meta(&commit.change, &key, &(struct record){}, headers ? &meta : NULL);
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
@@ -131,7 +131,7 @@ static struct meta read_object(enum status expected, const char *location)
 {
     const struct key key = key_of("/a");
     struct record rec;
-    struct meta meta = {0};
+    struct meta meta = {};
     ck_assert_int_eq(index_get_object(tested, &key, &rec, &text, &meta), expected);
     ck_assert_str_eq(rec.location_count ? rec.locations[0] : "", location);
     record_free(&rec);

@@ -82,7 +82,7 @@ static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
 /* Applies a log entry that sets `key`, as a follower does. */
 static void apply_log_entry(const char *key, const char *value)
 {
-    SCOPED_BUF ops = BUF_INIT;
+    SCOPED_BUF ops = {};
     entry_add_op(&ops, "", key, strlen(key), value, strlen(value));
 
     const struct entry entry = {

@@ -43,7 +43,7 @@ static bool see_work(void *arg UNUSED, const char *key, size_t len, const struct
  * once. */
 TEST(damaged_work_is_passed_over)
 {
-    struct buf all = BUF_INIT;
+    struct buf all = {};
     FILE *captured = tmpfile();
     int kept_stderr = dup(STDERR_FILENO);
     struct ldb *db;
@@ -85,7 +85,7 @@ TEST(damaged_work_is_passed_over)
     /* Each corrupt entry is counted and logged once, however often it was read. */
     ck_assert_uint_eq(index_corrupt_count(index_of_test), 2);
     char line[1024];
-    unsigned told[2] = {0};
+    unsigned told[2] = {};
     rewind(captured);
     while (fgets(line, sizeof line, captured)) {
         told[0] += strstr(line, "key=\"/b%20b\"") != NULL;

@@ -145,8 +145,7 @@ static bool count_entry(void *arg, const char *key, size_t key_len UNUSED, const
 static unsigned count_keys_in_snapshot(struct index_snapshot *snapshot)
 {
     unsigned keys = 0;
-    ck_assert_int_eq(index_snapshot_scan(snapshot, &(struct buf)BUF_INIT, count_entry, &keys),
-                     ST_OK);
+    ck_assert_int_eq(index_snapshot_scan(snapshot, &(struct buf){}, count_entry, &keys), ST_OK);
     return keys;
 }
 

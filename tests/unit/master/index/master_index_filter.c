@@ -64,7 +64,7 @@ static void save_many(void)
 static enum status read_key(const char *name)
 {
     struct key key = key_of(name);
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct record_view view;
     struct record_cache_ticket ticket;
     enum status st = index_get_view(tested, &key, &text, &view, &ticket);
@@ -136,7 +136,7 @@ TEST(long_keys_do_not_disable_the_filter)
     begin_change(&commit);
     for (uint64_t i = 0; i < MANY; i++) {
         /* The key has 192 random digits, which LevelDB cannot compress much. */
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         buf_adds(&name, "/key/");
         for (uint64_t seed = 0; seed < 12; seed++)
             buf_addf(&name, "%016" PRIx64, hash_bytes(seed, (const char *)&i, sizeof i));

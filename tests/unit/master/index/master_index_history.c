@@ -88,7 +88,7 @@ TEST(only_versions_of_the_same_key_are_found)
 TEST(the_cache_keeps_every_naming)
 {
     struct key key = key_of("/b/k");
-    struct buf text = BUF_INIT;
+    struct buf text = {};
 
     /* The second read comes from the cache, and has the same naming. */
     for (enum naming naming = NAMING_LARDER; naming <= NAMING_NULL_MARKER; naming++) {

@@ -185,7 +185,7 @@ static void save_unchecked(const char *record, const char *work)
     static const char work_key[] = "!w" KEY;
     close_index();
     struct ldb *db;
-    ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){0}, NULL), ST_OK);
+    ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){}, NULL), ST_OK);
     struct ldb_batch *batch = ldb_batch_new();
     ldb_batch_put(batch, KEY, strlen(KEY), record, strlen(record));
     ldb_batch_put(batch, work_key, strlen(work_key), work, strlen(work));

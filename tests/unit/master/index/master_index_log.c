@@ -114,7 +114,7 @@ static const char *location_of(const char *name)
 /* Applies another master's log entry, which has one operation. */
 static enum status apply(uint64_t first, uint32_t count, const char *key, const char *value)
 {
-    struct buf ops = BUF_INIT;
+    struct buf ops = {};
     entry_add_op(&ops, "", key, strlen(key), value, value ? strlen(value) : 0);
     const struct entry entry = {
         .first = first, .count = count, .ops = buf_text(&ops), .ops_len = ops.len};
@@ -333,7 +333,7 @@ TEST(a_blank_one_becomes_that_of_a_store)
 static enum status look(const char *name)
 {
     struct key key = key_of(name);
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     struct record_view view;
     struct record_cache_ticket ticket;
     enum status st = index_get_view(tested, &key, &text, &view, &ticket);

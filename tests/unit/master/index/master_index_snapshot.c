@@ -52,7 +52,7 @@ static bool see(void *arg, const char *key, size_t key_len, const char *value, s
 
 static const char *scan(struct index_snapshot *snapshot, const char *after, unsigned most)
 {
-    struct buf from = BUF_INIT;
+    struct buf from = {};
     buf_adds(&from, after);
     buf_clear(&seen);
     ck_assert_int_eq(index_snapshot_scan(snapshot, &from, see, &most), ST_OK);
@@ -95,7 +95,7 @@ TEST(a_snapshot_does_not_change)
 TEST(it_ends_when_the_database_is_opened_anew)
 {
     struct index_snapshot *snapshot;
-    struct buf after = BUF_INIT;
+    struct buf after = {};
     uint64_t sequence;
     unsigned all = 0;
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
@@ -169,7 +169,7 @@ TEST(watchers_are_told_what_was_written)
     /* An event is not stored. */
     struct index_snapshot *snapshot;
     uint64_t sequence;
-    struct buf after = BUF_INIT;
+    struct buf after = {};
     buf_adds(&after, "!e");
     unsigned all = 0;
     ck_assert_int_eq(index_snapshot_take(tested, &snapshot, &sequence), ST_OK);
@@ -261,7 +261,7 @@ TEST(the_mark_is_kept)
 /* Stores an entry while the index is closed. */
 static void plant(const char *key, const char *value)
 {
-    struct ldb_options options = {0};
+    struct ldb_options options = {};
     struct ldb *db;
     struct ldb_batch *batch = ldb_batch_new();
     ck_assert_ptr_nonnull(batch);

@@ -108,7 +108,7 @@ static void *contend(void *arg)
 TEST(threads_exclude_each_other)
 {
     pthread_t threads[THREADS];
-    unsigned won[THREADS] = {0};
+    unsigned won[THREADS] = {};
     unsigned sum = 0;
     unsigned entered = 0;
 

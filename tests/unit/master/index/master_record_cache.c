@@ -468,7 +468,7 @@ TEST(no_concurrent_reader_gets_an_outdated_record)
     atomic_store(&writer_is_done, false);
 
     pthread_t readers[READERS];
-    uint64_t stale[READERS] = {0};
+    uint64_t stale[READERS] = {};
     for (size_t i = 0; i < READERS; i++)
         ck_assert_int_eq(pthread_create(&readers[i], NULL, read_numbers, &stale[i]), 0);
 

@@ -253,7 +253,7 @@ TEST(placement_fills_what_was_forecast)
     unsigned seed = 1;
 
     for (int store = 0; store < 40; store++) {
-        struct sample samples[VOLUMES_MAX] = {0};
+        struct sample samples[VOLUMES_MAX] = {};
         unsigned replicas = 1 + random_below(&seed, 3);
         unsigned volume_count = 3 + random_below(&seed, VOLUMES_MAX - 2);
         bool zoned = random_below(&seed, 2) == 1;

@@ -13,7 +13,7 @@
 
 static struct volume_report report_of(const char *text)
 {
-    struct volume_report report = {0};
+    struct volume_report report = {};
     probe_parse(&report, text, strlen(text));
     ck_assert(report.responded);
     return report;
@@ -94,7 +94,7 @@ TEST(a_volume_server_of_a_refused_release_counts_as_not_responding)
     ck_assert_int_eq(previous.release, RELEASE_BEHIND);
 
     static const char text[] = OF_RELEASE("1.6.0");
-    struct volume_report refused = {0};
+    struct volume_report refused = {};
     probe_parse(&refused, text, strlen(text));
     ck_assert(!refused.responded);
     ck_assert_ptr_nonnull(strstr(refused.why, RELEASE_UPGRADE_STEP));

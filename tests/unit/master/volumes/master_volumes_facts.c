@@ -65,7 +65,7 @@ static void mark_draining(const char *name)
 
 #define ck_address(location, expected)                                                             \
     do {                                                                                           \
-        struct buf text = BUF_INIT;                                                                \
+        struct buf text = {};                                                                      \
         volumes_add_address(volumes, location, &text);                                             \
         ck_assert_str_eq(buf_text(&text), expected);                                               \
         buf_free(&text);                                                                           \
@@ -87,7 +87,7 @@ TEST(stored_facts_are_written_as_they_were_read)
         struct volume_facts facts;
         volumes_read(&facts, row->text);
 
-        SCOPED_BUF written = BUF_INIT;
+        SCOPED_BUF written = {};
         volumes_describe(&written, "a:1", &facts);
 
         ck_assert_str_eq(buf_text(&written), row->text);
@@ -136,7 +136,7 @@ TEST(a_request_carries_the_id_of_its_volume)
 {
     char header[VOLUMES_HEADER];
     size_t batch_base;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
 
     const char *returned = volumes_reach(volumes, "a:1/sv01", &text, header, &batch_base);
     ck_assert_ptr_eq(returned, header);
@@ -150,7 +150,7 @@ TEST(a_request_to_a_volume_without_a_known_id_has_no_header)
     add("plain:1", NO_ID, AT_ITS_NAME);
     char header[VOLUMES_HEADER];
     size_t batch_base;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     ck_assert_ptr_null(volumes_reach(volumes, "plain:1/sv01", &text, header, &batch_base));
     ck_assert_str_eq(buf_text(&text), "plain:1/sv01");

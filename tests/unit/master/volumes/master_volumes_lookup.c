@@ -25,7 +25,7 @@ struct placement {
 static bool is_well_placed(const struct placement *at, uint64_t *memo)
 {
     struct replica_status replicas[REPLICAS_MAX];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     return volumes_lookup(volumes, &key, at->count, at->locations, at->count, &text, replicas,
                           memo);
 }

@@ -52,7 +52,7 @@ TEST(the_json_shows_states_and_errors)
 {
     give_each_volume_another_state();
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const bool needs_encryption = false;
     volumes_json(volumes, needs_encryption, &text);
 
@@ -80,7 +80,7 @@ TEST(the_metrics_show_states_and_errors)
 {
     give_each_volume_another_state();
 
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     volumes_metrics(volumes, &text);
 
     ck_assert(strstr(buf_text(&text), "larder_volume_up{volume=\"a:1\"} 1\n") != NULL);

@@ -69,7 +69,7 @@ static void miss_health_check(size_t number)
 
 static struct key numbered_key(unsigned number)
 {
-    struct key result = {0};
+    struct key result = {};
     result.len = (size_t)snprintf(result.bytes, sizeof result.bytes, "/photos/%u.jpg", number);
     return result;
 }
@@ -87,7 +87,7 @@ static struct choice choose(unsigned key_number, size_t replicas)
     ck_assert_int_eq(volumes_wanted(volumes, &object, replicas, &list, &count), ST_OK);
     ck_assert_uint_eq(count, replicas);
 
-    struct choice choice = {0};
+    struct choice choice = {};
     for (size_t i = 0; i < count; i++) {
         int number = list[i].location[1] - 'A'; /* See `names`. */
         choice.has[number] = true;
@@ -118,7 +118,7 @@ TEST(each_zone_gets_a_replica_and_each_volume_its_share)
     static const struct layout_volume layout[VOLUMES_MAX] = THREE_ZONES;
     size_t count = add_layout(layout);
 
-    unsigned held[VOLUMES_MAX] = {0};
+    unsigned held[VOLUMES_MAX] = {};
     for (unsigned k = 0; k < KEYS; k++) {
         const struct choice choice = choose(k, REPLICAS);
         ck_assert_uint_eq(replicas_in_zone(&choice, layout, "a"), 1);
@@ -187,7 +187,7 @@ LOOP_TEST(light_volumes_get_no_more_than_their_share, ROW_COUNT(share_rows))
     size_t count = add_layout(row->layout);
     volumes_set_replicas(volumes, row->replicas);
 
-    unsigned held[VOLUMES_MAX] = {0};
+    unsigned held[VOLUMES_MAX] = {};
     for (unsigned k = 0; k < KEYS; k++) {
         const struct choice choice = choose(k, row->replicas);
         for (size_t i = 0; i < count; i++)
@@ -424,7 +424,7 @@ struct placement {
 
 static struct placement placement_for_write(const struct key *object, size_t wanted)
 {
-    struct placement placement = {0};
+    struct placement placement = {};
     struct ranked *list;
     ck_assert_int_eq(volumes_wanted(volumes, object, wanted, &list, &placement.count), ST_OK);
     for (size_t i = 0; i < placement.count; i++)
@@ -442,7 +442,7 @@ static bool read_agrees(const struct key *object, size_t wanted, const struct pl
     for (size_t i = 0; i < placement->count; i++)
         locations[i] = placement->locations[i];
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct replica_status replicas[VOLUMES_MAX];
     return volumes_lookup(volumes, object, wanted, locations, placement->count, &text, replicas,
                           memo);
@@ -517,7 +517,7 @@ TEST(every_chosen_zone_has_a_spare)
 
         /* The spares follow the replicas. A zone's number is that of its first volume. */
         ck_assert_uint_eq(spread.count, REPLICAS + SPARES);
-        struct choice spare_zones = {0};
+        struct choice spare_zones = {};
         for (size_t i = REPLICAS; i < spread.count; i++)
             spare_zones.has[spread.chosen[i]->zone] = true;
         ck_assert_uint_eq(replicas_in_zone(&spare_zones, layout, "a"), 1);

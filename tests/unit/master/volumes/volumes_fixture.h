@@ -90,7 +90,7 @@ static inline bool hesitates(const char *location)
 {
     struct key any = {.len = 2, .bytes = "/k"};
     struct replica_status copy;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
     (void)volumes_lookup(volumes, &any, 1, &location, 1, &text, &copy, &(uint64_t){0});
     ck_assert_uint_eq(copy.len, text.len);
     buf_free(&text);

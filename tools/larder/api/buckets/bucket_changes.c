@@ -25,7 +25,7 @@ static enum fetch_result fetch(struct client *client, const char *bucket, const 
     int http = st ? 0 : client_status(client);
 
     enum fetch_result result = FETCH_FAILED;
-    *document = (struct bucket_document){0};
+    *document = (struct bucket_document){};
     if (http == 200) {
         *document = (struct bucket_document){root, root ? NULL : client_json(client)};
         if (root || document->policy)
@@ -57,7 +57,7 @@ static enum fetch_result fetch_field(struct client *client, const char *bucket,
 bool bucket_changes_read(struct client *client, const char *bucket, struct bucket_values *values,
                          struct buf *why)
 {
-    *values = (struct bucket_values){0};
+    *values = (struct bucket_values){};
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++)
         if (fetch_field(client, bucket, field, values, why) == FETCH_FAILED)
             return false;
@@ -103,7 +103,7 @@ struct change {
  * the policy would have no effect. */
 static bool check_obstacles(const struct change *change)
 {
-    struct bucket_document lock = {0}, block = {0};
+    struct bucket_document lock = {}, block = {};
     const struct bucket_values *wanted = &change->wanted;
 
     bool ok = true;
@@ -130,7 +130,7 @@ static bool check_obstacles(const struct change *change)
 static void add_rules(struct buf *out, const struct change *change, enum bucket_field field,
                       const struct bucket_document *document, enum rule_selection selection)
 {
-    SCOPED_BUF rules = BUF_INIT;
+    SCOPED_BUF rules = {};
     bucket_document_describe(&rules, document, field, selection, &change->wanted);
     for (const char *line = buf_text(&rules), *end; (end = strchr(line, '\n')); line = end + 1)
         buf_addf(out, " %.*s", (int)(end - line), line);
@@ -141,7 +141,7 @@ static void add_rules(struct buf *out, const struct change *change, enum bucket_
 static bool check_rules(const struct change *change, enum bucket_field field,
                         const struct bucket_document *document, struct buf *why)
 {
-    SCOPED_BUF rules = BUF_INIT;
+    SCOPED_BUF rules = {};
     add_rules(&rules, change, field, document, RULES_IN_THE_WAY);
 
     bool is_clear = buf_ok(&rules) && !rules.len;
@@ -174,7 +174,7 @@ static bool check_field(const struct change *change, enum bucket_field field,
 /* Checks that each wanted field can be read, and learns whether the bucket has versioning. */
 static bool prepare(struct change *change)
 {
-    struct bucket_values *wanted = &change->wanted, present = {0};
+    struct bucket_values *wanted = &change->wanted, present = {};
     buf_clear(change->why);
     if (!bucket_changes_check(wanted, change->why))
         return false;
@@ -203,8 +203,8 @@ static bool prepare(struct change *change)
 static bool store(const struct change *change, enum bucket_field field,
                   struct bucket_document *document, struct buf *notes)
 {
-    struct bucket_values present = {0};
-    SCOPED_BUF before = BUF_INIT, after = BUF_INIT;
+    struct bucket_values present = {};
+    SCOPED_BUF before = {}, after = {};
     bucket_document_read(document, field, &present);
     bucket_document_write(&before, document, change->bucket, field, &present);
     bucket_document_write(&after, document, change->bucket, field, &change->wanted);
@@ -232,7 +232,7 @@ static void report_field(const struct change *change, enum bucket_field field,
                          const struct buf *notes)
 {
     struct buf *report = change->report;
-    SCOPED_BUF effect = BUF_INIT;
+    SCOPED_BUF effect = {};
     bucket_values_explain(&effect, &change->wanted, field);
 
     buf_addf(report, "%s: ", bucket_field_title(field));
@@ -261,7 +261,7 @@ static bool grants_group_more_than_read(const struct xml *acl)
 
 static bool ignore_public_acls(const struct change *change, const struct xml *block)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, "<PublicAccessBlockConfiguration>");
     for (const struct xml *item = block ? block->first : NULL; item; item = item->next)
         if (strcmp(item->name, "IgnorePublicAcls") != 0)
@@ -283,7 +283,7 @@ static void name_first_public(void *arg, const struct open_upload *upload)
  * before the objects are examined, because an upload may become an object at any time. */
 static bool examine_uploads(const struct change *change, bool may_block, struct buf *notes)
 {
-    SCOPED_BUF name = BUF_INIT, cause = BUF_INIT;
+    SCOPED_BUF name = {}, cause = {};
     bool is_listed =
         open_uploads_list(change->client, change->bucket, "", name_first_public, &name, &cause);
     if (name.len && may_block) {
@@ -317,7 +317,7 @@ static bool examine_uploads(const struct change *change, bool may_block, struct 
 static bool close_acls(const struct change *change, struct buf *notes, bool *objects_remain)
 {
     struct client *client = change->client;
-    struct bucket_document acl = {0}, ownership = {0}, block = {0};
+    struct bucket_document acl = {}, ownership = {}, block = {};
     enum fetch_result has_block =
         fetch(client, change->bucket, "publicAccessBlock", &block, change->why);
     enum fetch_result has_acl = FETCH_FAILED;
@@ -406,7 +406,7 @@ static bool close_bucket(const struct change *change, const struct bucket_docume
     if (!objects_remain)
         return true;
 
-    SCOPED_BUF cause = BUF_INIT;
+    SCOPED_BUF cause = {};
     if (!object_acls_close(change->client, change->bucket, notes, &cause))
         buf_addf(change->unmet,
                  "%s bucket may still have public objects, because %s. Correct that and try again, "
@@ -422,7 +422,7 @@ static bool close_bucket(const struct change *change, const struct bucket_docume
 static bool apply_field(const struct change *change, enum bucket_field field)
 {
     struct bucket_document document;
-    SCOPED_BUF notes = BUF_INIT;
+    SCOPED_BUF notes = {};
 
     size_t unmet_before = change->unmet->len;
     bool closes = field == BUCKET_PUBLIC && !change->wanted.public_downloads;
@@ -467,7 +467,7 @@ static void name_fields(const struct change *change, const char *label, enum buc
 bool bucket_changes_apply(struct client *client, const char *bucket,
                           const struct bucket_values *wanted, struct buf *report, struct buf *why)
 {
-    SCOPED_BUF unmet = BUF_INIT;
+    SCOPED_BUF unmet = {};
     struct change change = {client, bucket, *wanted, report, why, &unmet};
     if (!prepare(&change)) {
         buf_adds(why, ". No setting was changed");

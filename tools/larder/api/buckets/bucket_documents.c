@@ -40,7 +40,7 @@ const char *bucket_document_name(enum bucket_field field)
 bool bucket_document_parse(struct bucket_document *document, enum bucket_field field,
                            const struct buf *text)
 {
-    *document = (struct bucket_document){0};
+    *document = (struct bucket_document){};
     if (!buf_ok(text) || !text->len)
         return buf_ok(text);
 
@@ -54,7 +54,7 @@ void bucket_document_free(struct bucket_document *document)
 {
     xml_free(document->xml);
     json_free(document->policy);
-    *document = (struct bucket_document){0};
+    *document = (struct bucket_document){};
 }
 
 static bool is_expiry(enum bucket_field field)
@@ -339,7 +339,7 @@ static void describe_notifications(struct buf *out, const struct bucket_document
 
 const char *bucket_document_others(const struct bucket_document *document, enum bucket_field field)
 {
-    SCOPED_BUF rules = BUF_INIT;
+    SCOPED_BUF rules = {};
     if (field == BUCKET_PUBLIC)
         return public_policy_has_deny(document->policy)
                    ? "The Deny statements in the bucket's policy still apply."
@@ -348,7 +348,7 @@ const char *bucket_document_others(const struct bucket_document *document, enum 
     if (field == BUCKET_NOTIFY && has_notification(document, false))
         return "The bucket's other notification rules still apply; remove them with an S3 client.";
 
-    bucket_document_describe(&rules, document, field, RULES_BESIDE, &(struct bucket_values){0});
+    bucket_document_describe(&rules, document, field, RULES_BESIDE, &(struct bucket_values){});
     if (!rules.len)
         return NULL;
     return field == BUCKET_CORS ? "The bucket's other CORS rules still apply."

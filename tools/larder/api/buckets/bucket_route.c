@@ -18,7 +18,7 @@ enum { READ_MS = 10 * 1000, CHANGE_MS = 60 * 1000 };
 static enum status send_request(struct client *client, const struct http_call_spec *spec,
                                 const char *name, const char *query, struct xml **root)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     size_t len = 0;
     buf_adds(&path, ROUTE_BUCKETS "/");
     key_encode(&path, name, strlen(name));
@@ -43,7 +43,7 @@ enum status bucket_route_get(struct client *client, const char *name, const char
 bool bucket_route_change(struct client *client, const char *method, const char *name,
                          const char *query, const struct buf *document, struct buf *why)
 {
-    SCOPED_BUF header = BUF_INIT;
+    SCOPED_BUF header = {};
     SCOPED_XML *error = NULL;
     unsigned char digest[MD5_SIZE];
     const char *body = document ? buf_text(document) : "";

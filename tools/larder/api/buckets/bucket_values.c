@@ -139,7 +139,7 @@ static const char *add_origin(struct buf *out, char *origin)
 
 static const char *parse_origins(char *text, char origins[BUCKET_ORIGINS_SIZE])
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     const char *problem = NULL;
     while (text && !problem) {
         char *origin = text_trim(strsep(&text, ",; \t\r\n"));
@@ -217,7 +217,7 @@ static const char *parse_field(struct bucket_values *values, enum bucket_field f
 bool bucket_values_parse(struct bucket_values *values, enum bucket_field field, const char *text,
                          struct buf *why)
 {
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     struct bucket_values parsed = *values;
     buf_addf(&copy, "%s ", text); /* The space gives even an empty text some memory. */
     const char *problem = "does not fit in memory";

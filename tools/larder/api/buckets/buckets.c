@@ -93,7 +93,7 @@ static void add_bucket(struct listing *listing, const char *name, const struct j
  * is a 200. The caller must free *root in any case. */
 static bool request(struct listing *listing, const char *start, const char *name, struct xml **root)
 {
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     *root = NULL;
     buf_adds(&query, start);
     key_encode(&query, name, strlen(name));
@@ -200,7 +200,7 @@ void buckets_examine_objects(struct client *client, struct bucket_list *list)
 void buckets_free(struct bucket_list *list)
 {
     free(list->items);
-    *list = (struct bucket_list){0};
+    *list = (struct bucket_list){};
 }
 
 /* --- Describing a list --- */

@@ -90,7 +90,7 @@ static enum object_exposure examine_listed(struct object_list *list, uint64_t *b
         if (!has_acl)
             continue;
 
-        SCOPED_BUF document = BUF_INIT, cause = BUF_INIT;
+        SCOPED_BUF document = {}, cause = {};
         enum outcome outcome = examine_version(list->client, &object, &document, &cause);
         if (outcome != WAS_PRIVATE)
             return outcome == IS_PUBLIC ? OBJECTS_PUBLIC : OBJECTS_UNKNOWN;
@@ -101,7 +101,7 @@ static enum object_exposure examine_listed(struct object_list *list, uint64_t *b
 enum object_exposure object_acls_examine(struct client *client, const char *bucket,
                                          uint64_t *budget)
 {
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     struct object_list list = list_versions(client, bucket, &prefix);
     list.nowait = true;
 
@@ -118,7 +118,7 @@ enum object_exposure object_acls_examine(struct client *client, const char *buck
 static enum outcome close_version(struct client *client, const struct listed_object *object,
                                   struct buf *cause)
 {
-    SCOPED_BUF document = BUF_INIT;
+    SCOPED_BUF document = {};
     enum outcome outcome = examine_version(client, object, &document, cause);
     if (outcome != IS_PUBLIC)
         return outcome;
@@ -142,7 +142,7 @@ static enum status close_listed(struct object_list *list, uint64_t counts[OUTCOM
         if (object.marker || object.has_default_acl)
             continue;
 
-        SCOPED_BUF cause = BUF_INIT;
+        SCOPED_BUF cause = {};
         enum outcome outcome = close_version(list->client, &object, &cause);
         if (cause.len && !counts[FAILED]) {
             buf_adds(why, "the ACL of ");
@@ -157,8 +157,8 @@ static enum status close_listed(struct object_list *list, uint64_t counts[OUTCOM
 bool object_acls_close(struct client *client, const char *bucket, struct buf *notes,
                        struct buf *why)
 {
-    uint64_t counts[OUTCOMES] = {0};
-    SCOPED_BUF prefix = BUF_INIT;
+    uint64_t counts[OUTCOMES] = {};
+    SCOPED_BUF prefix = {};
     struct object_list list = list_versions(client, bucket, &prefix);
     list.retry = true;
 

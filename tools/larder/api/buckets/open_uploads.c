@@ -53,7 +53,7 @@ static enum lookup add_up_parts(struct client *client, struct open_upload *uploa
 {
     for (uint64_t after = 0;;) {
         SCOPED_XML *page = NULL;
-        SCOPED_BUF query = BUF_INIT;
+        SCOPED_BUF query = {};
         buf_addf(&query, "uploadId=%s&part-number-marker=%" PRIu64, upload->id, after);
         enum lookup result = get_page(client, upload->key.bytes + 1, &query, &page, why);
         if (result != FOUND)
@@ -77,7 +77,7 @@ static enum lookup add_up_parts(struct client *client, struct open_upload *uploa
 static enum lookup describe(struct client *client, const char *bucket, const struct xml *entry,
                             struct open_upload *upload, struct buf *why)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "/%s/%s", bucket, text_or_empty(entry, "Key"));
     upload->id = xml_text(entry, "UploadId");
     if (!upload->id || key_from_path(&upload->key, buf_text(&path), path.len))
@@ -91,7 +91,7 @@ static enum lookup describe(struct client *client, const char *bucket, const str
 bool open_uploads_list(struct client *client, const char *bucket, const char *prefix,
                        open_upload_visitor *visit, void *arg, struct buf *why)
 {
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     buf_adds(&query, "uploads&encoding-type=url&prefix=");
     key_encode(&query, prefix, strlen(prefix));
     const size_t without_markers = query.len;
@@ -102,7 +102,7 @@ bool open_uploads_list(struct client *client, const char *bucket, const char *pr
             return false;
 
         for (const struct xml *entry = xml_child(page, "Upload"); entry; entry = xml_next(entry)) {
-            struct open_upload upload = {0};
+            struct open_upload upload = {};
             enum lookup result = describe(client, bucket, entry, &upload, why);
             if (result == FAILED)
                 return false;
@@ -121,7 +121,7 @@ bool open_uploads_list(struct client *client, const char *bucket, const char *pr
 bool open_uploads_abort(struct client *client, const struct open_upload *upload, struct buf *why)
 {
     /* Without its query, the request would name the object. */
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     buf_addf(&query, "uploadId=%s", upload->id);
     if (!buf_ok(&query)) {
         bucket_route_why(client, ST_NO_MEMORY, NULL, why);

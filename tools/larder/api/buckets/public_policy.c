@@ -97,7 +97,7 @@ static void count_keys(void *arg, const char *comparison, const struct json *key
 
 static struct conditions conditions_of(const struct json *statement)
 {
-    struct conditions conditions = {0};
+    struct conditions conditions = {};
     json_each(json_member(statement, "Condition"), count_keys, &conditions);
     return conditions;
 }
@@ -227,7 +227,7 @@ bool public_policy_can_close(const struct json *policy)
 
 static void put_value(struct buf *out, const char *name, const struct json *value)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, value);
     json_put_raw(out, name, buf_text(&text));
     out->failed |= !buf_ok(&text);

@@ -130,7 +130,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
 bool settings_fetch(struct client *client, const char *bucket, struct shown_settings *settings)
 {
     bool any = false;
-    *settings = (struct shown_settings){0};
+    *settings = (struct shown_settings){};
     for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
         struct shown_setting *setting = &settings->list[i];
         setting->name = names[i][0];

@@ -78,7 +78,7 @@ static bool remove_account(struct key_command *key)
 
 static bool discard_accounts(struct key_command *key)
 {
-    const struct buf nothing = BUF_INIT;
+    const struct buf nothing = {};
     struct accounts_call call = {.query = "discard", .body = &nothing};
     SCOPED_JSON *json = accounts_call(key->client, &call, &key->why);
     if (json)
@@ -281,7 +281,7 @@ static int refuse_verb(const char *word)
                                               {"ls", "list"},
                                               {"info|stat", "show NAME"},
                                               {"rm|delete", "remove NAME"}};
-    SCOPED_BUF hint = BUF_INIT;
+    SCOPED_BUF hint = {};
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);

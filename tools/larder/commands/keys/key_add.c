@@ -43,7 +43,7 @@ static void find_endpoint(const struct key_command *key, char endpoint[ADDRESS_U
 static bool print_account(struct key_command *key, const char *secret, const char *endpoint)
 {
     const struct account_text *account = &key->after.account;
-    SCOPED_BUF permissions = BUF_INIT, out = BUF_INIT, scope = BUF_INIT;
+    SCOPED_BUF permissions = {}, out = {}, scope = {};
     char time[ISO_TIME_TEXT];
     bool changes = key->update || key->rotate;
     credentials_add_permissions(&permissions, account->permissions);
@@ -96,7 +96,7 @@ static void add_option(struct buf *command, const char *name, const char *value)
 
 static void note_missing_admin(const struct key_command *key)
 {
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     buf_adds(&note, "No access key can administer the store yet. Add one with 'larder key add "
                     "admin --permissions keys");
     add_option(&note, "--store", key->used_store);
@@ -107,7 +107,7 @@ static void note_missing_admin(const struct key_command *key)
 
 static void note_store_option(const struct key_command *key)
 {
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     buf_adds(&note, "The other commands of larder now need an access key too, or the option");
     add_option(&note, "--store", key->used_store);
     buf_adds(&note, ". To avoid typing that, set LARDER_STORE to the directory.");
@@ -116,7 +116,7 @@ static void note_store_option(const struct key_command *key)
 
 static void note_missing_buckets(const struct key_command *key)
 {
-    SCOPED_BUF names = BUF_INIT, note = BUF_INIT;
+    SCOPED_BUF names = {}, note = {};
     bool known = false;
     if (key->client)
         known = accounts_add_missing_buckets(key->client, &key->wanted, &names);
@@ -134,7 +134,7 @@ static void note_missing_buckets(const struct key_command *key)
 /* The two options add up, so a --prefix that looks like a folder of the --bucket limits nothing. */
 bool key_add_check_prefixes(const struct key_command *key)
 {
-    SCOPED_BUF buckets = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF buckets = {}, why = {};
     if (!account_options_prefixes(&key->buckets, true, &buckets, &why) || !buckets.len)
         return true;
 
@@ -144,7 +144,7 @@ bool key_add_check_prefixes(const struct key_command *key)
         bool is_url = strncasecmp(prefix, "s3://", strlen("s3://")) == 0;
         const char *path = is_url ? prefix + strlen("s3://") : prefix + (*prefix == '/');
 
-        SCOPED_BUF bucket = BUF_INIT, url = BUF_INIT, advice = BUF_INIT;
+        SCOPED_BUF bucket = {}, url = {}, advice = {};
         buf_addf(&bucket, " /%.*s/", (int)strcspn(path, "/"), path);
         bool is_inside = strstr(buckets.data, buf_text(&bucket));
         if (is_url && !is_inside)

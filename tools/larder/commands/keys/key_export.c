@@ -78,7 +78,7 @@ static bool export_to_pipe(struct client *client, int descriptor, struct buf *wh
         return false;
     }
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!fetch_export(client, &text, why))
         return false;
     if (!durable_write_all(descriptor, buf_text(&text), text.len))
@@ -100,7 +100,7 @@ bool key_export_run(struct client *client, const char *path, struct buf *why)
     if (descriptor >= 0)
         return export_to_pipe(client, descriptor, why);
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct edited_file file = {.dir_fd = -1};
     bool ok = key_open_secret_file(&file, path, EXPORT_HEADING, why);
     if (ok)
@@ -122,7 +122,7 @@ bool key_export_run(struct client *client, const char *path, struct buf *why)
 
 bool key_import_run(struct client *client, const char *path, bool force, struct buf *why)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     enum status st = durable_read(AT_FDCWD, strcmp(path, "-") == 0 ? "/dev/stdin" : path, &file);
     if (st) {
         buf_addf(why, "cannot read %s: %s", path,

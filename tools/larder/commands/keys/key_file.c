@@ -86,8 +86,8 @@ static bool can_revoke(struct key_command *key)
     if (!may_be_root)
         return true;
 
-    struct revision_line stamp = {0};
-    SCOPED_BUF line = BUF_INIT;
+    struct revision_line stamp = {};
+    SCOPED_BUF line = {};
     account_text_compose(&line, key->name, account, account);
     bool is_stored = revision_line_parse(&stamp, buf_text(&key->edited.content)) &&
                      revision_line_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
@@ -109,7 +109,7 @@ static bool save(struct key_command *key, const char *line)
     if ((!line || key->wanted.secret.len) && !can_revoke(key))
         return false;
 
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     if (!credentials_edit_line(&content, &key->edited.content, key->before.line, line))
         return key_command_out_of_memory(key);
     if (!key_command_survey(key, &content, &key->after) || !is_acceptable(key, !line))
@@ -138,7 +138,7 @@ static bool check_is_new(struct key_command *key)
 static bool check_links_in_file(struct key_command *key)
 {
     const struct account_request request = {.action = ACCOUNT_UPDATE, .wanted = key->wanted};
-    struct account_table file = {0}, none = {0};
+    struct account_table file = {}, none = {};
     bool ok = !account_merge(&file, &key->edited.content, SOURCE_SEPARATE, &key->why) &&
               account_links_check(&request, &file, &none, &key->why);
     if (!ok)
@@ -160,7 +160,7 @@ static bool check_keeps_limit(struct key_command *key)
     if (!gets_policies || !was_limited || key->force)
         return true;
 
-    SCOPED_BUF scope = BUF_INIT;
+    SCOPED_BUF scope = {};
     buf_addf(&key->why,
              "'%s' was not changed, because it would no longer be limited to %s, and its new "
              "policies or groups may cover all buckets. If you mean that, add --force",
@@ -184,7 +184,7 @@ bool key_file_add(struct key_command *key, bool changes)
     if (!check_keeps_limit(key))
         return false;
 
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);
     if (!buf_ok(&line))
         return key_command_out_of_memory(key);

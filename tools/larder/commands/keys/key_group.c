@@ -84,7 +84,7 @@ static bool print(const struct key_group *command, const struct json *response, 
     const char *name = command->count > 1 ? command->args[1] : NULL;
     const struct json *groups = json_member(response, "groups");
     struct group_list list;
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
 
     out.failed = !group_list_read(&list, response);
     const struct group *group = name ? group_list_find(&list, name) : NULL;
@@ -134,7 +134,7 @@ static bool change_group(struct client *client, const struct key_group *command,
 
     /* A group's policies do not name the buckets that they open to its members. */
     bool grants = change.add_members.count || change.has_policies;
-    SCOPED_PREVIEW preview = {0};
+    SCOPED_PREVIEW preview = {};
     if (grants && !command->force)
         preview.withhold = WITHHOLD_IF_LIMIT_DROPS;
 

@@ -52,8 +52,8 @@ static void mark_disabled_groups(const struct key_command *key, const char *grou
 static void list_account(void *arg, const struct account_line *line)
 {
     struct key_command *key = arg;
-    SCOPED_ACCOUNT_TEXT account = {0};
-    SCOPED_BUF out = BUF_INIT, scope = BUF_INIT;
+    SCOPED_ACCOUNT_TEXT account = {};
+    SCOPED_BUF out = {}, scope = {};
     char time[ISO_TIME_TEXT];
     const char *name = account_name(line->account);
 
@@ -90,7 +90,7 @@ static void list_account(void *arg, const struct account_line *line)
         if (account.details[DETAIL_STATUS])
             expires = STATUS_DISABLED;
 
-        SCOPED_BUF marked = BUF_INIT;
+        SCOPED_BUF marked = {};
         buf_adds(&marked, key_command_scope(&account, &scope));
         mark_disabled_groups(key, account.details[DETAIL_GROUPS], &marked);
         out.failed |= !buf_ok(&marked);
@@ -128,7 +128,7 @@ bool key_list_run(struct key_command *key)
 {
     SCOPED_JSON *list = NULL;
     if (key->client)
-        list = key_store_call(key, (struct accounts_call){0});
+        list = key_store_call(key, (struct accounts_call){});
 
     /* The request may have switched the command to the file. */
     key->stored_groups = json_member(list, "groups");

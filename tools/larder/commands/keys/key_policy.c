@@ -49,7 +49,7 @@ const char *key_policy_check(char *const *args, int count, const char *meaning, 
 
 static bool print_json(const struct json *value, struct buf *why)
 {
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     json_add_value(&out, value);
     bool ok = buf_ok(&out);
     if (ok)
@@ -119,9 +119,9 @@ static bool change(struct client *client, const struct json *list, const char *n
                    const char *path, const char *meaning, struct buf *why)
 {
     const struct json *old = accounts_find_policy(list, name);
-    SCOPED_PREVIEW preview = {0};
+    SCOPED_PREVIEW preview = {};
     struct accounts_call call = {.retries = true, .preview = &preview};
-    SCOPED_BUF document = BUF_INIT;
+    SCOPED_BUF document = {};
     if (path && !read_document(path, &document, why))
         return false;
 

@@ -164,7 +164,7 @@ static void sign(void *secret, struct buf *lines, const struct http_head *head)
 
 bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret)
 {
-    SCOPED_BUF text = BUF_INIT, start = BUF_INIT;
+    SCOPED_BUF text = {}, start = {};
     buf_addf(&start, "\n%s ", name);
     if (durable_read(AT_FDCWD, path, &text))
         return false;
@@ -240,7 +240,7 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
     json_open_object(body, ROTATION_SECRET_KEYS);
 
     for (size_t i = 0; i < json_count(accounts); i++) {
-        SCOPED_ACCOUNT_TEXT account = {0};
+        SCOPED_ACCOUNT_TEXT account = {};
         const char *name = name_if(json_item(accounts, i), true);
         rotation->skipped += name_if(json_item(accounts, i), false) != NULL;
         if (!name)
@@ -266,7 +266,7 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
 static bool rotate(struct rotation *rotation)
 {
     for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-        SCOPED_BUF content = BUF_INIT, body = BUF_INIT;
+        SCOPED_BUF content = {}, body = {};
         struct accounts_call call = {
             .query = "rotate", .body = &body, .is_repeatable = true, .retries = true};
 
@@ -276,7 +276,7 @@ static bool rotate(struct rotation *rotation)
             break;
 
         /* List the copies while the caller's secret key works. */
-        SCOPED_BUF ignored = BUF_INIT;
+        SCOPED_BUF ignored = {};
         (void)!offsite_list(rotation->client, &rotation->copies, &ignored);
 
         rotation->has_sent = true;
@@ -369,7 +369,7 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
 static void describe(const struct rotation *rotation, bool json, struct buf *out)
 {
     const char *path = rotation->file.path;
-    SCOPED_BUF locked_out = BUF_INIT;
+    SCOPED_BUF locked_out = {};
     offsite_advise_new_tokens(&locked_out, &rotation->copies);
 
     if (json) {
@@ -448,7 +448,7 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
                       key_list_printer *print_list, void *arg, struct buf *why)
 {
     struct rotation rotation = {.client = client, .file.dir_fd = -1, .why = why};
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
 
     bool ok = key_open_secret_file(&rotation.file, path, HEADING, why);
     if (ok)

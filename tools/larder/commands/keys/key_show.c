@@ -67,8 +67,8 @@ static void add_report(struct buf *out, const struct access_report *report)
 
 bool key_show_run(struct client *client, const char *name, bool json, struct buf *why)
 {
-    struct access_report report = {0};
-    SCOPED_BUF out = BUF_INIT;
+    struct access_report report = {};
+    SCOPED_BUF out = {};
     bool ok = access_fetch(client, name, true, &report, why);
     if (ok && json) {
         struct wire wire = wire_writer(&out);
@@ -89,7 +89,7 @@ bool key_show_run(struct client *client, const char *name, bool json, struct buf
 
 void key_show_gains(const struct preview *preview)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     preview_add_gains(&text, preview);
 
     (void)fflush(stdout); /* The result comes first. A later output_flush() reports any error. */

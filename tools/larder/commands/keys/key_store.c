@@ -80,7 +80,7 @@ void key_store_exchange_mirror(struct key_command *key)
 static void warn_of_own_line(const struct key_command *key)
 {
     struct mirror own = {.path = key->path};
-    struct account_table table = {0};
+    struct account_table table = {};
     bool has_own_file = key->path && !key_file_is_mirror(key->path);
     if (has_own_file && mirror_read(&own) &&
         !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
@@ -196,7 +196,7 @@ static bool has_other_machines(void)
 {
     char self[IDENTITY_SIZE + 1];
     const char *why;
-    SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF path = {}, text = {};
     buf_addf(&path, "%s/" RECORD_FILE, local_config_disk());
     struct membership *members = NULL;
     if (durable_read(AT_FDCWD, buf_text(&path), &text) == ST_OK)

@@ -66,7 +66,7 @@ static bool begins_url(const char *text)
  * secrets, would otherwise be sent to the first one's host. */
 static void split_list(struct buf *urls)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     for (const char *at = buf_text(urls); *at;) {
         size_t gap = strspn(at, ",; \t"), len = gap ? gap : 1;
         if (gap && lines.len && begins_url(at + gap))
@@ -91,7 +91,7 @@ static const char *name_url(const struct new_setting *setting, unsigned number, 
 static bool check_urls(const struct new_setting *setting)
 {
     const char *name = setting->spec->name;
-    SCOPED_BUF urls = BUF_INIT, why = BUF_INIT, which = BUF_INIT;
+    SCOPED_BUF urls = {}, why = {}, which = {};
     buf_assign(&urls, &setting->value);
     if (!urls.len) {
         output_error("cannot use the URL for %s: it is empty. To turn it off, run 'larder config "
@@ -133,7 +133,7 @@ bool config_alerts_read(struct new_settings *settings)
             return false;
     }
 
-    SCOPED_BUF excess = BUF_INIT;
+    SCOPED_BUF excess = {};
     if (share_pipe && read_url("", &excess))
         output_error("standard input has more than one URL each for alert and heartbeat. To give a "
                      "setting several URLs, change it in a command of its own");
@@ -182,12 +182,12 @@ bool config_alerts_encrypt(struct new_settings *settings, const char *dir)
 static bool test_urls(const struct new_setting *setting, const struct message *message)
 {
     const char *what = message ? "a test message" : "a first heartbeat";
-    SCOPED_BUF urls = BUF_INIT;
+    SCOPED_BUF urls = {};
     buf_assign(&urls, &setting->value);
 
     char *rest = urls.data;
     for (unsigned number = 1; rest; number++) {
-        SCOPED_BUF why = BUF_INIT, which = BUF_INIT;
+        SCOPED_BUF why = {}, which = {};
         const char *name = name_url(setting, number, &which);
         if (delivery_send(strsep(&rest, "\n"), message, NULL, &why) != DELIVERY_DONE) {
             output_error("nothing was changed, because %s could not be delivered: %s. Check %s for "
@@ -203,7 +203,7 @@ static bool test_urls(const struct new_setting *setting, const struct message *m
 bool config_alerts_test(const struct new_settings *settings)
 {
     char host[HOST_NAME_MAX + 1] = "", id[IDENTITY_SIZE + 1];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     (void)gethostname(host, sizeof host - 1);
     buf_addf(&text, "larder on %s: this is a test.\nThe store will report its problems here.\n",
              host);

@@ -225,8 +225,8 @@ static bool restore_record(struct job *job, const struct remembered *before)
     if (!service_stop(&job->service))
         return false;
 
-    SCOPED_BUF banner = BUF_INIT;
-    struct child setup = {0};
+    SCOPED_BUF banner = {};
+    struct child setup = {};
     service_begin_setup(&job->service, &setup);
     for (size_t i = 0; i < SETTINGS; i++)
         if (strcmp(members->settings[i], before->settings[i]) != 0)
@@ -388,7 +388,7 @@ static void remove_lines(struct buf *text, const char *name)
 
 bool config_set_has_line(const struct setting_spec *spec, struct buf *path)
 {
-    SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF bytes = {}, text = {};
     local_config_find_dir(path);
     if (!path->len)
         return false;

@@ -99,7 +99,7 @@ static int create_request(const struct settings_report *report, const struct new
 {
     bool is_running = settings_report_is_running(report);
     SCOPED_JSON *waiting = is_running ? NULL : request_read(report->dir);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     format_request(report, settings, waiting, &text);
     return job_request_write_file(report->dir, REQUEST_FILE, &text, !is_running);
 }

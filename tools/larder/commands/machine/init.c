@@ -127,7 +127,7 @@ static bool edit_conf(struct job *job, struct standards standards)
 {
     const struct init_options *init = job->options.details;
     const struct server_options *present = &job->conf.options;
-    SCOPED_BUF password_path = BUF_INIT;
+    SCOPED_BUF password_path = {};
     server_conf_find_password(&job->service, &password_path);
 
     if (!set_directories(job))
@@ -174,7 +174,7 @@ static bool check_same_store(struct job *job)
 /* Checks that the machine neither has a store on missing disks, nor is about to join a store. */
 static bool check_unused(const struct job *job)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     if (!server_conf_read_token(&job->service, &token))
         return false;
 
@@ -201,7 +201,7 @@ static bool check_unused(const struct job *job)
 /* Checks that a password that the operator has chosen is not open to the machine's other users. */
 static bool check_password(const struct job *job)
 {
-    SCOPED_BUF usual = BUF_INIT;
+    SCOPED_BUF usual = {};
     struct stat info;
     server_conf_find_password(&job->service, &usual);
     const char *path = job->conf.options.root_password_file;
@@ -279,7 +279,7 @@ static bool plan(struct job *job)
 /* Creates the root password's file, unless server.conf names a file or the operator has made it. */
 static bool create_password(const struct job *job)
 {
-    SCOPED_BUF password = BUF_INIT;
+    SCOPED_BUF password = {};
     char digits[IDENTITY_SIZE + 1];
     if (job->conf.options.root_password_file)
         return true;
@@ -311,12 +311,12 @@ static bool create_directories(const struct job *job)
 
 static bool create_store(struct job *job)
 {
-    SCOPED_BUF banner = BUF_INIT;
+    SCOPED_BUF banner = {};
     job_prepare_undo(job);
     if (!create_directories(job) || !create_password(job) || !job_save(job))
         return false;
 
-    struct child setup = {0};
+    struct child setup = {};
     service_begin_setup(&job->service, &setup);
     if (service_run(&job->service, &setup, NULL, &banner))
         return true;
@@ -386,7 +386,7 @@ static void say_verdict(const struct job *job)
 {
     const struct store_status *status = &job->store.status;
     const char *host = job->survey.members->host;
-    SCOPED_BUF ports = BUF_INIT;
+    SCOPED_BUF ports = {};
 
     say("Done: the store is ready.\n");
     if (status->has_survives)
@@ -547,7 +547,7 @@ static const char summary[] =
 
 int init_run(int argc, char **argv)
 {
-    struct init_options details = {0};
+    struct init_options details = {};
     struct job_options o = {.details = &details, .lacks_allow_loss = true};
     const struct option_spec options[] = {
         {"advertise", 0, OPTION_TEXT, (void *)&details.advertise, 0, 0, NULL, "HOST",

@@ -89,7 +89,7 @@ static bool is_in_conf(const struct job *job, const char *path)
 
 static bool has_record(const char *dir)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/" RECORD_FILE, dir);
     return access(buf_text(&path), F_OK) == 0;
 }
@@ -109,7 +109,7 @@ static void normalize(const struct job *job, const char *typed, char path[DISK_P
     }
 
     /* Guess the directory: DIR for DIR/volume, and MOUNT/larder for anything else. */
-    SCOPED_BUF other = BUF_INIT;
+    SCOPED_BUF other = {};
     buf_adds(&other, path);
     if (strcmp(tree_name(path), "volume") == 0)
         buf_truncate(&other, other.len - strlen("/volume"));
@@ -362,7 +362,7 @@ void job_add_path(struct job *job, const char *path)
 
 bool job_refuse_unknown(const struct job *job, const char *path)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     for (size_t i = 0; i < job->survey.count; i++)
         buf_addf(&list, "%s%s", i ? ", " : "", job->survey.dirs[i].path);
     output_error("%s is not a disk of this machine, which has: %s. Name one of those, or run the "

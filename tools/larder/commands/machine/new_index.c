@@ -96,7 +96,7 @@ static bool record_consent(const struct job *job, const struct index_plan *plan)
     home.fd = open(home.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     bool ok = true;
     if (plan->allows_lost_attributes)
-        ok = files_write(&home, REBUILD_CONSENT_FILE, &(struct buf)BUF_INIT, FILE_PUBLIC);
+        ok = files_write(&home, REBUILD_CONSENT_FILE, &(struct buf){}, FILE_PUBLIC);
     else
         (void)unlinkat(home.fd, REBUILD_CONSENT_FILE, 0);
     (void)close(home.fd);
@@ -106,7 +106,7 @@ static bool record_consent(const struct job *job, const struct index_plan *plan)
 /* Checks the backup and, unless this is a dry run, restores it as STAGED. */
 static bool stage_backup(const struct job *job, const struct index_plan *plan)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     const char *name = plan->options->backup;
     if (job->options.dry_run)
         return backup_restore(plan->backup_fd, name, plan->owner.store, NULL);
@@ -247,8 +247,8 @@ static bool change_service(struct job *job, const struct index_plan *plan)
     if (!plan->takes_over)
         return true;
 
-    struct child setup = {0};
-    SCOPED_BUF banner = BUF_INIT;
+    struct child setup = {};
+    SCOPED_BUF banner = {};
     service_begin_setup(&job->service, &setup);
     child_add(&setup, "--sole-master");
     return service_run(&job->service, &setup, NULL, &banner);
@@ -257,7 +257,7 @@ static bool change_service(struct job *job, const struct index_plan *plan)
 /* The scratch database is as large as an index, so it goes to the index's disk and not to /tmp. */
 static bool reconcile(const struct job *job, const struct index_plan *plan)
 {
-    SCOPED_BUF scratch = BUF_INIT;
+    SCOPED_BUF scratch = {};
     buf_addf(&scratch, "%s/" STAGED, plan->home.path);
     if (!files_create_directory(buf_text(&scratch)))
         return false;
@@ -292,7 +292,7 @@ static bool judge_store(struct job *job)
 /* Prints the summary that the service has saved, and returns whether nothing is lost. */
 static bool judge_rebuild(const struct index_plan *plan)
 {
-    SCOPED_BUF path = BUF_INIT, summary = BUF_INIT;
+    SCOPED_BUF path = {}, summary = {};
     buf_addf(&path, "%s/" REBUILD_SUMMARY_FILE, plan->home.path);
     if (durable_read(AT_FDCWD, buf_text(&path), &summary) || !summary.len) {
         output_error("cannot tell whether the rebuild has recovered everything, because %s is "
@@ -439,7 +439,7 @@ int new_index_run(const struct new_index_options *options)
         return EXIT_TROUBLE;
     }
 
-    SCOPED_BUF dir = BUF_INIT;
+    SCOPED_BUF dir = {};
     buf_adds(&dir, local_config_disk());
     struct index_plan plan = {.options = options, .is_service = is_for_service(buf_text(&dir))};
     const struct job_options job_options = {.dry_run = options->dry_run,

@@ -39,8 +39,8 @@ struct index_report {
 
 static struct index_report ask_master(const char *address)
 {
-    SCOPED_BUF url = BUF_INIT;
-    SCOPED_STATUS status = {0};
+    SCOPED_BUF url = {};
+    SCOPED_STATUS status = {};
     struct http_fetcher *fetcher = http_fetcher_new();
     url_begin(&url, address, ROUTE_STATUS);
 
@@ -208,7 +208,7 @@ static bool check_known(const struct membership *members, const char *word)
 
 static bool refuse_absent(const struct index_plan *plan, const char *disk, const char *remedy)
 {
-    SCOPED_BUF store = BUF_INIT;
+    SCOPED_BUF store = {};
     if (!plan->is_service)
         buf_addf(&store, " --store %s", plan->home.path);
     output_error("the new index needs all disks, but %s is not available. %s, and run this command "
@@ -283,7 +283,7 @@ static bool check_volume(const struct job *job, const struct index_plan *plan,
                          const struct member_volume *volume, bool *is_doubtful)
 {
     char why[VOLUME_WHY] = "";
-    SCOPED_VOLUME_HEALTH health = {0};
+    SCOPED_VOLUME_HEALTH health = {};
     struct http_fetcher *fetcher = http_fetcher_new();
     bool responds = fetcher && !volume_get_health(fetcher, volume->address, 0, &health, why);
     http_fetcher_free(fetcher);
@@ -337,7 +337,7 @@ static bool check_other_machines(struct job *job, const struct index_plan *plan)
 static bool lacks_attributes(const struct disk *disk)
 {
     enum { SAMPLE = 100 };
-    SCOPED_BUF top = BUF_INIT;
+    SCOPED_BUF top = {};
     buf_addf(&top, "%s/volume", disk->path);
     FTS *tree = buf_ok(&top) ? fts_open((char *[]){top.data, NULL}, FTS_LOGICAL, NULL) : NULL;
     if (!tree)
@@ -347,7 +347,7 @@ static bool lacks_attributes(const struct disk *disk)
     bool has_any = false;
     for (FTSENT *entry; !has_any && bare < SAMPLE && (entry = fts_read(tree));) {
         struct key key;
-        struct scan_file file = {0};
+        struct scan_file file = {};
         const char *path = entry->fts_path + top.len;
         if (entry->fts_level == 1 && entry->fts_name[0] == '.')
             (void)fts_set(tree, entry, FTS_SKIP);
@@ -355,7 +355,7 @@ static bool lacks_attributes(const struct disk *disk)
             name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label))
             continue;
 
-        SCOPED_BUF headers = BUF_INIT;
+        SCOPED_BUF headers = {};
         old_attributes_read(entry->fts_path, &file, &headers);
         has_any = file.has_expected || file.md5[0];
         bare += key_is_client_object(&key);
@@ -407,7 +407,7 @@ static bool find_home(const struct job *job, struct index_plan *plan)
         return false;
     }
 
-    SCOPED_BUF path = BUF_INIT, line = BUF_INIT;
+    SCOPED_BUF path = {}, line = {};
     plan->home = *home;
     buf_addf(&path, "%s/volume/.larder/" OWNER_FILE, home->path);
     if (!durable_read(AT_FDCWD, buf_text(&path), &line))

@@ -116,7 +116,7 @@ const char *new_setting_risk(const struct new_setting *setting, unsigned replica
 /* Finds a setting that the command can change. Its name may have capitals and underscores. */
 static const struct setting_spec *find_spec(const char *typed, size_t len)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     for (size_t i = 0; i < len; i++)
         buf_addc(&name, (char)(typed[i] == '_' ? '-' : tolower((unsigned char)typed[i])));
     const char *text = name.len ? text_trim(name.data) : "";
@@ -257,7 +257,7 @@ static bool check_type(struct new_setting *setting)
     parser.program.options = parser.specs;
     parser.specs[0] = setting_as_option(spec, parser.targets);
 
-    SCOPED_BUF option = BUF_INIT;
+    SCOPED_BUF option = {};
     char program[] = "larder";
     int rest;
     struct option_trace trace = {.note = note_normal, .arg = setting};
@@ -273,7 +273,7 @@ static bool check_type(struct new_setting *setting)
 /* Has `larder server` parse the lines from a file in memory, for its further rules. */
 static bool check_lines(const struct buf *lines)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     int fd = memfd_create("larder", MFD_CLOEXEC);
     bool ok = fd >= 0 && !durable_write_all(fd, buf_text(lines), lines->len);
     if (!ok)
@@ -289,7 +289,7 @@ static bool check_lines(const struct buf *lines)
 
 bool new_settings_check(struct new_settings *settings)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     for (size_t i = 0; i < settings->count; i++) {
         struct new_setting *setting = &settings->items[i];
         if (setting->spec->is_secret) /* See config_alerts.h. */

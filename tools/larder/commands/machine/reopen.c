@@ -32,7 +32,7 @@ bool reopen_is_possible(const struct disk_survey *survey)
 
 static bool check_directories(const struct job *job, const struct membership *members)
 {
-    SCOPED_BUF paths = BUF_INIT;
+    SCOPED_BUF paths = {};
     bool is_same = members->disk_count == job->count;
     for (size_t i = 0; i < members->disk_count; i++) {
         is_same = is_same && job_names(job, members->disks[i].path);
@@ -75,7 +75,7 @@ static bool open_copy(struct reopening *reopening)
 
 bool reopen_plan(const struct job *job, struct reopening *reopening)
 {
-    SCOPED_BUF saved = BUF_INIT;
+    SCOPED_BUF saved = {};
     if (!check_directories(job, reopening->survey.members))
         return false;
     if (!server_conf_read_password(&job->service, &saved))
@@ -113,7 +113,7 @@ static bool restore_secret_file(struct job *job, const struct reopening *reopeni
 {
     const struct membership *members = reopening->survey.members;
     const char *path = find_secret_file(job, members);
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     if (!*path)
         return true;
     if (durable_read(AT_FDCWD, path, &secret) != ST_NOT_FOUND &&
@@ -128,7 +128,7 @@ static bool restore_secret_file(struct job *job, const struct reopening *reopeni
  * the sign that the secrets are there. */
 static bool write_secrets(const struct disk *dir, const struct secrets_copy *copy)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     token_format(&copy->token, &token);
     bool has_own_ca = copy->token.ca_key.len > 0;
 
@@ -182,7 +182,7 @@ static bool restore_directory(const struct job *job, const struct reopening *reo
 
 static bool save_password(const struct job *job, const char *password)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s\n", password);
     return server_conf_write_password(&job->service, &line);
 }
@@ -208,7 +208,7 @@ bool reopen_keep_former_copy(const struct job *job, const struct buf *secret)
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         if (!is_working(job, disk))
             continue;
         if (secrets_copy_read(disk, FORMER_COPY_FILE, &file) && secrets_copy_is_of(&file, secret))
@@ -227,7 +227,7 @@ static const struct disk *find_other_password(const struct job *job, const char 
     const struct membership *members = job->survey.members;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        SCOPED_BUF file = BUF_INIT, content = BUF_INIT;
+        SCOPED_BUF file = {}, content = {};
         if (is_working(job, disk) && secrets_copy_read(disk, COPY_FILE, &file) &&
             !secrets_copy_decrypt(&file, password, &content))
             return disk;
@@ -264,11 +264,11 @@ bool reopen_drop_former_copy(const struct job *job)
 /* Waits until the service has fetched the store's accounts, and reads the root password there. */
 static bool await_stored_password(const struct job *job, struct buf *password)
 {
-    SCOPED_BUF path = BUF_INIT, user = BUF_INIT;
+    SCOPED_BUF path = {}, user = {};
     buf_addf(&path, "%s/" MIRROR_NAME, job->survey.members->secrets_at);
 
     for (uint64_t until_ms = loop_now_ms() + PATIENCE_MS; loop_now_ms() < until_ms;) {
-        SCOPED_BUF accounts = BUF_INIT;
+        SCOPED_BUF accounts = {};
         if (!durable_read(AT_FDCWD, buf_text(&path), &accounts) &&
             revision_line_number(buf_text(&accounts)) &&
             root_key_find(&accounts, job->conf.options.root_user, &user, password))
@@ -282,7 +282,7 @@ static bool await_stored_password(const struct job *job, struct buf *password)
 
 bool reopen_update_password(const struct job *job)
 {
-    SCOPED_BUF usual = BUF_INIT, saved = BUF_INIT, stored = BUF_INIT;
+    SCOPED_BUF usual = {}, saved = {}, stored = {};
     const char *path = job->conf.options.root_password_file;
     server_conf_find_password(&job->service, &usual);
 

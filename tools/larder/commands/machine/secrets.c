@@ -49,8 +49,8 @@
 enum { SECRET_BYTES = 32, POLL_MS = 1000, PATIENCE_MS = 30 * 60 * 1000 };
 
 struct copy_key {
-    char name[sizeof(struct offsite_token){0}.access_key];
-    char secret[sizeof(struct offsite_token){0}.secret_key];
+    char name[sizeof(struct offsite_token){}.access_key];
+    char secret[sizeof(struct offsite_token){}.secret_key];
 };
 
 struct replacement {
@@ -67,8 +67,8 @@ struct replacement {
 
 static bool check_other_machines(struct job *job, bool needs_all)
 {
-    struct secrets_probe probe = {0};
-    SCOPED_BUF hosts = BUF_INIT, matching = BUF_INIT;
+    struct secrets_probe probe = {};
+    SCOPED_BUF hosts = {}, matching = {};
     const char *own = job->survey.members->host;
     bool ok = secrets_probe_run(&probe, job);
     size_t count = secrets_probe_list(&probe, SECRETS_DIFFER, &hosts);
@@ -103,7 +103,7 @@ bool secrets_check_not_isolated(struct job *job)
 /* Appends the file of this name beside server.conf, or nothing if it cannot be read. */
 static void read_config_file(const char *name, struct buf *text)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     local_config_find_dir(&path);
     buf_addf(&path, "/%s", name);
     if (durable_read(AT_FDCWD, buf_text(&path), text))
@@ -112,7 +112,7 @@ static void read_config_file(const char *name, struct buf *text)
 
 void secrets_warn_if_unfinished(void)
 {
-    SCOPED_BUF marks = BUF_INIT, conf = BUF_INIT;
+    SCOPED_BUF marks = {}, conf = {};
     if (!local_config_is_service())
         return;
 
@@ -143,7 +143,7 @@ static bool has_separate_disk(const struct membership *members)
 static bool has_encrypted_copy(const struct membership *members)
 {
     for (size_t i = 0; i < members->disk_count; i++) {
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         if (secrets_copy_read(&members->disks[i], COPY_FILE, &file))
             return true;
     }
@@ -187,7 +187,7 @@ static bool read_last_token(const struct job *job, struct token *token)
 
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const char *dir = *secrets_at ? secrets_at : disk_survey_find_file(&job->survey, names[i]);
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         if (!dir)
             continue;
 
@@ -201,7 +201,7 @@ static bool read_last_token(const struct job *job, struct token *token)
 
 static bool check_old_secret(const struct job *job)
 {
-    struct token last = {0};
+    struct token last = {};
     bool is_readable = read_last_token(job, &last);
     token_free(&last);
 
@@ -214,7 +214,7 @@ static bool check_old_secret(const struct job *job)
 
 static bool check_keys_file(const struct job *job, const char *path)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool is_used;
     service_become_root();
     bool ok = key_rotation_check_file(path, &is_used, &why);
@@ -328,7 +328,7 @@ static void announce(const struct job *job, const struct replacement *replacemen
 /* The operator has agreed to an unfinished replacement, but not to leaving a machine out. */
 static bool get_consent(const struct job *job, const struct replacement *replacement)
 {
-    SCOPED_BUF hosts = BUF_INIT;
+    SCOPED_BUF hosts = {};
     size_t absent = secrets_probe_list(&replacement->planned, SECRETS_UNKNOWN, &hosts);
     if (absent)
         say("These machines do not respond, and will keep accepting the old secrets: %s.\n",
@@ -344,7 +344,7 @@ static bool create_secret(struct job *job, struct replacement *replacement)
 {
     unsigned char bytes[SECRET_BYTES];
     char hex[2 * SECRET_BYTES + 1], fingerprint[FINGERPRINT_LENGTH + 1];
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     const char *path = buf_text(&job->service.secret_path);
     if (getrandom(bytes, sizeof bytes, 0) != (ssize_t)sizeof bytes) {
         output_error("the kernel provides no random numbers");
@@ -375,7 +375,7 @@ static bool create_secret(struct job *job, struct replacement *replacement)
 
 static bool runs_with_secret(const struct job *job, const struct buf *secret)
 {
-    struct token last = {0};
+    struct token last = {};
     bool is_same = read_last_token(job, &last) && revocations_are_same(&last.secret, secret);
     token_free(&last);
     return is_same && job->service.is_active;
@@ -394,7 +394,7 @@ static bool install_secret(struct job *job, struct replacement *replacement)
     conf_edit_remove(&job->conf.text, "previous-secret", NULL);
     if (!job_save(job))
         return false;
-    if (!server_conf_write_token(&job->service, &(struct buf)BUF_INIT))
+    if (!server_conf_write_token(&job->service, &(struct buf){}))
         return false;
 
     if (!service_restart(&job->service))
@@ -428,9 +428,9 @@ static void list_awaited(const struct replacement *replacement, struct buf *host
 
 static bool await_machines(struct job *job, struct replacement *replacement)
 {
-    SCOPED_BUF said = BUF_INIT;
+    SCOPED_BUF said = {};
     for (uint64_t until_ms = loop_now_ms() + PATIENCE_MS; loop_now_ms() < until_ms;) {
-        SCOPED_BUF hosts = BUF_INIT;
+        SCOPED_BUF hosts = {};
         if (!secrets_probe_run(&replacement->others, job))
             return false;
         list_awaited(replacement, &hosts);
@@ -460,7 +460,7 @@ static bool await_machines(struct job *job, struct replacement *replacement)
 
 static bool rotate_keys(struct job *job, struct replacement *replacement)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     output_note("Replacing the secret keys.");
 
     service_become_root();
@@ -482,7 +482,7 @@ static bool update_root_password(const struct job *job, const char *keys_path)
         {.name = "root-user", .kind = OPTION_TEXT, .target = (void *)&user},
         {.name = "root-password-file", .kind = OPTION_TEXT, .target = (void *)&file}};
     const struct option_program program = {.name = "larder", .options = specs, .count = 2};
-    SCOPED_BUF usual = BUF_INIT, password = BUF_INIT;
+    SCOPED_BUF usual = {}, password = {};
     server_conf_find_password(&job->service, &usual);
 
     bool ok = options_config_subset(&program, buf_text(&job->conf.saved), job->conf.saved.len,
@@ -506,7 +506,7 @@ static bool update_root_password(const struct job *job, const char *keys_path)
 /* Waits until the new root password opens this machine's encrypted copy, if it has one. */
 static bool await_encrypted_copy(const struct job *job, const char *keys_path)
 {
-    SCOPED_BUF password = BUF_INIT;
+    SCOPED_BUF password = {};
     const char *user = job->conf.options.root_user;
     service_become_root();
     bool has_password = user && key_rotation_read_secret(keys_path, user, &password);
@@ -518,7 +518,7 @@ static bool await_encrypted_copy(const struct job *job, const char *keys_path)
 /* Reads the access key of this machine's offsite copy. Returns false if no copy is set up. */
 static bool read_copy_key(const struct job *job, struct copy_key *key)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     service_become_root();
     bool has_copy = offsite_config_load(&config) && config.origin == OFFSITE_SET_UP;
     service_become_user(&job->service);
@@ -593,7 +593,7 @@ static void say_tasks(const struct job *job, const struct replacement *replaceme
 
 static void say_verdict(const struct job *job, const struct replacement *replacement)
 {
-    SCOPED_BUF hosts = BUF_INIT;
+    SCOPED_BUF hosts = {};
     if (!secrets_probe_list(&replacement->others, SECRETS_UNKNOWN, &hosts)) {
         say("Done: the store's secrets are replaced.\n");
         return;
@@ -727,7 +727,7 @@ static int run(struct job_options options, char *const *args, int count)
 
 int secrets_run(int argc, char **argv)
 {
-    struct job_options o = {0};
+    struct job_options o = {};
     const struct option_spec options[] = {
         {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
          "only check, and say what would happen"},

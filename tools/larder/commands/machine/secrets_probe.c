@@ -34,7 +34,7 @@ static bool load_secrets(const struct job *job)
 
 static enum secrets_state ask_volume(struct http_fetcher *fetcher, const char *address)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, address, ROUTE_OWNER);
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = TIMEOUT_MS};
@@ -105,5 +105,5 @@ size_t secrets_probe_list(const struct secrets_probe *probe, enum secrets_state 
 void secrets_probe_free(struct secrets_probe *probe)
 {
     free(probe->machines);
-    *probe = (struct secrets_probe){0};
+    *probe = (struct secrets_probe){};
 }

@@ -42,7 +42,7 @@ static bool fetch(struct job *job, const char *masters)
     const char *dir = masters ? NULL : disk_survey_find_file(&job->survey, CLIENT_CONF);
     client_free(job->client);
     departure_free(&job->store);
-    job->store = (struct departure){0};
+    job->store = (struct departure){};
 
     if (dir && local_config_load_store(dir) && arguments_connect(local_config_master(), NULL, NULL))
         masters = local_config_master();
@@ -141,7 +141,7 @@ bool job_examine_store(struct job *job, const char *masters)
 
     /* No count of losses may rely on a disk that is untested. */
     departure_free(&job->store);
-    job->store = (struct departure){0};
+    job->store = (struct departure){};
     return false;
 }
 
@@ -266,7 +266,7 @@ bool job_check_not_refilling(const struct job *job, const char *path)
 /* Reads the declaration from server.conf, or else from the file of its line `volume-config`. */
 static bool declares_encryption(const struct job *job)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum option_switch declared = OPTION_UNSET;
     char *path = NULL;
     const struct option_spec specs[] = {
@@ -319,7 +319,7 @@ bool job_check_encryption(const struct job *job)
 int job_run_for_status(const struct job *job, const char *const *words, struct buf *output)
 {
     const char *dir = disk_survey_find_file(&job->survey, CLIENT_CONF);
-    struct child command = {0};
+    struct child command = {};
     if (!dir) {
         output_error("cannot run 'larder %s', because no disk has a " CLIENT_CONF, *words);
         return EXIT_TROUBLE;
@@ -344,8 +344,8 @@ static void explain_other_machines(const struct job *job)
 {
     const struct membership *members = job->survey.members;
     const struct server_options *options = &job->conf.options;
-    struct secrets_probe probe = {0};
-    SCOPED_BUF strangers = BUF_INIT;
+    struct secrets_probe probe = {};
+    SCOPED_BUF strangers = {};
     if (members->secured && secrets_probe_run(&probe, job))
         (void)secrets_probe_list(&probe, SECRETS_DIFFER, &strangers);
     secrets_probe_free(&probe);
@@ -366,7 +366,7 @@ static void explain_delay(const struct job *job, bool responded)
 {
     const struct membership *members = job->survey.members;
     const struct status_problems *problems = &job->store.status.problems;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     if (!job->client) {
         output_error("the store cannot be asked, because no disk has a usable " CLIENT_CONF);
@@ -389,7 +389,7 @@ static void explain_delay(const struct job *job, bool responded)
 
 bool job_await(struct job *job, bool (*has_happened)(const struct job *job), const char *what)
 {
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     buf_addf(&note, "Waiting until %s.", what);
 
     uint64_t began_ms = loop_now_ms();
@@ -494,7 +494,7 @@ bool job_await_disks(struct job *job)
     if (refuses_disks(job))
         return job_check_encryption(job);
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     (void)disk_refusal_needs_operator(job, &why);
     output_error("the store does not use these disks:%s\n"
                  "To fill them again, run 'larder disk replace DIR'",
@@ -578,7 +578,7 @@ static void fetch_after_pauses(struct job *job)
  * paused. */
 static bool run_repair(struct job *job)
 {
-    SCOPED_BUF summary = BUF_INIT; /* The verdict replaces it. */
+    SCOPED_BUF summary = {}; /* The verdict replaces it. */
     output_note(
         "Waiting until every object has its replicas. The store continues if you press Ctrl-C.");
     (void)fetch_when_ready(job, NULL);

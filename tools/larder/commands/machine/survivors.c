@@ -29,7 +29,7 @@ static bool connect_to_store(const struct job *job)
  * an error and returns false if it runs an old release, because it may well be serving. */
 static bool ask_master(const struct job *job, const char *address, struct departure *report)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     enum status st;
     buf_addf(&url, "%s://%s", job->survey.members->tls ? "https" : "http", address);
 
@@ -108,7 +108,7 @@ bool survivors_find(struct survivors *survivors, const struct job *job)
     for (size_t i = 0; survivors->machines && i < members->roster->count; i++) {
         const struct roster_machine *entry = &members->roster->machines[i];
         struct survivor *machine = &survivors->machines[survivors->count++];
-        struct departure report = {0};
+        struct departure report = {};
         machine->is_self = strcmp(entry->id, members->machine) == 0;
         bool is_examined =
             examine_machine(job, entry, machine, machine->is_self ? &survivors->own : &report);

@@ -135,7 +135,7 @@ static bool check_disks(const struct job *job)
         if (disk_survey_condition(&job->survey, disk) == DISK_WORKS)
             continue;
 
-        SCOPED_BUF how = BUF_INIT;
+        SCOPED_BUF how = {};
         if (job->service.has_unit)
             buf_addf(&how, "add the line 'without = %s' to %s", disk->path,
                      buf_text(&job->service.conf_path));
@@ -275,7 +275,7 @@ static bool restart(struct job *job)
 
 static bool request_takeover(struct job *job)
 {
-    SCOPED_BUF log = BUF_INIT;
+    SCOPED_BUF log = {};
     const char *home = find_index_disk(job)->path;
     buf_addf(&log, "%" PRIu64, job->survey.members->roster->log);
 
@@ -375,9 +375,9 @@ static void show_log(const char *path, off_t start)
  * must outlast this process. */
 static void run_verify(const struct job *job)
 {
-    struct child larder = {0}, shell = {0};
-    struct stat before = {0};
-    SCOPED_BUF log = BUF_INIT;
+    struct child larder = {}, shell = {};
+    struct stat before = {};
+    SCOPED_BUF log = {};
     buf_addf(&log, "%s/" LOG_FILE, buf_text(&job->service.state_dir));
     (void)stat(buf_text(&log), &before);
     say("Reconciling the index with the disks. The output is saved in %s.\n", buf_text(&log));
@@ -592,7 +592,7 @@ static const char summary[] =
 
 int take_over_run(int argc, char **argv)
 {
-    struct survivors survivors = {0};
+    struct survivors survivors = {};
     struct takeover takeover = {.survivors = &survivors};
     struct job_options o = {.details = &takeover, .works_without_unit = true};
     const struct option_spec options[] = {

@@ -301,7 +301,7 @@ static bool is_stopped(void *arg UNUSED)
  * error on failure, unless one has already been printed. */
 static enum status backup_fetch(struct backup *backup, const char *const *masters)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     const struct checkpoint_fetch fetch = {.masters = masters,
                                            .reader = backup->reader,
                                            .restart = start_over,
@@ -344,7 +344,7 @@ static enum status fetch_shard(struct backup *backup, const struct shard_report 
  * the list. Fails if another shard starts to join or leave during the backup. */
 static enum status fetch_shards(struct backup *backup, struct client *client)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     const struct shard_map *map = backup->topology.map;
     size_t first = map->leaves ? (size_t)(shard_map_find(map, map->leaves) - map->shards) : 0;
 
@@ -400,7 +400,7 @@ static enum status backup_finish(struct backup *backup)
 
 static void report_backup(const struct backup *backup)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const struct shard_map *map = backup->topology.map;
     progress_counts(&text, map ? "# keys, # bytes, # shards as of " : "# keys, # bytes, as of ",
                     (uint64_t[]){backup->keys,
@@ -500,7 +500,7 @@ static const struct checkpoint_sink index_sink = {load_head, load_entry, measure
  * interruption, or if the error has already been printed. */
 static void explain_restore_error(const struct backup *backup, enum status st)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (st == ST_CORRUPT || st == ST_NOT_IMPLEMENTED)
         output_error("%s is corrupt or is not a backup: %s. Nothing was restored", backup->file,
                      checkpoint_reader_error(backup->reader));
@@ -582,7 +582,7 @@ static enum status load(struct backup *backup)
 
 static void report_contents(const struct backup *backup, const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_counts(&text, "# keys, as of ", &backup->keys);
     add_time(&text, backup);
     say("The index in %s has %s.\n", name, buf_text(&text));
@@ -718,7 +718,7 @@ int backup_run(int argc, char **argv)
 
 int restore_run(int argc, char **argv)
 {
-    struct restore_options given = {0};
+    struct restore_options given = {};
     const struct option_spec options[] = {
         NEW_INDEX_OPTIONS(given.server),
         {"db", 'd', OPTION_TEXT, &given.db, 0, 0, NULL, "DIR",

@@ -52,7 +52,7 @@ static bool choose_master(const char *option, struct buf *master)
 
 static int confirm(void *arg, char *const *args UNUSED, int count UNUSED)
 {
-    SCOPED_BUF master = BUF_INIT;
+    SCOPED_BUF master = {};
     if (!choose_master(*(char **)arg, &master))
         return EXIT_TROUBLE;
     SCOPED_CLIENT *client = client_new(buf_text(&master));

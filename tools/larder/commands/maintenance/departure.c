@@ -123,7 +123,7 @@ static bool share_zone(const struct listed_volume *a, const struct listed_volume
 static struct zone_sizes measure_zones(const struct volume_list *volumes,
                                        const struct volume_choice *choice)
 {
-    struct zone_sizes sizes = {0};
+    struct zone_sizes sizes = {};
     for (size_t first = 0; first < volumes->count; first++) {
         unsigned count = 0;
         for (size_t i = 0; i < volumes->count; i++) {
@@ -157,7 +157,7 @@ static bool lacks_volumes_for_code(const struct departure *departure,
 {
     struct zone_sizes all = measure_zones(&departure->volumes, NULL);
     struct zone_sizes left = measure_zones(&departure->volumes, choice);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!zone_sizes_lack(&left, &all, code, &text))
         return false;
 
@@ -199,7 +199,7 @@ static void add_recorded_name(struct buf *out, const struct chosen_volume *volum
 
 bool departure_await_checks(struct client *client)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool is_checked = disk_checks_await(client, &why);
     if (why.len)
         output_error("%s", buf_text(&why));
@@ -215,7 +215,7 @@ bool departure_wake_disks(struct client *client)
 
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client)
 {
-    SCOPED_BUF names = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF names = {}, path = {};
     for (size_t i = 0; i < choice->count; i++)
         add_recorded_name(&names, &choice->items[i]);
 
@@ -288,7 +288,7 @@ static bool has_etcd_as_reported(const struct status_machine *machine)
 /* Fetches the status, and returns whether it is right about every member of etcd. */
 static bool has_current_status(struct client *client)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (!store_status_take(&status, client_get_json(client, ROUTE_STATUS, NULL)))
         return false;
 
@@ -409,7 +409,7 @@ const struct roster_machine *departure_find_leaving(const struct departure *depa
 static struct client *connect_to_others(const struct roster *roster,
                                         const struct roster_machine *leaving, struct client *client)
 {
-    SCOPED_BUF masters = BUF_INIT;
+    SCOPED_BUF masters = {};
     const char *current = client_responder(client);
     for (size_t i = 0; i < roster->count; i++)
         if (&roster->machines[i] != leaving && roster_runs_master(roster, &roster->machines[i]))

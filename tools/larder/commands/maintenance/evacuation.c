@@ -203,7 +203,7 @@ static void check_key(void *state, void *item)
     struct checker *checker = state;
     struct key *key = item;
     char why[VOLUME_WHY] = "";
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
 
     bool is_unconfirmed = true;
     for (int i = 0; i < READS && is_unconfirmed; i++) {
@@ -213,7 +213,7 @@ static void check_key(void *state, void *item)
 
     /* Only the first such object is reported. */
     if (is_unconfirmed && !atomic_exchange(&checker->evacuation->has_unconfirmed, true)) {
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         key_encode(&name, key->bytes, key->len);
         output_error("could not confirm %s of %s: %s",
                      record_has_fragments(&info.record) ? "enough other fragments"
@@ -259,7 +259,7 @@ bool evacuation_run(const struct departure *departure, const struct volume_choic
     const struct workers_callbacks work = {checker_begin, check_key, checker_end, &evacuation};
     struct workers *workers = evacuation.progress ? workers_new(JOBS, &work) : NULL;
     struct keylist *list = keylist_new(client, "/", 1);
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
 
     enum status st = workers && list ? ST_OK : ST_NO_MEMORY;
     while (!st && !must_stop(&evacuation)) {

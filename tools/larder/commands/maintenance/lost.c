@@ -79,7 +79,7 @@ static bool acknowledge(struct client *client, const struct key *key, const char
 {
     const struct http_call_spec spec = {
         .method = "PUT", .repeatable = true, .timeout_ms = REPAIR_MS};
-    SCOPED_BUF path = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF path = {}, why = {};
     enum status st;
     int http;
     unsigned tries = 0;
@@ -111,7 +111,7 @@ static bool acknowledge(struct client *client, const struct key *key, const char
 /* Prints the line of one unreadable version. With --acknowledge, it first declares it lost. */
 static void handle_loss(struct lost_task *task, const struct info *info)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     struct key home;
     const struct record *rec = &info->record;
 
@@ -142,7 +142,7 @@ static void handle_loss(struct lost_task *task, const struct info *info)
 static bool visit_losses(struct lost_task *task)
 {
     struct keylist *list = keylist_new(task->client, "/", 1);
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     enum status st = list ? ST_OK : ST_NO_MEMORY;
     while (!st) {
         st = keylist_next(list, &info);
@@ -162,7 +162,7 @@ static bool visit_losses(struct lost_task *task)
 static void add_uncertain(void *arg, const struct key *home, const struct scan_file *file UNUSED)
 {
     struct lost_task *task = arg;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_adds(&line, "uncertain    ");
     history_full_name(&line, home);
     buf_addc(&line, '\n');
@@ -264,7 +264,7 @@ static const char summary[] =
 
 int lost_run(int argc, char **argv)
 {
-    struct lost_task task = {0};
+    struct lost_task task = {};
     const struct option_spec options[] = {
         MASTER_OPTION(task.master),
         {"acknowledge", 0, OPTION_FLAG, &task.acknowledges, 0, 0, NULL, NULL,

@@ -70,7 +70,7 @@ static bool add_member(struct members *members, const char *address)
 static bool find_members(struct members *members, struct client *client, const char *masters)
 {
     static const char action[] = "list the masters";
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     struct json *json = client_expect_json(client, ROUTE_STATUS, action, NULL);
     if (!store_status_take(&status, json)) {
         if (json)
@@ -174,7 +174,7 @@ static bool compare_record(struct members *members, const char *key, const struc
                            const struct member *to)
 {
     size_t len;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
 
     /* The flag "stale" makes each master respond from its own index. */
     buf_adds(&path, key);
@@ -195,9 +195,9 @@ static bool compare_record(struct members *members, const char *key, const struc
  * Prints an error and stops if a request fails. */
 static void compare_keys(struct members *members, struct member *from, struct member *to)
 {
-    SCOPED_BUF next = BUF_INIT;
+    SCOPED_BUF next = {};
     do {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_adds(&path, ROUTE_KEYS);
         url_put_flag(&path, "stale");
         url_put_uint(&path, "limit", PAGE_KEYS);
@@ -247,7 +247,7 @@ static int print_comparison(struct members *members)
 
 int masters_compare(const char *masters)
 {
-    struct members members = {0};
+    struct members members = {};
     SCOPED_CLIENT *client = client_new(masters);
     int result = EXIT_TROUBLE;
     if (client && find_members(&members, client, masters) && read_digests(&members))

@@ -58,7 +58,7 @@ static bool fetch(struct stop_check *check)
 {
     volume_choice_free(&check->machine);
     departure_free(&check->store);
-    check->store = (struct departure){0};
+    check->store = (struct departure){};
 
     enum status st = departure_fetch_volumes(&check->store, check->client);
     if (!check->store.has_volumes || !departure_fetch_rest(&check->store, check->client, &st)) {
@@ -156,7 +156,7 @@ static int scrub(struct stop_check *check)
 /* Sends the readiness probe to a master, and prints the verdict if it fails. */
 static bool probe_master(const struct stop_check *check, const char *address)
 {
-    SCOPED_BUF url = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF url = {}, why = {};
     buf_addf(&url, "%s%s", url_scheme(), address);
     SCOPED_CLIENT *client = buf_ok(&url) ? client_new(buf_text(&url)) : NULL;
     if (client) {

@@ -114,7 +114,7 @@ static void *mover_begin(void *arg)
  * place or cannot be moved now. */
 static enum outcome why_not_moved(struct mover *mover, const struct key *key)
 {
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     enum status st = info_fetch(mover->client, key, &info);
     enum outcome outcome = OUTCOME_IN_PLACE;
     if (st == ST_NOT_FOUND)
@@ -147,7 +147,7 @@ static enum outcome fail(struct mover *mover, const struct key *key, enum status
 static enum outcome leave_unconverted(const struct rebalance *rebalance, const struct key *key,
                                       const char *why)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, key->bytes, key->len);
     if (rebalance->counts[OUTCOME_UNCONVERTED] < CAUSES_SHOWN)
         output_error("cannot convert %s: %s", buf_text(&name), why);
@@ -235,7 +235,7 @@ static void add_locations(struct buf *out, char *const *locations, size_t count)
 
 static void print_move(const struct info *info)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     key_encode(&line, info->key.bytes, info->key.len);
     add_locations(&line, info->record.locations, info->record.location_count);
     add_locations(&line, info->wanted, info->wanted_count);
@@ -258,7 +258,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
                              struct workers *workers)
 {
     struct keylist *list = keylist_new(client, "/", 1);
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     enum status st = list ? ST_OK : ST_NO_MEMORY;
 
     while (!st) {
@@ -301,7 +301,7 @@ static enum status count_keys(struct rebalance *rebalance, struct client *client
  * list its volumes, the result is the minimum. */
 static unsigned default_jobs(struct client *client)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     (void)volume_list_read(&volumes, client_get_json(client, ROUTE_VOLUMES, NULL));
     size_t jobs = JOBS_PER_VOLUME * volumes.count;
     return (unsigned)MIN(MAX(jobs, JOBS_MIN), JOBS_MAX);
@@ -380,7 +380,7 @@ static bool volumes_agree(const struct rebalance *rebalance, struct client *clie
  * They may not if the command stopped early, or if keys changed between the two passes. */
 static void print_summary(const struct rebalance *rebalance)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_counts(&text,
                     rebalance->all ? "Found # key~; # selected for a replica check."
                                    : "Checked # key~; # selected for moving.",

@@ -114,7 +114,7 @@ static enum status choose_shard(const struct rebuild *rebuild, unsigned *chosen)
     const struct topology *topology = &rebuild->topology;
     const char *requested = rebuild->shard;
     char address[VOLUME_NAME_MAX + 1];
-    SCOPED_BUF all = BUF_INIT;
+    SCOPED_BUF all = {};
     size_t found = 0;
 
     if (!topology->map || !topology->map->number) {
@@ -258,7 +258,7 @@ static void add_note(struct rebuild *rebuild, const struct key *key, const char 
 static enum status store_settings(struct rebuild *rebuild, const struct key *key,
                                   const struct record *record)
 {
-    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF json = {};
     enum status st = stored_settings_read(rebuild->settings, key, record, &json);
     if (!st)
         st = newindex_add_settings(rebuild->index, key->bytes + strlen(KEY_SETTINGS),
@@ -358,7 +358,7 @@ static enum status rebuild_write(struct rebuild *rebuild)
         .resolver = resolver, .map = rebuild->topology.map, .store = store_record, .arg = rebuild};
     struct progress *progress =
         progress_new("writing the index", "files", rebuild->found.files + 1);
-    struct scan_group group = {0};
+    struct scan_group group = {};
     size_t files = 0;
     bool lacks_settings = false;
 
@@ -416,7 +416,7 @@ static enum status check_attributes(const struct rebuild *rebuild)
     if (!count || rebuild->server.allow_loss)
         return ST_OK;
 
-    SCOPED_BUF objects = BUF_INIT;
+    SCOPED_BUF objects = {};
     progress_counts(&objects, "# object~", &count);
     output_error("no index was created, because the extended attributes of %s are missing or "
                  "corrupt. " NEW_INDEX_WITHOUT_ATTRIBUTES
@@ -667,7 +667,7 @@ static const char summary[] =
 
 int rebuild_run(int argc, char **argv)
 {
-    struct rebuild rebuild = {0};
+    struct rebuild rebuild = {};
     const struct option_spec options[] = {
         NEW_INDEX_OPTIONS(rebuild.server),
         {"forget", 0, OPTION_LIST, &rebuild.server.forget, 0, 0, NULL, "DISK,...",

@@ -59,7 +59,7 @@ static bool parse_key(const char *text, struct key *key)
     if (!s3_url_is(text))
         return arguments_key(text, false, key);
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     s3_url_convert(text, false, &path);
     return arguments_key(buf_ok(&path) ? buf_text(&path) : "", true, key);
 }
@@ -104,7 +104,7 @@ static void say_step(const char *text)
 /* Asks the master, and returns true if the key is known not to have this file's version. */
 static bool index_lacks(struct client *client, const struct key *key, const struct scan_file *file)
 {
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     enum status st = info_fetch(client, key, &info);
     if (st)
         return st == ST_NOT_FOUND;
@@ -210,8 +210,8 @@ static void copy_version(void *arg, struct client *client, const struct key *hom
 static void say_copied(const struct recover *recover)
 {
     const struct file_recovery *recovery = &recover->recovery;
-    SCOPED_BUF text = BUF_INIT;
-    add_difference(&text, "# unreadable object~", &recover->unreadable, &(struct tally){0});
+    SCOPED_BUF text = {};
+    add_difference(&text, "# unreadable object~", &recover->unreadable, &(struct tally){});
     buf_adds(&text, recovery->dry_run ? "; would copy" : "; copied");
     progress_counts(&text, " # file~ with # byte~", (uint64_t[]){recovery->files, recovery->bytes});
     say_step(buf_text(&text));
@@ -219,7 +219,7 @@ static void say_copied(const struct recover *recover)
 
 static void say_recovered(const struct tally *before, const struct tally *after)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     add_difference(&text, "# object~", before, after);
     say("Recovered %s.\n", buf_text(&text));
 }
@@ -228,7 +228,7 @@ static struct verify_result copy_files(struct recover *recover)
 {
     struct file_recovery *recovery = &recover->recovery;
     recovery->files = recovery->bytes = 0;
-    recover->unreadable = (struct tally){0};
+    recover->unreadable = (struct tally){};
 
     say_step("Searching the old disk for the objects that the store cannot read.");
     struct verify_result found = verify_unreadable(&recover->plan, copy_version, recover);
@@ -256,7 +256,7 @@ static void restore_replicas(const struct recover *recover, bool expects_files)
 static void name_lost(void *arg, struct client *client UNUSED, const struct key *home,
                       const struct findings *findings UNUSED)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     tally_add(arg, home);
     history_full_name(&name, home);
     say("lost      %s\n", buf_text(&name));
@@ -275,7 +275,7 @@ static struct verify_result run_steps(struct recover *recover, char *const *dirs
         return result;
     restore_replicas(recover, before);
 
-    struct tally lost = {0};
+    struct tally lost = {};
     if (before)
         result = verify_unreadable(&recover->plan, name_lost, &lost);
     if (result.is_complete && result.unreadable < before)
@@ -366,7 +366,7 @@ static int give_verdict(const struct recover *recover, const struct verify_resul
 {
     const struct file_recovery *recovery = &recover->recovery;
     const char *names = buf_text(&recover->names);
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (recovery->dry_run && result->is_complete) {
         say("Nothing was changed. Keep %s until you have run this command without --dry-run.\n",
             names);
@@ -434,7 +434,7 @@ static const char summary[] =
 
 int recover_run(int argc, char **argv)
 {
-    struct recover recover = {0};
+    struct recover recover = {};
     const struct option_spec options[] = {
         MASTER_OPTION(recover.plan.master),
         {"dry-run", 'n', OPTION_FLAG, &recover.recovery.dry_run, 0, 0, NULL, NULL,

@@ -21,7 +21,7 @@
 static bool is_server(long pid)
 {
     char path[48];
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     (void)snprintf(path, sizeof path, "/proc/%ld/comm", pid);
     return !durable_read(AT_FDCWD, path, &name) &&
            strncmp(buf_text(&name), "larder-", strlen("larder-")) == 0;
@@ -43,7 +43,7 @@ static int run(void *arg UNUSED, char *const *args, int count UNUSED)
         return EXIT_FAILED;
     }
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool reloaded = reload_request((pid_t)pid, &why);
     if (!reloaded)
         output_error("could not reload process %ld: %s", pid, buf_text(&why));

@@ -144,7 +144,7 @@ static int64_t left_to_count(void *arg, const struct wait_state *state, struct p
  * `larder status`. */
 static void explain_problems(struct client *client)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (wait_fetch_status(client, &status))
         return;
     for (size_t i = 0; i < status.problems.count; i++) {
@@ -292,7 +292,7 @@ static void report_skipped(struct repair_task *scrub, const char *volume, const 
  * does not list them. */
 static bool report_unavailable(struct repair_task *scrub)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     if (inventory_fetch_list(&volumes, scrub->client))
         return false;
 
@@ -394,7 +394,7 @@ static int64_t left_to_read(void *arg, const struct wait_state *state UNUSED,
                             struct progress *progress)
 {
     struct volume_scans *scans = arg;
-    struct scrub_report sum = {0};
+    struct scrub_report sum = {};
     int64_t running = 0;
     bool all_known = true;
 

@@ -49,7 +49,7 @@ static bool fetch_report(struct client *client, struct shard_report *report)
  * address differently, or if the shard has already left. */
 static unsigned ask_name(const struct shard_report *store, const char *address)
 {
-    struct shard_report report = {0};
+    struct shard_report report = {};
     SCOPED_CLIENT *client = client_new(address);
     unsigned name = 0;
 
@@ -113,7 +113,7 @@ static bool start_removal(struct removal *removal)
     (void)snprintf(name, sizeof name, "%u", removal->name);
 
     do {
-        SCOPED_BUF reason = BUF_INIT;
+        SCOPED_BUF reason = {};
         enum status st = client_post(client, ROUTE_SHARDS "?remove", name);
         http = st ? 0 : client_status(client);
         bool has_reason = false;
@@ -161,7 +161,7 @@ static bool has_ended(const struct removal *removal, const struct store_status *
  * at every poll, because a new leader would not know of it. Returns false if it is refused. */
 static bool wait_for_target(struct removal *removal, const struct status_problem *problem)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (removal->force) {
         enum status st = client_post(removal->client, ROUTE_DROP_EVENTS, NULL);
         if (!st && client_status(removal->client) / 100 == 4) {
@@ -186,7 +186,7 @@ static bool wait_for_target(struct removal *removal, const struct status_problem
 static bool wait_for_end(struct removal *removal)
 {
     struct progress *progress = progress_new("moving", "keys", 0);
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     bool ended = false, refused = false;
 
     while (!ended && !refused && !wait_fetch_status(removal->client, &status)) {
@@ -212,7 +212,7 @@ static bool wait_for_end(struct removal *removal)
 static int run(void *arg, char *const *args, int count UNUSED)
 {
     struct removal *removal = arg;
-    struct shard_report store = {0};
+    struct shard_report store = {};
     removal->client = client_new(removal->master);
     if (!removal->client)
         return EXIT_TROUBLE;
@@ -245,7 +245,7 @@ static int run(void *arg, char *const *args, int count UNUSED)
 
 int remove_shard_run(int argc, char **argv)
 {
-    struct removal removal = {0};
+    struct removal removal = {};
     const struct option_spec options[] = {
         MASTER_OPTION(removal.master),
         {"force", 0, OPTION_FLAG, &removal.force, 0, 0, NULL, NULL,

@@ -118,7 +118,7 @@ struct checker {
 static void add_json(struct buf *out, const struct key *key, const struct finding *finding)
 {
     char version[VERSION_ID_TEXT], label[LABEL_TEXT];
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     history_name(&name, key, version);
 
     json_begin(out);
@@ -155,7 +155,7 @@ static void add_line(struct buf *out, const struct key *key, const struct findin
 
     buf_addf(out, ": %s", finding->detail);
     if (finding->problem == PROBLEM_EXTRA || finding->problem == PROBLEM_UNKNOWN) {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         if (name_path(&path, key, finding->generation, finding->naming, finding->label) == ST_OK)
             buf_addf(out, ", in %s", buf_text(&path) + 1);
     } else {
@@ -182,7 +182,7 @@ static const char *describe_loss(const struct verify *verify, const struct findi
 static void report_key(struct verify *verify, const struct key *key,
                        const struct findings *findings)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     (void)pthread_mutex_lock(&verify->lock);
     for (size_t i = 0; i < findings->count; i++) {
@@ -225,7 +225,7 @@ static void report_uncertain(void *arg, const struct key *home, const struct sca
 static enum status report_paths(struct verify *verify, const struct key *key,
                                 const struct findings *findings)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct label_set lacking = findings->lacking;
     struct label label = REPLICA_LABEL;
     enum status st;
@@ -245,7 +245,7 @@ static enum status report_paths(struct verify *verify, const struct key *key,
 /* Prints the total of --missing-files. It goes to standard error, apart from the paths. */
 static void finish_paths(const struct verify *verify, bool complete)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_counts(&text, "# key~ that cannot be read", &verify->problems);
     output_error("%s%s%s", buf_text(&text), complete ? "" : " (the check is not complete)",
                  verify->problems ? "; see larder-recovery(7), 'Recover objects from an old disk'"
@@ -255,7 +255,7 @@ static void finish_paths(const struct verify *verify, bool complete)
 /* Ends the JSON document with the totals. `ok` gives scripts a single member to test. */
 static void finish_json(const struct verify *verify, bool complete)
 {
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
 
     json_close_array(&out);
     json_break(&out);
@@ -289,7 +289,7 @@ static void finish_json(const struct verify *verify, bool complete)
 /* Prints the line with the totals. Apart from keys, files and bytes, counts of 0 are omitted. */
 static void finish_text(const struct verify *verify, bool complete)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     if (verify->by_problem[PROBLEM_EXTRA])
         buf_adds(&text,
@@ -522,7 +522,7 @@ static bool drop_tombstones(struct checker *checker, const struct key *key)
         !has_problem(&checker->findings, PROBLEM_TOMBSTONE))
         return true;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     history_full_name(&name, key);
     output_error("%s: kept, although a volume had a deletion that this index never received. "
                  "That tombstone is now removed, so delete the object again if you had deleted it",
@@ -727,7 +727,7 @@ static enum status resolve_exclusions(struct verify *verify)
     if (only_addresses)
         return ST_OK;
 
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     enum status st = wait_fetch_volumes(verify->client, &volumes);
     if (!st && !volume_choice_resolve(&verify->without, &volumes))
         st = ST_BAD_REQUEST;
@@ -737,7 +737,7 @@ static enum status resolve_exclusions(struct verify *verify)
 /* Qualifies the advice to start an unreadable volume, if a takeover is unfinished. */
 static void warn_of_snapshots(struct client *client)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     struct json *json = client_get_json(client, ROUTE_STATUS "?own", NULL);
     if (store_status_take(&status, json) && status.takeover)
         output_error("a takeover is unfinished, so do not start a machine that was restored from a "

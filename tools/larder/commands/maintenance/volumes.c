@@ -81,7 +81,7 @@ static const char *shown_name(const struct change *change, const char *name)
  * of client_explain() does not apply to volumes. */
 static void explain(const struct change *change, enum status st, const char *name)
 {
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     char what[VOLUME_NAME_MAX + 64];
     int http = st ? 0 : client_status(change->client);
     (void)snprintf(what, sizeof what, "%s %s", change->doing, name);
@@ -191,7 +191,7 @@ static bool is_confirmed(const struct change *change)
  * identity. */
 static int add_volume(struct change *change)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     char weight[WEIGHT_TEXT];
 
     buf_adds(&path, ROUTE_ADD_VOLUME);
@@ -256,7 +256,7 @@ static void add_count_path(struct buf *path, const char *volume)
  * The master scans its whole index for this. */
 static int64_t count_keys_on(struct change *change, const char *volume)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     add_count_path(&path, volume);
 
     enum status st = ST_NO_MEMORY;
@@ -320,7 +320,7 @@ struct leftovers {
 /* Adds one volume's counts to `left`, or nothing if the master cannot tell. */
 static void add_leftovers(struct change *change, const char *volume, struct leftovers *left)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     add_count_path(&path, volume);
     url_put_flag(&path, "work");
     SCOPED_JSON *json = buf_ok(&path) ? client_get_json(change->client, path.data, NULL) : NULL;
@@ -414,7 +414,7 @@ static bool wait_until_empty(struct change *drain, const char *command)
 static void print_next_step(struct change *drain)
 {
     const char *name = subject(drain);
-    struct leftovers left = {0};
+    struct leftovers left = {};
     for (size_t i = 0; i < drain->choice.count; i++)
         add_leftovers(drain, drain->choice.items[i].name, &left);
 
@@ -673,7 +673,7 @@ static bool remove_drained(struct change *change, const char *name)
 /* Returns false, with a message, if the master reports a volume whose files cannot be listed. */
 static bool can_list_all(const struct change *change)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     (void)!wait_fetch_volumes(change->client, &volumes); /* The listing reports such a failure. */
     for (size_t i = 0; i < volumes.count; i++) {
         const struct listed_volume *volume = &volumes.items[i];
@@ -690,7 +690,7 @@ static bool can_list_all(const struct change *change)
  * left of a lost object, nor a file that the index does not list, which may be an only copy. */
 static bool has_moved_all(struct change *change)
 {
-    struct leftovers left = {0};
+    struct leftovers left = {};
     for (size_t i = 0; i < change->choice.count; i++)
         add_leftovers(change, change->choice.items[i].name, &left);
     if (left.remnants || !can_list_all(change))
@@ -712,7 +712,7 @@ static void say_whether_to_erase(const struct change *change)
         return;
     }
 
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     for (size_t i = 0; i < change->choice.count; i++)
         buf_addf(&names, "%s%s", i ? ", " : "", change->choice.items[i].name);
     say("The store needs no file from %s.\n"
@@ -727,11 +727,11 @@ static void say_whether_to_erase(const struct change *change)
  * someone else has removed a chosen volume. */
 static bool has_chosen_all(const struct change *change)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     if (wait_fetch_volumes(change->client, &volumes))
         return false;
 
-    struct volume_choice current = {0};
+    struct volume_choice current = {};
     bool is_found = volume_choice_find(&current, &volumes, change->argument);
     bool has_gained = current.count > change->choice.count;
     volume_choice_free(&current);

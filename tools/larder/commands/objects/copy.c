@@ -49,7 +49,7 @@ struct copy {
 static void list_keys(void *arg, struct batch *batch)
 {
     const struct copy *copy = arg;
-    struct listed_object object = {0};
+    struct listed_object object = {};
     for (size_t i = 0; i < copy->count; i++)
         if (!arguments_key(copy->keys[i], copy->options.raw, &object.key) ||
             !batch_add(batch, &object, ""))
@@ -104,7 +104,7 @@ static enum batch_result find_source(struct batch_job *job, struct version_id ve
 {
     const struct key *from = &job->object->key;
     if (version.kind) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         enum batch_result result = BATCH_DONE;
         if (!versions_find(job->client, from, version, source, &why))
             result = batch_fail(job, "copy", buf_text(&why) + strspn(buf_text(&why), ": "));
@@ -130,7 +130,7 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
                                      const struct key *to, char md5[MD5_HEX + 1])
 {
     const struct key *from = &job->object->key;
-    struct listed_object source = {0};
+    struct listed_object source = {};
     char id[VERSION_ID_TEXT];
     enum batch_result found = find_source(job, version, &source);
     if (found != BATCH_DONE)
@@ -141,7 +141,7 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
                                         .has_body = true,
                                         .body = "",
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     url_put_bytes(&query, "from", from->bytes, from->len);
     if (version.kind)
         url_put_text(&query, "versionId", version_id_text(version, id));
@@ -173,7 +173,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
         return batch_explain(job, st, "read the headers of", key);
 
     const char *type = client_header(job->client, "Content-Type");
-    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF stored = {};
     client_each_header(job->client, collect_copied_header, &stored);
     buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&stored));
     bool complete = buf_ok(&stored) && buf_ok(lines);
@@ -194,7 +194,7 @@ static bool has_lines(const struct buf *text, const struct buf *lines)
 static enum batch_result compare_headers(struct batch_job *job, struct version_id version,
                                          const char *doing, const struct key *to)
 {
-    SCOPED_BUF source = BUF_INIT, destination = BUF_INIT;
+    SCOPED_BUF source = {}, destination = {};
     char query[VERSIONS_QUERY];
     enum batch_result result = read_headers(
         job, &job->object->key, version.kind ? versions_query(version, query) : "?relay", &source);
@@ -283,7 +283,7 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
 /* Returns whether the store is known to have keys in the folder. */
 static bool has_keys(const struct copy *copy, const char *folder)
 {
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     struct listed_object object;
     struct object_list list = {
         .client = client_new(copy->options.master), .prefix = &prefix, .quiet = true};

@@ -272,7 +272,7 @@ static const char summary[] =
 
 int decrypt_run(int argc, char **argv)
 {
-    struct decrypt job = {.parts = BUF_INIT};
+    struct decrypt job = {.parts = {}};
     const struct option_spec options[] = {
         {"output", 'o', OPTION_TEXT, &job.output_option, 0, 0, NULL, "FILE",
          "file to write; a failure leaves it unchanged (default: standard output)"},

@@ -31,8 +31,8 @@ struct sum {
 
 static void add_line(const struct du *du, const struct sum *sum, struct buf *out)
 {
-    SCOPED_BUF size = BUF_INIT;
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF size = {};
+    SCOPED_BUF name = {};
     if (du->in_bytes)
         buf_addf(&size, "%15" PRIu64, sum->bytes);
     else
@@ -45,7 +45,7 @@ static void add_line(const struct du *du, const struct sum *sum, struct buf *out
 
 static void print_sum(const struct du *du, const struct sum *sum)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     add_line(du, sum, &line);
     say("%s", buf_text(&line));
 }
@@ -57,11 +57,11 @@ static bool sum_folders(const struct du *du, struct client *client, struct sum *
 {
     struct object_list list = {
         .client = client, .prefix = &total->prefix, .versions = du->versions};
-    struct progress_share share = {0};
+    struct progress_share share = {};
     if (output_is_terminal())
         share.progress = progress_new("counting", du->versions ? "versions" : "keys", 0);
 
-    struct sum folder = {0};
+    struct sum folder = {};
     struct listed_object object;
     enum status st;
 
@@ -128,10 +128,10 @@ static void read_sum(const uint64_t figures[TOTAL_FIGURES], struct sum *sum)
 static void read_page(const struct du *du, const struct json *json, struct totals *totals,
                       struct sum *total)
 {
-    struct wire_memory memory = {0};
+    struct wire_memory memory = {};
     struct wire wire = wire_reader(json, &memory);
-    struct totals_report page = {0};
-    struct sum folder = {0};
+    struct totals_report page = {};
+    struct sum folder = {};
     wire_totals_report(&wire, &page);
 
     totals->whole &= page.whole && !memory.failed;
@@ -170,7 +170,7 @@ static enum status fetch_totals(const struct du *du, struct client *client, stru
 {
     enum status st;
     do {
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         key_encode(&path, total->prefix.data, total->prefix.len);
         buf_addf(&path, "?list&totals%s&limit=1&start=%s", du->versions ? "&versions" : "",
                  buf_text(&totals->next));
@@ -185,7 +185,7 @@ static enum status fetch_totals(const struct du *du, struct client *client, stru
 /* Says on standard error in which ways the output of --quick may differ from a listing. */
 static void print_caveats(const struct totals *totals)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!totals->current) {
         progress_duration(&text, totals->age_seconds * 1000);
         output_error("counted %s ago; later changes are not included", buf_text(&text));
@@ -233,7 +233,7 @@ static bool print_sizes(const struct du *du, struct client *client, struct sum *
 static int du_prefix(void *arg, char *const *args, int count)
 {
     const struct du *du = arg;
-    struct sum total = {0};
+    struct sum total = {};
     SCOPED_CLIENT *client = NULL;
     int result = EXIT_TROUBLE;
 
@@ -260,7 +260,7 @@ static int resolve_url(void *arg, char *const *args, int count)
 
 int du_run(int argc, char **argv)
 {
-    struct du du = {0};
+    struct du du = {};
     const struct option_spec options[] = {
         MASTER_OPTION(du.master),
         {"bytes", 'b', OPTION_FLAG, &du.in_bytes, 0, 0, NULL, NULL, "print sizes in bytes"},

@@ -34,7 +34,7 @@ static enum status find_first(struct object_list *list, bool is_folder)
 
 static int check_name(const struct escaped_names *typed, struct client *client, const char *name)
 {
-    SCOPED_BUF literal = BUF_INIT;
+    SCOPED_BUF literal = {};
     bool is_read = typed->are_folders ? arguments_folder(name, true, &literal)
                                       : arguments_prefix(name, true, &literal);
     if (!is_read)

@@ -86,7 +86,7 @@ static void compare_with_glob(struct find *find, const char *path, bool is_match
 
 static void warn_of_differences(const struct find *find)
 {
-    SCOPED_BUF effect = BUF_INIT;
+    SCOPED_BUF effect = {};
     if (find->skipped)
         progress_counts(&effect, "skipped # object~ with such a name", &find->skipped);
     if (find->skipped && find->added)
@@ -230,7 +230,7 @@ static void explain_empty(const struct find *find, struct client *client, const 
     if (!advice)
         advice = advice_for_name(find, folder);
 
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     buf_adds(&note, find->scanned ? "No object matches in " : "There are no objects in ");
     shown_key_add(&note, folder->data, folder->len);
     buf_addc(&note, '.');
@@ -243,7 +243,7 @@ static int search(void *arg, char *const *args, int count)
 {
     struct find *find = arg;
     struct key_printer *printer = &find->printer;
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     const char *typed = count ? args[0] : "/";
     if (!arguments_folder(typed, printer->raw || printer->null, &folder))
         return EXIT_TROUBLE;
@@ -392,7 +392,7 @@ static const char summary[] =
 
 int find_run(int argc, char **argv)
 {
-    struct find find = {0};
+    struct find find = {};
     struct key_printer *printer = &find.printer;
     const struct option_spec options[] = {
         MASTER_OPTION(find.master),

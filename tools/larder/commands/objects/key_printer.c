@@ -64,7 +64,7 @@ static void add_size(const struct key_printer *printer, const struct listed_obje
         return;
     }
 
-    SCOPED_BUF size = BUF_INIT;
+    SCOPED_BUF size = {};
     if (printer->human_readable)
         progress_bytes(&size, object->size);
     else
@@ -177,7 +177,7 @@ void key_printer_begin(struct key_printer *printer)
 enum status key_printer_add_record(struct key_printer *printer, const struct info *info,
                                    const struct listed_object *object)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     if (printer->json) {
         buf_adds(&line, printer->count ? ",\n" : "\n");
         if (printer->versions && object)

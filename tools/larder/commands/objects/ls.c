@@ -49,7 +49,7 @@ static void find_size(struct ls *ls, const struct key *key)
 static enum status print_records(struct ls *ls, struct client *client, const struct buf *prefix)
 {
     struct keylist *list = keylist_new(client, prefix->data, prefix->len);
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     enum key_state wanted = ls->printer.unlinked ? KEY_UNLINKED : KEY_LIVE;
     enum status st = list ? ST_OK : ST_NO_MEMORY;
 
@@ -123,7 +123,7 @@ static bool use_records(const struct ls *ls, struct client *client)
  * for the folder "photos/" may not list "photos", which also matches "photos2/". */
 static void suggest_slash(struct client *client, const struct buf *prefix)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     if (client_status(client) != 403 || !prefix->len || prefix->data[prefix->len - 1] == '/' ||
         object_list_find_folder(client, prefix->data, prefix->len) == OBJECT_UNKNOWN)
         return;
@@ -145,7 +145,7 @@ static void explain_empty(const struct ls *ls, struct client *client, const stru
     if (is_script && !lacks_bucket)
         return;
 
-    SCOPED_BUF note = BUF_INIT;
+    SCOPED_BUF note = {};
     buf_adds(&note, ls->printer.unlinked ? "No unlinked key begins with " : "No key begins with ");
     key_encode(&note, prefix->data, prefix->len);
     if (lacks_bucket) {
@@ -160,7 +160,7 @@ static void explain_empty(const struct ls *ls, struct client *client, const stru
 static int list_keys(void *arg, char *const *args, int count)
 {
     struct ls *ls = arg;
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     SCOPED_CLIENT *client = NULL;
     int result = EXIT_TROUBLE;
 
@@ -242,7 +242,7 @@ static const char summary[] =
 
 int ls_run(int argc, char **argv)
 {
-    struct ls ls = {0};
+    struct ls ls = {};
     const struct option_spec options[] = {
         MASTER_OPTION(ls.master),
         {"unlinked", 'u', OPTION_FLAG, &ls.printer.unlinked, 0, 0, NULL, NULL,

@@ -165,7 +165,7 @@ static void warn_unless_utf8(const struct key *key)
     if (at == key->len)
         return;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, key->bytes, key->len);
     output_error("warning: the name %s is not UTF-8, so 'larder offsite' cannot back up that "
                  "object. Rename the file, and rename the object with 'larder mv'",

@@ -74,7 +74,7 @@ static int delete_key(const struct deletion *deletion, struct client *client, co
  * is meant. An access key that may not look for such an object finds out by trying to delete it. */
 static int delete_url(const struct deletion *deletion, struct client *client, const char *url)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct key literal;
     enum s3_url_meaning meaning = s3_url_resolve(client, url, S3_URL_KEY, true, &text);
     int result = EXIT_FAILED;
@@ -140,7 +140,7 @@ static int delete_folders(void *arg, char *const *args, int count)
 {
     struct deletion *deletion = arg;
     const struct verb *verb = deletion->verb;
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     const struct batch_plan plan = {.options = &deletion->options.batch,
                                     .doing = deletion->options.dry_run ? "listing" : verb->doing,
                                     .done = deletion->options.dry_run ? verb->would_do : verb->done,

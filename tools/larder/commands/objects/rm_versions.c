@@ -74,7 +74,7 @@ static enum outcome destroy_one(const struct destruction *destruction,
     int http = st ? 0 : client_status(destruction->client);
     bool gone = http == 204 || http == 404;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!gone)
         client_why(destruction->client, st, &why);
     if (!destruction->report(destruction->arg, version, gone ? NULL : &why))
@@ -177,7 +177,7 @@ static enum status visit_one(struct removal *removal, struct client *client,
 
 static void report_missing(struct removal *removal, const struct buf *prefix)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, prefix->data, prefix->len);
     if (removal->options->recursive)
         output_error("no key begins with %s", buf_text(&name));
@@ -191,7 +191,7 @@ static void report_missing(struct removal *removal, const struct buf *prefix)
 /* Visits the versions of all arguments, and returns the exit status. */
 static int visit_all(struct removal *removal, struct client *client, visitor *visit)
 {
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     int result = EXIT_OK;
     for (int i = 0; i < removal->count && result == EXIT_OK; i++) {
         if (!read_argument(removal->options, removal->args[i], &prefix)) {
@@ -218,7 +218,7 @@ static bool count_version(struct removal *removal, const struct listed_object *v
     if (!removal->options->dry_run)
         return true;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, version->key.bytes, version->key.len);
     say("%s %s\n", version_id_text(version->version, id),
         removal->options->batch.raw ? version->key.bytes : buf_text(&name));
@@ -229,7 +229,7 @@ static bool count_version(struct removal *removal, const struct listed_object *v
 static int confirm(const struct removal *removal)
 {
     const struct rm_options *options = removal->options;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     progress_counts(&line, "This would destroy # version~ (", &removal->versions);
     progress_bytes(&line, removal->bytes);
     progress_counts(&line, ") and # delete marker~ for good", &removal->markers);
@@ -304,7 +304,7 @@ static enum batch_result destroy_item(void *arg, struct batch_job *job)
     const struct removal *removal = arg;
     struct key_work work = {job, BATCH_DONE};
     struct destruction destruction = removal->destruction;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     destruction.client = job->client;
     destruction.arg = &work;
     if (!destroy_versions(&destruction, &job->object->key, &why))

@@ -28,7 +28,7 @@ struct share_command {
 static void print_notes(const struct share *share)
 {
     char time[ISO_TIME_TEXT];
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     if (share->loopback)
         output_error("warning: the URL has a loopback address, so it works only on that machine. "
                      "If others reach the S3 endpoint at another address, name it with --endpoint, "
@@ -78,7 +78,7 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
     if (!share.client)
         return EXIT_TROUBLE;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     key_encode(&name, key.bytes, key.len);
     if (share_is_lasting(&share))
         prefer_access_key();
@@ -160,7 +160,7 @@ static void print_links(const struct link_list *list)
 static int list_links(struct client *client)
 {
     struct link_list list;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool is_listed = share_list(client, &list, &why);
     if (!is_listed)
         output_error("could not list the links: %s", buf_text(&why));
@@ -175,7 +175,7 @@ static int list_links(struct client *client)
 
 static int revoke_link(struct client *client, const char *name)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (share_revoke(client, name, 0, &why))
         return EXIT_OK;
 
@@ -236,7 +236,7 @@ static const char summary[] =
 
 int share_run(int argc, char **argv)
 {
-    struct share_command command = {0};
+    struct share_command command = {};
     const struct option_spec options[] = {
         MASTER_OPTION(command.master),
         {"raw", 0, OPTION_FLAG, &command.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},

@@ -70,7 +70,7 @@ static int64_t find_size(struct client *client, const struct info *info, int64_t
 {
     struct listed_object object;
     struct key key;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status st;
     struct version_id version = version_key_object(&key, &info->key);
 
@@ -218,7 +218,7 @@ static void print_list(const char *title, char *const *list, size_t count)
 static void print_record(const struct info *info)
 {
     const struct record *record = &info->record;
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     struct version_parts parts;
     char id[VERSION_ID_TEXT];
 
@@ -268,7 +268,7 @@ static void add_record_json(const struct info *info, struct buf *out)
 static void add_properties(struct client *client, const struct info *info, bool json,
                            struct buf *out)
 {
-    struct object_properties properties = {0};
+    struct object_properties properties = {};
     struct key key;
     struct version_id version = version_key_object(&key, &info->key);
     if (info->record.state == KEY_LIVE && !naming_is_marker(info->record.naming))
@@ -319,7 +319,7 @@ static void print_counts(const struct record *record)
 static bool print_key(struct client *client, struct http_fetcher *fetcher,
                       const struct inventory *volumes, const struct info *info, bool json)
 {
-    SCOPED_BUF out = BUF_INIT;
+    SCOPED_BUF out = {};
     struct probes probes;
     bool ok;
     int64_t plain_size = -1;
@@ -361,7 +361,7 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
 /* Returns whether the key's newest version is known to be a delete marker. */
 static bool newest_is_marker(struct client *client, const struct key *key)
 {
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     struct object_list list = {
         .client = client, .prefix = &prefix, .quiet = true, .versions = true};
     struct listed_object newest;
@@ -427,7 +427,7 @@ static int stat_key(void *arg, char *const *args, int count UNUSED)
         !arguments_version(options->version, true, &version))
         return EXIT_TROUBLE;
 
-    SCOPED_INFO info = {0};
+    SCOPED_INFO info = {};
     SCOPED_CLIENT *client = client_new(options->master);
     struct http_fetcher *fetcher = http_fetcher_new();
     struct inventory *volumes = NULL;
@@ -485,7 +485,7 @@ static const char summary[] =
 
 int stat_run(int argc, char **argv)
 {
-    struct stat_options stat_options = {0};
+    struct stat_options stat_options = {};
     const struct option_spec options[] = {
         MASTER_OPTION(stat_options.master),
         {"raw", 0, OPTION_FLAG, &stat_options.raw, 0, 0, NULL, NULL, "do not percent-decode KEY"},

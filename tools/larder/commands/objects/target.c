@@ -196,7 +196,7 @@ bool target_check(const struct target *target)
 
 bool target_lacks_bucket(struct client *client, const struct buf *prefix)
 {
-    SCOPED_BUF bucket = BUF_INIT;
+    SCOPED_BUF bucket = {};
     buf_add(&bucket, prefix->data + 1, strcspn(prefix->data + 1, "/"));
     return bucket.len && s3_url_bucket_is_missing(client, buf_text(&bucket));
 }

@@ -55,7 +55,7 @@ static int undo_key(void *arg, char *const *args, int count UNUSED)
     if (!undo.client)
         return EXIT_TROUBLE;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     shown_key_add(&name, key.bytes, key.len);
     enum undo_result result = versions_undo(&undo);
     bool done = result == UNDO_DONE || result == UNDO_NOTHING;
@@ -78,7 +78,7 @@ static void list_keys(void *arg, struct batch *batch)
         .client = batch_client(batch), .prefix = &command->prefix, .at_ms = command->at_ms};
     struct restore_walk walk;
     struct listed_object newest;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     enum status st;
 
     restore_walk_begin(&walk, &restore);
@@ -119,7 +119,7 @@ static enum batch_result restore_item(void *arg, struct batch_job *job)
 
 static void print_notes(const struct undo_command *command, int result)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     if (command->kept)
         progress_counts(&line, "Kept # object~ without a version from that time.",
                         &(uint64_t){command->kept});
@@ -198,7 +198,7 @@ static const char summary[] =
 
 int undo_run(int argc, char **argv)
 {
-    struct undo_command undo = {0};
+    struct undo_command undo = {};
     const struct option_spec options[] = {
         BATCH_OPTIONS(undo.options),
         {"recursive", 'r', OPTION_FLAG, &undo.recursive, 0, 0, NULL, NULL,

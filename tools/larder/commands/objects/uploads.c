@@ -34,8 +34,8 @@ static void print_upload(const struct uploads_command *command, const struct ope
     if (localtime_r(&when, &local))
         (void)strftime(date, sizeof date, "%F %T", &local);
 
-    SCOPED_BUF size = BUF_INIT;
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF size = {};
+    SCOPED_BUF encoded = {};
     progress_bytes(&size, upload->bytes);
     shown_key_add(&encoded, upload->key.bytes, upload->key.len);
 
@@ -60,7 +60,7 @@ static void visit_upload(void *arg, const struct open_upload *upload)
     if (command->older && upload->active_ms >= command->older_ms)
         return;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (command->aborts && !open_uploads_abort(command->client, upload, &why)) {
         output_error("could not abort an upload of %s%s", upload->key.bytes, buf_text(&why));
         command->has_failed = true;
@@ -74,7 +74,7 @@ static void visit_upload(void *arg, const struct open_upload *upload)
 
 static void visit_bucket(struct uploads_command *command, const char *bucket, const char *prefix)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!open_uploads_list(command->client, bucket, prefix, visit_upload, command, &why)) {
         output_error("could not list the uploads of the bucket %s%s", bucket, buf_text(&why));
         command->has_failed = true;
@@ -85,15 +85,15 @@ static void visit_path(struct uploads_command *command)
 {
     const char *name = command->path->data + 1;
     size_t len = strcspn(name, "/");
-    SCOPED_BUF bucket = BUF_INIT;
+    SCOPED_BUF bucket = {};
     buf_add(&bucket, name, len);
     visit_bucket(command, buf_text(&bucket), name + len + (name[len] == '/'));
 }
 
 static void visit_all_buckets(struct uploads_command *command)
 {
-    SCOPED_BUF why = BUF_INIT;
-    struct bucket_list buckets = {0};
+    SCOPED_BUF why = {};
+    struct bucket_list buckets = {};
     if (buckets_summarize(command->client, NULL, &buckets, &why)) {
         for (size_t i = 0; i < buckets.count; i++)
             visit_bucket(command, buckets.items[i].name, "");
@@ -106,7 +106,7 @@ static void visit_all_buckets(struct uploads_command *command)
 
 static void print_total(const struct uploads_command *command)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     progress_counts(&line, command->aborts ? "Aborted # upload~" : "Found # open upload~",
                     &command->count);
     if (command->count) {
@@ -119,7 +119,7 @@ static void print_total(const struct uploads_command *command)
 static int visit_prefix(void *arg, char *const *args, int count)
 {
     struct uploads_command *command = arg;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (!arguments_prefix(count ? args[0] : "/", command->raw, &path))
         return EXIT_TROUBLE;
     SCOPED_CLIENT *client = client_new(command->master);
@@ -160,7 +160,7 @@ static int check_options(void *arg, char *const *args, int count)
 
 int uploads_run(int argc, char **argv)
 {
-    struct uploads_command command = {0};
+    struct uploads_command command = {};
     const struct option_spec options[] = {
         MASTER_OPTION(command.master),
         {"older", 0, OPTION_TEXT, &command.older, 0, 0, NULL, "TIME",

@@ -75,7 +75,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
     struct watcher *watcher = arg;
     struct watch_stream *stream = &watcher->stream;
     int result = EXIT_TROUBLE;
-    SCOPED_BUF bytes = BUF_INIT;
+    SCOPED_BUF bytes = {};
     struct watch_id id;
 
     *stream = (struct watch_stream){.on_change = print_event, .arg = watcher};
@@ -114,7 +114,7 @@ static int resolve_url(void *arg, char *const *args, int count)
 
 int watch_run(int argc, char **argv)
 {
-    struct watcher watcher = {0};
+    struct watcher watcher = {};
     const struct option_spec options[] = {
         MASTER_OPTION(watcher.master),
         {"since", 's', OPTION_TEXT, &watcher.since, 0, 0, NULL, "N",

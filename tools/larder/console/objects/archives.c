@@ -172,7 +172,7 @@ typedef bool listed_action(struct archive *archive, const struct listed_object *
 static bool walk_folder(struct archive *archive, const char *folder, listed_action *action)
 {
     struct client *client = archive->visit->session.client;
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     buf_adds(&prefix, folder);
     struct object_list list = {.client = client, .prefix = &prefix, .quiet = true, .retry = true};
     struct listed_object object;

@@ -59,7 +59,7 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
         return true;
 
     char name[KEY_BUCKET_MAX + 1];
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool exists;
     (void)snprintf(name, sizeof name, "%.*s", (int)len - 2, key + 1);
     bool known = buckets_exists(visit->session.client, name, &exists, &why);
@@ -94,7 +94,7 @@ static bool survey(struct visit *visit, struct deletion *deletion, struct json *
 {
     struct key key;
     bool ok;
-    deletion->seen = (struct seen){0};
+    deletion->seen = (struct seen){};
     if (deletion->folder)
         ok = seen_add_folder(&deletion->seen, &visit->session, deletion->key, first_page);
     else if (visit_parse_object(visit, "", &key))
@@ -111,7 +111,7 @@ static bool survey_selection(struct visit *visit, struct selection rows, struct 
 {
     struct selected row;
     bool ok = true;
-    *seen = (struct seen){0};
+    *seen = (struct seen){};
     while (ok && selection_next(&rows, &row)) {
         if (row.folder)
             ok = seen_add_folder(seen, &visit->session, row.key.bytes, NULL);
@@ -229,7 +229,7 @@ static void explain_change(struct visit *visit, const struct deletion *deletion,
 
 static void ask_again(struct visit *visit, struct deletion *deletion)
 {
-    SCOPED_BUF problem = BUF_INIT;
+    SCOPED_BUF problem = {};
     explain_change(visit, deletion, &problem);
     ask(visit, deletion);
 }
@@ -237,7 +237,7 @@ static void ask_again(struct visit *visit, struct deletion *deletion)
 static void ask_again_about_selection(struct visit *visit, struct selection rows,
                                       const struct deletion *deletion)
 {
-    SCOPED_BUF problem = BUF_INIT;
+    SCOPED_BUF problem = {};
     explain_change(visit, deletion, &problem);
     ask_about_selection(visit, rows);
 }
@@ -246,7 +246,7 @@ static void ask_again_about_selection(struct visit *visit, struct selection rows
 
 static void report_failure(struct visit *visit, const char *what, uint64_t deleted)
 {
-    SCOPED_BUF doing = BUF_INIT;
+    SCOPED_BUF doing = {};
     buf_addf(&doing, "delete %s (objects deleted before this failure: %" PRIu64 ")", what, deleted);
     visit_fail(visit, buf_text(&doing));
 }
@@ -302,7 +302,7 @@ static enum seen_deletion delete_round(struct visit *visit, struct deletion *del
 static bool try_remove_bucket(struct visit *visit, const char *name, bool emptied)
 {
     struct client *client = visit->session.client;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool removed = buckets_remove(client, name, &why);
     bool gone = removed || client_status(client) == 404;
     bool conflicts = client_status(client) == 409;
@@ -426,7 +426,7 @@ static void delete_selection(struct visit *visit, struct selection left, const s
 void route_delete_selected(struct visit *visit)
 {
     struct selection selection;
-    struct seen seen = {0};
+    struct seen seen = {};
     if (!visit_parse_selection(visit, &selection))
         return;
     if (visit_has(visit, "was") && !survey_selection(visit, selection, &seen))

@@ -26,7 +26,7 @@ static void refuse_existing(struct visit *visit, const struct permissions *may)
 
 static void refuse_new_bucket(struct visit *visit, const char *bucket)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "There is no bucket named %s, so this upload would create it.", bucket);
     visit_refuse(visit, 428, "Nothing was uploaded", buf_text(&text));
 }
@@ -116,7 +116,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
 {
     struct web_request *request = visit->request;
     struct session *session = &visit->session;
-    SCOPED_BUF type_header = BUF_INIT, condition = BUF_INIT;
+    SCOPED_BUF type_header = {}, condition = {};
 
     const char *headers[4] = {HEADER_EMPTY ": 1"}, **next = headers + 1;
     const char *type = buf_text(&request->content_type);
@@ -209,7 +209,7 @@ void edit_begin_upload(struct visit *visit)
         return;
     }
 
-    struct permissions may = {0};
+    struct permissions may = {};
     enum upload_outcome state = uploads_state(visit->console->uploads, id);
     if (state != UPLOAD_UNKNOWN)
         respond(visit, id, state);

@@ -124,7 +124,7 @@ static bool add_bucket(struct scan *scan, const char *name, const char *start,
         (*next && strcmp(key, next) >= 0))
         return true;
 
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, key, strlen(key));
     if (!buf_ok(&encoded))
         return false;
@@ -157,7 +157,7 @@ static bool add_batch(struct scan *scan, const struct json *list, const char *st
 static struct json *fetch_batch(struct session *session, const struct folder_view *view,
                                 const char *start)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, view->prefix, strlen(view->prefix));
     url_put_flag(&path, "list&sizes&nowait");
     if (!view->subfolders)

@@ -50,7 +50,7 @@ static void set_back(struct console_page *page, const struct folder_view *view)
     if (folder_view_is_unfiltered(view) && !view->subfolders)
         return;
 
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     add_query(&query, view);
     if (buf_ok(&query) && query.len < sizeof page->back)
         memcpy(page->back, buf_text(&query), query.len + 1);
@@ -61,8 +61,8 @@ static void set_back(struct console_page *page, const struct folder_view *view)
 static bool read_folder(struct visit *visit, struct folder *folder)
 {
     struct session *session = &visit->session;
-    struct bucket_list buckets = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct bucket_list buckets = {};
+    SCOPED_BUF why = {};
     bool shows_buckets =
         folder->may.known && !folder->view.subfolders && !strchr(visit->key + 1, '/');
     if (shows_buckets && !buckets_summarize(session->client, NULL, &buckets, &why)) {
@@ -92,7 +92,7 @@ static void check_links(struct visit *visit, struct folder *folder)
     if (!page_may_have_versions(folder->versioning))
         return;
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s?list&versions&delimiter=/&limit=1", buf_text(&visit->path));
     bool is_listed = buf_ok(&path) && store_request(&visit->session, "GET", path.data, NULL);
     folder->hides_versions = !is_listed && visit->session.status == 403;
@@ -171,7 +171,7 @@ static const char *join_name(struct buf *folder, const char *parent, const char 
  * list it. */
 static bool is_in_use(struct session *session, const char *path)
 {
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     buf_addf(&query, "%s?list&sizes&limit=1", path);
     SCOPED_JSON *list = buf_ok(&query) ? store_json(session, query.data) : NULL;
     return json_count(json_member(list, "values")) > 0;
@@ -208,7 +208,7 @@ static void create_folder(struct visit *visit, const char *name, const struct bu
 
 static void ask_to_create_bucket(struct visit *visit, const char *bucket)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "There is no bucket named %s, so this folder would create it.", bucket);
     visit_ask(visit, &(struct question){.title = "Create a bucket?",
                                         .consequence = buf_text(&text),
@@ -219,7 +219,7 @@ static void ask_to_create_bucket(struct visit *visit, const char *bucket)
 void route_create_folder(struct visit *visit)
 {
     char name[FIELD_SIZE], bucket[KEY_BUCKET_MAX + 1];
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     if (!parse_parent(visit) || !visit_field(visit, "name", name))
         return;
 

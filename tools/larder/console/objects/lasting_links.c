@@ -86,7 +86,7 @@ static void page_links(struct console_page *page, const struct link_list *list)
 void route_links(struct visit *visit)
 {
     struct link_list list;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!admit(visit))
         return;
 
@@ -108,7 +108,7 @@ void shown_links_fetch(struct shown_links *links, struct visit *visit,
 
 void shown_links_choose(struct shown_links *links, const char *key, bool is_folder)
 {
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, key, strlen(key));
     links->why.failed |= !buf_ok(&encoded);
 
@@ -248,7 +248,7 @@ void route_revoke_link(struct visit *visit)
 {
     char name[FIELD_SIZE];
     uint64_t expires_ms;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!read_chosen_link(visit, name, &expires_ms) || !admit(visit))
         return;
 

@@ -152,7 +152,7 @@ static void add_tag_form(struct console_page *page, const struct object_page *ob
          "value=$t>",
          object->versions.key, page->token);
 
-    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF stored = {};
     page_describe_tags(&stored, &object->properties);
     page_add_was(out, buf_text(&stored));
     page_add_digest(out, PAGE_WAS_OBJECT, buf_text(&object->etag));

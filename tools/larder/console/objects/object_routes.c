@@ -68,7 +68,7 @@ static bool keep_start(void *arg, const char *data, size_t len)
 
 static void read_preview(struct visit *visit, struct object_page *object)
 {
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     char range[32];
     const char *headers[] = {range, NULL};
     const struct http_call_spec spec = {.method = "GET",
@@ -100,7 +100,7 @@ static void read_preview(struct visit *visit, struct object_page *object)
 
 static void read_versions(struct visit *visit, struct object_page *object)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, visit->key, strlen(visit->key));
     url_put_flag(&path, "list&versions");
     url_put_uint(&path, "limit", SHOWN_VERSIONS);
@@ -226,7 +226,7 @@ static bool read_tag_form(struct visit *visit, const struct object_properties *p
 static bool check_unchanged(struct visit *visit, const struct key *key,
                             const struct object_properties *present, const struct tag_form *form)
 {
-    SCOPED_BUF tags = BUF_INIT, problem = BUF_INIT;
+    SCOPED_BUF tags = {}, problem = {};
     bool was_replaced;
     if (!detect_replacement(visit, &was_replaced))
         return false;
@@ -249,7 +249,7 @@ static bool check_unchanged(struct visit *visit, const struct key *key,
 
 static void save_tags(struct visit *visit, const struct key *key, const struct tag_form *form)
 {
-    SCOPED_BUF tags = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF tags = {}, why = {};
     const char *fault = NULL;
     for (size_t i = 0; i < form->count && !fault; i++)
         fault = tags_add(&tags, form->rows[i].name, form->rows[i].value, TAGS_PER_OBJECT);
@@ -270,7 +270,7 @@ void route_tags(struct visit *visit)
 {
     struct key key;
     struct tag_form form;
-    struct object_properties present = {0};
+    struct object_properties present = {};
     if (!visit_parse_object(visit, "?relay", &key))
         return;
     if (visit_has(visit, "was"))

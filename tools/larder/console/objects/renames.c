@@ -42,7 +42,7 @@ enum move_result {
 static bool send_for_key(struct session *session, const struct http_call_spec *spec,
                          const char *key, const char *query)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, key, strlen(key));
     buf_adds(&path, query);
     return buf_ok(&path) && store_send(session, spec, path.data);
@@ -77,7 +77,7 @@ static bool copy_object(struct session *session, const char *from, const char *t
                                         .has_body = true,
                                         .body = "",
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     url_put_text(&query, "from", from);
     return buf_ok(&query) && send_for_key(session, &spec, to, query.data);
 }
@@ -125,7 +125,7 @@ static enum move_result move_object(struct session *session, const char *from, c
 static void report_failure(struct visit *visit, const struct rename *rename, const char *key,
                            enum move_result result)
 {
-    SCOPED_BUF doing = BUF_INIT;
+    SCOPED_BUF doing = {};
     if (result == MOVE_NOT_DELETED)
         buf_addf(&doing, "delete %s after copying it to its new name", key);
     else
@@ -236,7 +236,7 @@ static bool move_member(struct visit *visit, struct rename *rename,
                         const struct listed_object *object)
 {
     const char *from = object->key.bytes;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct key to;
     buf_addf(&text, "%s%s", rename->to.bytes, from + strlen(rename->from));
 
@@ -280,7 +280,7 @@ static void move_members(struct visit *visit, struct rename *rename, struct obje
     if (!st) {
         page_renaming(&visit->page, rename, object.key.bytes);
     } else if (st != ST_NOT_FOUND) {
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         client_why(list->client, client_status(list->client) >= 400 ? ST_OK : st, &why);
         visit_fail_with(visit, "list the folder", &why);
     } else if (rename->skipped) {
@@ -325,7 +325,7 @@ static void rename_folder(struct visit *visit, struct rename *rename)
     (void)visit_number(visit, "renamed", &rename->renamed);
     (void)visit_number(visit, "skipped", &rename->skipped);
 
-    SCOPED_BUF prefix = BUF_INIT, start = BUF_INIT;
+    SCOPED_BUF prefix = {}, start = {};
     buf_adds(&prefix, rename->from);
     key_encode(&start, next, strlen(next));
     struct object_list list = {.client = visit->session.client,
@@ -377,7 +377,7 @@ static const char *join_name(struct rename *rename)
     if (len <= 2 && strspn(name, ".") == len)
         return "Enter a name. It cannot be one dot or two dots.";
 
-    SCOPED_BUF to = BUF_INIT;
+    SCOPED_BUF to = {};
     buf_addf(&to, "%s%.*s%s", rename->parent, (int)len, name, rename->is_folder ? "/" : "");
     if (key_from_bytes(&rename->to, buf_text(&to), to.len))
         return "This name is too long. The whole path can have at most 1,024 bytes.";
@@ -405,7 +405,7 @@ void route_rename(struct visit *visit)
     if (!visit_is_unedited(visit, "name", rename.name) && !visit_field(visit, "name", rename.name))
         return;
 
-    struct found_object source = {0};
+    struct found_object source = {};
     if (!rename.is_folder && !find_source(visit, &rename, &source))
         return;
     if (visit_is_stale(visit, rename.etag)) {

@@ -21,7 +21,7 @@ enum { DELETE_MS = 10 * 1000 };
 
 struct json *seen_list(struct session *session, const char *folder, const char *start)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, folder, strlen(folder));
     url_put_flag(&path, "list");
     url_put_flag(&path, "sizes");
@@ -63,7 +63,7 @@ static void count(struct seen *seen, uint64_t size, uint64_t time_ms)
 bool seen_add_folder(struct seen *seen, struct session *session, const char *folder,
                      struct json **first_page)
 {
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     while (seen->pages < PAGES_MAX) {
         seen->pages++;
         struct json *page = seen_list(session, folder, buf_text(&start));
@@ -133,7 +133,7 @@ static enum seen_deletion delete_if(struct session *session, const struct key *k
     const char *const headers[] = {condition, NULL};
     const struct http_call_spec spec = {
         .method = "DELETE", .headers = headers, .timeout_ms = DELETE_MS};
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     key_encode(&path, key->bytes, key->len);
     if (!buf_ok(&path))
         return SEEN_FAILED;

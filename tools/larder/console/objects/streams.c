@@ -125,7 +125,7 @@ static void send_object(struct visit *visit, uint64_t size)
     buf_adds(&request->disposition, *name ? "; filename*=UTF-8''" : "");
     key_encode(&request->disposition, name, strlen(name));
 
-    SCOPED_BUF condition = BUF_INIT, range = BUF_INIT;
+    SCOPED_BUF condition = {}, range = {};
     if (request->etag.len)
         buf_addf(&condition, "If-Match: %s", request->etag.data);
     if (request->status == 206) {

@@ -21,7 +21,7 @@ enum {
 static void read_live_folders(struct visit *visit, struct version_page *versions)
 {
     const char *first = json_text(json_item(json_member(versions->list, "folders"), 0));
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (!first)
         return;
 
@@ -76,7 +76,7 @@ void route_deleted(struct visit *visit)
 /* Renders an error page and returns false on failure. */
 static bool restore_object(struct visit *visit, struct undo *undo, const char *doing)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum undo_result result = versions_undo(undo);
     buf_addf(&text, "Could not %s%s", doing, buf_text(&undo->why));
     if (result == UNDO_REFUSED)
@@ -106,7 +106,7 @@ void route_restore_selected(struct visit *visit)
 {
     struct selection selection;
     struct selected row;
-    SCOPED_BUF doing = BUF_INIT;
+    SCOPED_BUF doing = {};
     if (!visit_parse_selection(visit, &selection))
         return;
 
@@ -138,7 +138,7 @@ void route_confirm_restore(struct visit *visit)
 static bool begin_restore(struct visit *visit, struct restore *restore)
 {
     char typed[FIELD_SIZE];
-    SCOPED_BUF problem = BUF_INIT;
+    SCOPED_BUF problem = {};
     if (!visit_field(visit, "at", typed))
         return false;
 
@@ -171,7 +171,7 @@ static bool resume_restore(struct visit *visit, struct restore *restore)
 void route_restore_folder(struct visit *visit)
 {
     char refusal[4 * KEY_MAX];
-    SCOPED_BUF prefix = BUF_INIT;
+    SCOPED_BUF prefix = {};
     struct restore restore = {.client = visit->session.client, .prefix = &prefix};
     if (!visit_parse_folder(visit))
         return;

@@ -36,7 +36,7 @@ bool catalog_parse(struct catalog_entry *entry, const char *name)
     if (!rest || !decimal_next(&rest, &number) || !number || number >= CATALOG_LATEST)
         return false;
 
-    struct tm parts = {0};
+    struct tm parts = {};
     time_t seconds = strptime(rest, TIME_FORMAT, &parts) ? timegm(&parts) : 0;
     *entry = (struct catalog_entry){.number = (uint32_t)number,
                                     .time_ms = seconds > 0 ? (uint64_t)seconds * 1000 : 0};
@@ -81,7 +81,7 @@ void catalog_sort(struct catalog *catalog)
 void catalog_free(struct catalog *catalog)
 {
     free(catalog->entries);
-    *catalog = (struct catalog){0};
+    *catalog = (struct catalog){};
 }
 
 /* --- Selection --- */

@@ -35,7 +35,7 @@ bool changes_add_list(struct changes *changes, struct list_reader *reader)
     if (!changes->file)
         return false;
 
-    struct list_record record = {0};
+    struct list_record record = {};
     enum list_step step;
     while ((step = list_read(reader, &record)) == LIST_GOT_ONE)
         if (record.kind != RECORD_RETIRED && !add_line(changes, &record.key, &reader->text))
@@ -77,7 +77,7 @@ void changes_free(struct changes *changes)
         (void)munmap(changes->mapped, changes->size);
     scratch_close(changes->file);
     free(changes->lines);
-    *changes = (struct changes){0};
+    *changes = (struct changes){};
 }
 
 const char *changes_key(const struct changes *changes, size_t position)
@@ -95,7 +95,7 @@ bool changes_take_key(const struct changes *changes, size_t *position, struct ke
 {
     const char *key = changes_key(changes, *position);
     const uint32_t latest = changes->lines[*position].list;
-    struct list_record record = {0};
+    struct list_record record = {};
     bool good = true;
 
     for (; good && *position < changes->count; ++*position) {

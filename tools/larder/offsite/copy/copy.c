@@ -62,7 +62,7 @@ void copy_close(struct copy *copy)
     medium_close(copy->medium);
     catalog_free(&copy->catalog);
     file_table_free(&copy->files);
-    *copy = (struct copy){0};
+    *copy = (struct copy){};
 }
 
 /* --- Reading --- */
@@ -102,7 +102,7 @@ enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
     entry->is_checkpoint = verdict == LIST_IS_VALID && head->is_checkpoint;
     entry->is_corrupt = verdict == LIST_IS_CORRUPT;
     if (entry->is_corrupt) {
-        SCOPED_BUF note = BUF_INIT;
+        SCOPED_BUF note = {};
         buf_addf(&note, "Skipping the list %s, because it is corrupt or unfinished.", name);
         output_note(buf_text(&note));
     }
@@ -114,7 +114,7 @@ bool copy_read_last_head(struct copy *copy, const char *skipped_store, struct li
     struct catalog_entry *night;
     for (uint32_t last = CATALOG_LATEST; (night = catalog_night_up_to(&copy->catalog, last));
          last = night->number - 1) {
-        struct list_reader reader = {0};
+        struct list_reader reader = {};
         enum list_verdict verdict = copy_open_list(copy, night, &reader, head);
         list_reader_free(&reader);
         if (verdict == LIST_HAS_FAILED)

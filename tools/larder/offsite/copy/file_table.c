@@ -81,7 +81,7 @@ void file_table_free(struct file_table *table)
     free(table->files);
     free(table->slots);
     scratch_close(table->names);
-    *table = (struct file_table){0};
+    *table = (struct file_table){};
 }
 
 bool file_table_name(const struct file_table *table, const struct copy_file *file, struct buf *name)
@@ -130,7 +130,7 @@ struct file_tag file_table_tag_of(const struct line *line)
 static bool has_name(const struct file_table *table, const struct copy_file *file,
                      const char *wanted)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     struct file_tag ignored;
     if (!tag_of_file(&ignored, wanted))
         return true;

@@ -87,7 +87,7 @@ bool head_parse(struct list_head *head, const char *text, size_t len)
 void head_free(struct list_head *head)
 {
     wire_memory_free(&head->memory);
-    *head = (struct list_head){0};
+    *head = (struct list_head){};
 }
 
 const struct night_summary *head_find_night(const struct list_head *head, uint64_t number)

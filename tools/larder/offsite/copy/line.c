@@ -90,7 +90,7 @@ bool line_parse(struct list_record *record, const char *text, size_t len)
 {
     wire_memory_free(&record->memory);
     record->memory = (struct wire_memory){.json = json_parse(text, len, NULL)};
-    record->line = (struct line){0};
+    record->line = (struct line){};
     struct wire wire = wire_reader(record->memory.json, &record->memory);
 
     const char *gone, *retired;
@@ -111,7 +111,7 @@ bool line_parse(struct list_record *record, const char *text, size_t len)
 
 static void format_version(struct buf *out, const struct line *line)
 {
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     char tag[TAG_LENGTH + 1];
     key_encode(&file, line->file, strlen(line->file));
     out->failed |= !buf_ok(&file);
@@ -131,7 +131,7 @@ size_t line_format_key(struct buf *out, const struct key_lines *lines)
     if (lines->count)
         return lines->count;
 
-    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF encoded = {};
     key_encode(&encoded, lines->key.bytes, lines->key.len);
     out->failed |= !buf_ok(&encoded);
 

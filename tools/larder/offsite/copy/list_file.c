@@ -93,7 +93,7 @@ static bool assemble(struct list_writer *list, struct list_writer *lines,
 
 FILE *list_finish(struct list_writer *writer, const struct list_head *head)
 {
-    struct list_writer list = {0};
+    struct list_writer list = {};
     FILE *file = NULL;
     if (assemble(&list, writer, head)) {
         file = list.body;
@@ -110,7 +110,7 @@ void list_writer_free(struct list_writer *writer)
     gzip_close(writer->gzip);
     scratch_close(writer->body);
     buf_free(&writer->text);
-    *writer = (struct list_writer){0};
+    *writer = (struct list_writer){};
 }
 
 /* --- Reading --- */

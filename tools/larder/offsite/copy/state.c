@@ -34,7 +34,7 @@ static bool follows_night(const struct state *state, const struct catalog_entry 
 
 static bool prefetch_changes(const struct state *state, struct copy *copy, uint32_t number)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     for (size_t i = 0; i < copy->catalog.count; i++) {
         const struct catalog_entry *entry = &copy->catalog.entries[i];
         char name[CATALOG_NAME_SIZE];
@@ -51,7 +51,7 @@ static void keep_head(struct state *state, struct list_head *head)
     struct list_head *place = head->buckets ? &state->buckets_head : &state->lineage_head;
     head_free(place);
     *place = *head;
-    *head = (struct list_head){0};
+    *head = (struct list_head){};
 
     state->lineage = place->lineage;
     if (place->buckets)
@@ -62,13 +62,13 @@ static void keep_head(struct state *state, struct list_head *head)
 static bool add_changes(struct state *state, struct copy *copy, struct catalog_entry *entry,
                         uint32_t previous)
 {
-    struct list_reader reader = {0};
-    struct list_head head = {0};
+    struct list_reader reader = {};
+    struct list_head head = {};
     enum list_verdict verdict = copy_open_list(copy, entry, &reader, &head);
     state->has_gap |= verdict == LIST_IS_CORRUPT;
 
     if (verdict == LIST_IS_VALID && head.follows != previous) {
-        SCOPED_BUF note = BUF_INIT;
+        SCOPED_BUF note = {};
         buf_addf(&note, "The list number %" PRIu64 " is missing from " CATALOG_FOLDER ".",
                  head.follows);
         output_note(buf_text(&note));
@@ -127,7 +127,7 @@ void state_close(struct state *state)
     list_reader_free(&state->reader);
     wire_memory_free(&state->ahead.memory);
     changes_free(&state->changes);
-    *state = (struct state){0};
+    *state = (struct state){};
 }
 
 /* --- Reading --- */
@@ -201,7 +201,7 @@ enum list_step state_next(struct state *state, struct key_lines *lines, struct k
 
 bool state_visit_changes(const struct state *state, state_visitor *visit, void *arg)
 {
-    struct list_record record = {0};
+    struct list_record record = {};
     bool good = true;
     for (size_t i = 0; good && i < state->changes.count; i++) {
         good = changes_parse(&state->changes, i, &record);

@@ -23,7 +23,7 @@ enum { ENCRYPTED_PART_MAX = 30, ENCRYPTED_FOLDERS_MAX = 4 };
 bool tag_of_version(struct file_tag *tag, const struct key *key,
                     const struct version_entry *version)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_add(&text, key->bytes, key->len);
     buf_addc(&text, '\0');
     if (*version->md5)

@@ -71,7 +71,7 @@ static const char **sort_keys(const struct buf *text)
 /* Returns whether TARGET has the current settings of each bucket that has one of the keys. */
 static bool has_settings_for(const struct copy_job *job, const char *const *keys)
 {
-    SCOPED_BUF bucket = BUF_INIT;
+    SCOPED_BUF bucket = {};
     for (; *keys; keys++) {
         const char *name = *keys + 1;
         size_t len = strcspn(name, "/");
@@ -101,7 +101,7 @@ static bool run_batch(struct key_batch *batch, struct list_writer *changes)
 static bool copy_keys(struct key_batch *batch, const char *const *keys, struct list_writer *changes)
 {
     for (; *keys; keys++) {
-        struct batch_key key = {0};
+        struct batch_key key = {};
         bool is_added = !key_from_bytes(&key.lines.key, *keys, strlen(*keys)) &&
                         store_listing_find(batch->job->store.client, &key.lines);
         if (is_added)
@@ -118,7 +118,7 @@ static enum job_result copy_changes(struct follower *follower, const char *const
 {
     struct copy_job *job = follower->job;
     struct key_batch batch = {.job = job};
-    struct list_writer changes = {0};
+    struct list_writer changes = {};
     enum job_result result = JOB_FAILED;
 
     if (copy_keys(&batch, keys, &changes)) {

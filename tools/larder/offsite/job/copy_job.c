@@ -83,14 +83,14 @@ static void remember_last_list(const struct copy_job *job)
         return;
 
     char name[CATALOG_NAME_SIZE];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_adds(&text, catalog_name(catalog_list_up_to(&job->copy.catalog, CATALOG_LATEST), name));
     offsite_config_write_record(LAST_LIST_FILE, &text);
 }
 
 bool copy_job_check_catalog(const struct copy_job *job)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     struct catalog_entry written;
     offsite_config_read_record(LAST_LIST_FILE, &name);
     const struct catalog_entry *listed = catalog_list_up_to(&job->copy.catalog, CATALOG_LATEST);
@@ -180,7 +180,7 @@ static void report(struct copy_job *job, time_t complete_at)
     (void)!output_flush();
     job->copied = job->deleted = 0;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     time_t age = time(NULL) - complete_at;
     if (offsite_report(job->store.client, buf_text(&job->config.name),
                        job->config.nightly ? OFFSITE_NIGHTLY : OFFSITE_CONTINUOUS,

@@ -20,7 +20,7 @@ static bool delete_names(struct copy *copy, struct buf *names)
 static bool delete_lists(struct copy *copy, const enum list_fate *fates)
 {
     struct catalog *catalog = &copy->catalog;
-    SCOPED_BUF nights = BUF_INIT, others = BUF_INIT;
+    SCOPED_BUF nights = {}, others = {};
     size_t kept = 0;
     for (size_t i = 0; i < catalog->count; i++) {
         const struct catalog_entry *entry = &catalog->entries[i];
@@ -40,7 +40,7 @@ static bool delete_lists(struct copy *copy, const enum list_fate *fates)
 
 static bool delete_files(struct copy *copy)
 {
-    SCOPED_BUF names = BUF_INIT, name = BUF_INIT;
+    SCOPED_BUF names = {}, name = {};
     for (size_t i = 0; i < copy->files.count; i++) {
         struct copy_file *file = &copy->files.files[i];
         if (!file->since || file->is_gone)

@@ -16,7 +16,7 @@
 
 static bool copies_store_of(const struct offsite_target *target)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     bool is_copied = offsite_config_load(&config) && config.origin == OFFSITE_SET_UP &&
                      !strcmp(target->store, config.token.store);
     offsite_config_free(&config);
@@ -29,7 +29,7 @@ static bool write_tags(const struct offsite_target *target, const struct buf *ta
     if (!tags->len)
         return offsite_config_delete(offsite_target_record(FINDINGS_FILE, target, name));
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const struct file_tag *list = (const struct file_tag *)tags->data;
     for (size_t i = 0; i < tags->len / sizeof *list; i++)
         buf_addf(&text, "%s\n", tag_format(&list[i], tag));
@@ -41,7 +41,7 @@ bool findings_add(const struct offsite_target *target, const struct buf *tags)
     if (!tags->len || !copies_store_of(target))
         return false;
 
-    SCOPED_BUF all = BUF_INIT;
+    SCOPED_BUF all = {};
     findings_read(target, &all);
     buf_add(&all, tags->data, tags->len);
     return buf_ok(&all) ? write_tags(target, &all) : false;
@@ -49,7 +49,7 @@ bool findings_add(const struct offsite_target *target, const struct buf *tags)
 
 void findings_read(const struct offsite_target *target, struct buf *tags)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     char name[OFFSITE_RECORD_NAME_SIZE];
     offsite_config_read_record(offsite_target_record(FINDINGS_FILE, target, name), &text);
 
@@ -62,7 +62,7 @@ void findings_read(const struct offsite_target *target, struct buf *tags)
 void findings_replace(const struct offsite_target *target, const struct buf *examined,
                       const struct buf *remaining)
 {
-    SCOPED_BUF present = BUF_INIT;
+    SCOPED_BUF present = {};
     findings_read(target, &present);
     if (buf_equal(&present, examined))
         (void)write_tags(target, remaining);
@@ -74,20 +74,20 @@ void findings_replace(const struct offsite_target *target, const struct buf *exa
 
 void findings_note_passed_check(const struct offsite_target *target)
 {
-    struct offsite_config config = {0};
+    struct offsite_config config = {};
     if (offsite_config_load(&config) && buf_equal(&config.target, &target->location)) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         char name[OFFSITE_RECORD_NAME_SIZE];
         buf_addf(&text, "%" PRIu64 " %s", loop_wall_ms(), buf_text(&target->location));
         offsite_config_write_record(offsite_target_record(CHECKED_FILE, target, name), &text);
-        (void)write_tags(target, &(struct buf)BUF_INIT);
+        (void)write_tags(target, &(struct buf){});
     }
     offsite_config_free(&config);
 }
 
 uint64_t findings_passed_check_ms(const struct offsite_target *target)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     char name[OFFSITE_RECORD_NAME_SIZE];
     offsite_config_read_record(offsite_target_record(CHECKED_FILE, target, name), &text);
 

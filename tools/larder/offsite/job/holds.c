@@ -25,8 +25,8 @@ static bool is_lost(const struct file_table *files, const struct line *line)
 
 static bool count_lost(struct copy *copy, struct hold_summary *hold)
 {
-    struct state state = {0};
-    struct key_lines lines = {0};
+    struct state state = {};
+    struct key_lines lines = {};
     enum list_step step =
         state_open(&state, copy, (uint32_t)hold->number) ? LIST_GOT_ONE : LIST_BROKE;
     while (step == LIST_GOT_ONE && (step = state_next(&state, &lines, NULL)) == LIST_GOT_ONE)
@@ -86,7 +86,7 @@ bool holds_assess(struct copy *copy, struct list_head *head, const struct list_h
 bool holds_release(struct copy *copy, const struct list_head *head)
 {
     struct catalog *catalog = &copy->catalog;
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     size_t kept = 0;
     for (size_t i = 0; i < catalog->count; i++) {
         const struct catalog_entry *entry = &catalog->entries[i];

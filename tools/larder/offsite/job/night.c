@@ -125,13 +125,13 @@ static bool add_next_key(struct night_run *run)
     struct batch_key key = {.lines.key = order <= 0 ? run->stored.key : run->copied.key};
     if (order <= 0) {
         key.lines = run->stored;
-        run->stored = (struct key_lines){0};
+        run->stored = (struct key_lines){};
         run->stored_step = store_listing_next(&run->listing, &run->stored);
     }
     if (order >= 0) {
         key.earlier = run->copied;
         key.before = run->copied_night;
-        run->copied = run->copied_night = (struct key_lines){0};
+        run->copied = run->copied_night = (struct key_lines){};
         run->copied_step = state_next(&run->state, &run->copied, &run->copied_night);
     }
 
@@ -263,7 +263,7 @@ static bool finish(struct night_run *run)
     struct copy_job *job = run->job;
     job->deleted += run->summary.deleted;
     if (run->summary.lacking) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         progress_counts(&text, "the night is incomplete, because it lacks # object~",
                         &run->summary.lacking);
         output_error("%s", buf_text(&text));

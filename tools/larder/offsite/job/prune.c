@@ -30,8 +30,8 @@ static bool check_last_complete(struct copy *copy, uint32_t latest)
 {
     struct catalog_entry *night;
     while ((night = prune_rules_last_complete(&copy->catalog)) && night->number != latest) {
-        struct list_reader reader = {0};
-        struct list_head head = {0};
+        struct list_reader reader = {};
+        struct list_head head = {};
         enum list_verdict verdict = copy_open_list(copy, night, &reader, &head);
         list_reader_free(&reader);
         head_free(&head);
@@ -71,7 +71,7 @@ static bool prune_mirror(struct copy *copy, const struct offsite_target *target,
     if (!keep_seconds)
         return true;
 
-    struct nights nights = {0};
+    struct nights nights = {};
     bool good = nights_list(target, &nights);
     if (good && nights.count)
         good = copy_check_writable(copy);
@@ -109,7 +109,7 @@ bool prune_copy(struct copy *copy, const struct offsite_target *target, uint64_t
     if (!file_table_flush(&copy->files))
         return false;
 
-    struct state latest = {0};
+    struct state latest = {};
     bool good = state_open(&latest, copy, CATALOG_LATEST);
     if (good && latest.has_gap) {
         output_error("cannot prune the copy, because its latest list cannot be read back. Check "

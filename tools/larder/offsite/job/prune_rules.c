@@ -71,7 +71,7 @@ static enum list_fate judge_by_time(const struct nights *nights, const struct ca
 enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms,
                                   uint64_t keep_seconds)
 {
-    struct nights nights = {0};
+    struct nights nights = {};
     enum list_fate *fates = calloc(catalog->count + 1, sizeof *fates);
     if (!fates || !prune_rules_add_nights(&nights, catalog)) {
         free(nights.items);

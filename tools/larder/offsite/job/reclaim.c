@@ -43,7 +43,7 @@ static uint32_t last_old_number(const struct reclaim *reclaim)
 static bool note_stored_files(struct copy_job *job)
 {
     struct store_listing listing = {.client = job->store.client};
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     enum list_step step;
     while ((step = store_listing_next(&listing, &lines)) == LIST_GOT_ONE)
         retirement_note_needed(&job->copy.files, &lines);
@@ -57,7 +57,7 @@ static bool note_stored_files(struct copy_job *job)
 static bool doom_files(const struct reclaim *reclaim)
 {
     struct copy *copy = reclaim->copy;
-    struct state latest = {0};
+    struct state latest = {};
     bool is_loaded =
         state_open(&latest, copy, CATALOG_LATEST) ? retirement_load(copy, &latest) : false;
     state_close(&latest);
@@ -77,7 +77,7 @@ static bool find_checkpoints(const struct reclaim *reclaim)
 {
     bool good = true;
     for (uint32_t last = CATALOG_LATEST; good && last > last_old_number(reclaim);) {
-        struct state state = {0};
+        struct state state = {};
         good = state_open(&state, reclaim->copy, last);
         last = state.night.number ? state.night.number - 1 : 0;
         state_close(&state);

@@ -64,7 +64,7 @@ size_t retirement_spare_later_than(struct file_table *files, uint32_t number)
 
 bool retirement_spare_state(struct copy *copy, uint32_t last)
 {
-    struct state state = {0};
+    struct state state = {};
     bool good =
         state_open(&state, copy, last) ? state_visit_all(&state, spare_line, &copy->files) : false;
     if (!state_is_intact(&state, last))

@@ -64,7 +64,7 @@ static bool request_page(struct client *client, const char *path, struct buf *bo
 
 static bool fetch_page(struct store_listing *listing)
 {
-    SCOPED_BUF path = BUF_INIT, body = BUF_INIT;
+    SCOPED_BUF path = {}, body = {};
     add_path(&path, listing);
     if (!buf_ok(&path))
         return fail("out of memory");

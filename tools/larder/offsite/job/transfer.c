@@ -30,7 +30,7 @@ void downloader_close(struct downloader *downloader)
 {
     client_free(downloader->client);
     remote_close(&downloader->s3);
-    *downloader = (struct downloader){0};
+    *downloader = (struct downloader){};
 }
 
 /* --- Downloading --- */
@@ -84,7 +84,7 @@ static bool receive_native(void *arg, const char *data, size_t len)
 static bool download_native(struct download *download, const char *version_query)
 {
     struct transfer *transfer = download->transfer;
-    SCOPED_BUF query = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF query = {}, why = {};
     buf_addf(&query, "?%s&relay", version_query);
 
     const struct http_call_spec spec = {
@@ -136,7 +136,7 @@ static bool verify(struct download *download)
 static bool copy_content(struct transfer *transfer, struct downloader *downloader)
 {
     const struct version_entry *version = &transfer->line->version;
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     buf_addf(&query, "versionId=%s", version->version);
     struct download download = {.transfer = transfer,
                                 .client = downloader->client,

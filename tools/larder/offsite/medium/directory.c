@@ -86,7 +86,7 @@ static bool fail(struct directory *directory, const char *action, const char *na
     if (status_of_errno(error) == ST_NO_SPACE)
         directory->medium.is_full = true;
 
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     buf_adds(&advice, advice_for(error));
     if (error == EACCES || error == EPERM)
         add_user(&advice);
@@ -98,7 +98,7 @@ static bool fail(struct directory *directory, const char *action, const char *na
 
 static bool list_files(struct medium *medium, const char *folder, medium_listed *each, void *arg)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, folder);
     if (!buf_ok(&path))
         return offsite_fail_for_memory();

@@ -138,7 +138,7 @@ void medium_avoid_files(const struct medium *medium, struct buf *name)
     if (!medium->obstacles.len || !buf_ok(name))
         return;
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     for (size_t i = 0; i < name->len; i++) {
         while (name->data[i] == '/' && buf_ok(&path) && is_obstacle(medium, &path))
             buf_addc(&path, '~');
@@ -158,7 +158,7 @@ void medium_add_name(void *names, const char *name, uint64_t size UNUSED)
 
 bool medium_delete_unfinished(struct medium *medium)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     if (!medium_list(medium, UNFINISHED_FOLDER, medium_add_name, &names))
         return false;
     return medium_delete(medium, &names);

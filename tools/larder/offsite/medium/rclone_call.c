@@ -228,7 +228,7 @@ void rclone_call_free(struct rclone_call *call)
 
     child_free(&call->child);
     buf_free(&call->messages);
-    *call = (struct rclone_call){0};
+    *call = (struct rclone_call){};
 }
 
 /* --- The outcome --- */
@@ -250,7 +250,7 @@ void rclone_call_print_messages(const struct rclone_call *call)
 {
     const char *line = buf_text(&call->messages);
     for (int i = 0; *line && i < PRINTED_LINES; i++) {
-        SCOPED_BUF note = BUF_INIT;
+        SCOPED_BUF note = {};
         size_t len = strcspn(line, "\n");
         buf_addf(&note, "[rclone] %.*s", (int)len, line);
         output_note(buf_text(&note));

@@ -26,7 +26,7 @@ enum {
 
 void remote_add_path(const struct remote *remote, struct rclone_call *call, const char *name)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     child_add(&call->child, "%s", offsite_target_join(remote->path.data, name, &path));
     call->child.arguments.failed |= !buf_ok(&path);
 }
@@ -101,7 +101,7 @@ bool remote_check_presence(struct remote *remote)
     if (!remote->is_marked)
         return true;
 
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     rclone_call_prepare(&call, "lsf");
     child_add(&call.child, "--files-only");
     child_add(&call.child, "--");
@@ -138,7 +138,7 @@ static bool report_line(void *arg, const char *line)
     if (!*rest || !(text_equals(line, digits, "-1") || decimal_parse_bytes(line, digits, &size)))
         return false;
 
-    SCOPED_BUF name = BUF_INIT, top = BUF_INIT;
+    SCOPED_BUF name = {}, top = {};
     buf_addf(&name, "%s%s%s", listing->folder, *listing->folder ? "/" : "", rest + 1);
     buf_add(&top, buf_text(&name), strcspn(buf_text(&name), "/"));
     if (!buf_ok(&name) || !buf_ok(&top))
@@ -156,7 +156,7 @@ bool remote_read_lines(struct rclone_call *call, const struct buf *names, remote
 {
     rclone_call_start_reading(call, names);
 
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     char chunk[CHUNK_SIZE];
     for (size_t len; (len = rclone_call_read(call, chunk, sizeof chunk));) {
         const char *at = chunk, *const end = chunk + len;
@@ -190,7 +190,7 @@ static bool run_listing(const struct remote *remote, struct rclone_call *call,
 bool remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each, void *arg)
 {
     struct listing listing = {.folder = "", .each = each, .arg = arg};
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     remote_prepare_for_names(remote, &call, "lsf");
 
     bool is_complete = run_listing(remote, &call, names, &listing);
@@ -205,7 +205,7 @@ static bool list_files(struct medium *medium, const char *folder, medium_listed 
     struct remote *remote = remote_of(medium);
     struct listing listing = {
         .folder = folder, .skips_folders = !*folder, .each = each, .arg = arg};
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     if (!remote_check_disk(remote))
         return false;
 
@@ -230,14 +230,14 @@ static bool list_files(struct medium *medium, const char *folder, medium_listed 
 
 static bool find_kind(struct remote *remote)
 {
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     rclone_call_prepare(&call, "backend");
     child_add(&call.child, "features");
     child_add(&call.child, "--");
     remote_add_path(remote, &call, "");
     rclone_call_start_reading(&call, NULL);
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     char chunk[CHUNK_SIZE];
     for (size_t len; (len = rclone_call_read(&call, chunk, sizeof chunk));)
         buf_add(&text, chunk, len);

@@ -28,7 +28,7 @@ static bool unspool(void *arg, const char *name)
  * file. */
 static void unspool_intact_files(struct remote *remote)
 {
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     rclone_call_prepare(&call, "check");
     remote_add_parallelism(remote, &call);
     child_add(&call.child, "--one-way");
@@ -81,7 +81,7 @@ bool remote_confirm(struct medium *medium, struct sent_file **files, size_t coun
         unspool_intact_files(remote);
 
     /* The files that have failed are left out, because one impossible name fails all lookups. */
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     for (size_t i = 0; i < count; i++)
         if (is_sent || !is_spooled(remote, files[i]->name))
             buf_addf(&names, "%s\n", files[i]->name);
@@ -105,9 +105,9 @@ bool remote_confirm(struct medium *medium, struct sent_file **files, size_t coun
 /* The bytes are random, because TARGET may compress its files. */
 static bool write_piece(const struct remote *remote, uint64_t position, uint64_t chunks)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     buf_addf(&name, UNFINISHED_FOLDER "/probe-%" PRIu64, position);
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     remote_start_upload(remote, &call, buf_text(&name), chunks * PROBE_CHUNK);
 
     char chunk[PROBE_CHUNK];

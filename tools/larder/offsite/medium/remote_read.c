@@ -28,14 +28,14 @@ bool remote_prefetch(struct medium *medium, const struct buf *names)
     if (!spool_clear(&remote->incoming))
         return false;
 
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     FOR_EACH_NAME (name, names)
         if (remote_is_valid_name(name) && spool_can_hold(name))
             buf_addf(&lines, "%s\n", name);
     if (!lines.len)
         return true;
 
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     remote_prepare_for_names(remote, &call, "copy");
     child_add(&call.child, "--no-check-dest");
     child_add(&call.child, "--");
@@ -66,7 +66,7 @@ bool remote_prefetch(struct medium *medium, const struct buf *names)
  * rclone would take a missing file for a folder, and read all files in it. */
 static void start_on_file(const struct remote_reader *own, struct rclone_call *call)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s\n", own->name.data);
     child_add(&call->child, "--");
     remote_add_path(remote_of(own->reader.medium), call, "");
@@ -88,7 +88,7 @@ static enum status confirm(const struct remote_reader *own, enum status verdict)
 /* `rclone cat` prints nothing and succeeds, both for an empty file and for a missing one. */
 static enum status judge_empty_file(const struct remote_reader *own)
 {
-    struct rclone_call lookup = {0};
+    struct rclone_call lookup = {};
     remote_prepare_for_names(remote_of(own->reader.medium), &lookup, "lsf");
     child_add(&lookup.child, "--recursive");
     child_add(&lookup.child, "--files-only");
@@ -121,7 +121,7 @@ static bool reread(const struct remote_reader *own, struct rclone_call *call, ui
 static bool probe_last_block(const struct remote_reader *own)
 {
     const uint64_t block = own->offset / CRYPT_BLOCK_SIZE;
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     bool is_read = reread(own, &call, block * CRYPT_BLOCK_SIZE, NULL);
     bool fails_again = !is_read && rclone_call_mentions(&call, cut_short);
     rclone_call_free(&call);

@@ -36,7 +36,7 @@ static bool sync_disk(struct remote *remote)
 
 static bool delete_lines(struct remote *remote, const struct buf *lines)
 {
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     remote_prepare_for_names(remote, &call, "delete");
     child_add(&call.child, "--");
     remote_add_path(remote, &call, "");
@@ -46,7 +46,7 @@ static bool delete_lines(struct remote *remote, const struct buf *lines)
 /* Deletes the empty folders below `folder`. A failure only leaves some of them. */
 static void delete_empty_folders(const struct remote *remote, const char *folder)
 {
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     rclone_call_prepare(&call, "rmdirs");
     child_add(&call.child, "--leave-root");
     if (!*folder)
@@ -80,7 +80,7 @@ static void tidy_folders(const struct remote *remote, const struct buf *names)
 bool remote_remove(struct medium *medium, const struct buf *names)
 {
     struct remote *remote = remote_of(medium);
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     FOR_EACH_NAME (name, names) {
         (void)tree_unlink(remote->outgoing.root, name);
         (void)tree_unlink(remote->incoming.root, name);
@@ -115,12 +115,12 @@ static bool create_folder(struct remote *remote, const char *name)
     if (!slash || remote->kind == REMOTE_BUCKET || text_after_prefix(name, OFFSITE_RESERVED "/"))
         return true;
 
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     buf_add(&folder, name, (size_t)(slash - name));
     (void)pthread_mutex_lock(&remote->folder_lock);
     bool exists = buf_equal(&folder, &remote->made_folder);
     if (!exists) {
-        struct rclone_call call = {0};
+        struct rclone_call call = {};
         rclone_call_prepare(&call, "mkdir");
         child_add(&call.child, "--");
         remote_add_path(remote, &call, buf_text(&folder));
@@ -219,7 +219,7 @@ static bool publish_file(struct remote *remote, const struct medium_writer *writ
     if (!sync_disk(remote))
         return false;
 
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     rclone_call_prepare(&call, "moveto");
     child_add(&call.child, "--ignore-times");
     child_add(&call.child, "--");
@@ -255,7 +255,7 @@ void remote_discard(struct medium_writer *writer)
     /* A bucket has no part of the file, but it may still have the old one. */
     rclone_call_free(&own->call);
     if (remote->kind != REMOTE_BUCKET) {
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         buf_addf(&line, "%s\n", medium_present_name(writer));
         (void)delete_lines(remote, &line);
     }
@@ -271,7 +271,7 @@ bool remote_send_spool(struct remote *remote)
     if (!remote_check_disk(remote))
         return false;
 
-    struct rclone_call call = {0};
+    struct rclone_call call = {};
     rclone_call_prepare(&call, "copy");
     remote_add_parallelism(remote, &call);
     child_add(&call.child, "--no-check-dest");

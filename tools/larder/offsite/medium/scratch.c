@@ -31,7 +31,7 @@ bool scratch_fail(void)
 
 FILE *scratch_open(void)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/larder-XXXXXX", scratch_directory());
     int descriptor = buf_ok(&path) ? mkostemp(path.data, O_CLOEXEC) : -1;
     if (descriptor < 0) {

@@ -66,7 +66,7 @@ void spool_delete_abandoned(void)
         if (!text_after_prefix(entry->d_name, PREFIX))
             continue;
 
-        SCOPED_BUF path = BUF_INIT;
+        SCOPED_BUF path = {};
         buf_addf(&path, "%s/%s", scratch_directory(), entry->d_name);
         int root = buf_ok(&path) ? lock_spool(path.data) : -1;
         if (root >= 0)

@@ -163,7 +163,7 @@ bool tree_unlink(int root, const char *name)
 
 void tree_remove_folders(int root, const char *name)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, name);
     for (const char *slash; (slash = strrchr(buf_text(&path), '/'));) {
         buf_truncate(&path, (size_t)(slash - path.data));

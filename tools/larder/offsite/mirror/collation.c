@@ -74,5 +74,5 @@ void collation_free(struct collation *collation)
         (void)munmap(collation->mapped, collation->size);
     scratch_close(collation->file);
     free(collation->offsets);
-    *collation = (struct collation){0};
+    *collation = (struct collation){};
 }

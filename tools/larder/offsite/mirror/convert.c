@@ -50,7 +50,7 @@ static struct json *parse_unbroken(const struct buf *text)
 /* Reads the history file of the old job. Since release 1.7.0, its name ends with the disk's ID. */
 static struct json *read_history_file(const struct offsite_target *target)
 {
-    SCOPED_BUF path = BUF_INIT, disk_path = BUF_INIT, text = BUF_INIT, boot = BUF_INIT;
+    SCOPED_BUF path = {}, disk_path = {}, text = {}, boot = {};
     const struct buf whole_store = {.data = (char[]){"/"}, .len = 1};
     if (!follow_history_path(&path, &whole_store, target->path.data))
         return NULL;
@@ -73,7 +73,7 @@ static struct json *read_history_file(const struct offsite_target *target)
  * changes. Without a history, the next night holds this one if any object differs. */
 static struct json *find_history(struct copy *copy, const struct offsite_target *target)
 {
-    SCOPED_BUF seal = BUF_INIT;
+    SCOPED_BUF seal = {};
     if (!mirror_read_text(copy->medium, MIRROR_SEAL, &seal) && seal.len)
         return parse_unbroken(&seal);
     return read_history_file(target);
@@ -110,7 +110,7 @@ static bool add_night(struct copy *copy, struct mirror *mirror, struct list_writ
 
 static bool save_first_night(struct copy *copy, const struct offsite_target *target)
 {
-    struct list_head saved = {0};
+    struct list_head saved = {};
     bool is_known = copy_read_last_head(copy, NULL, &saved), is_saved = saved.format != 0;
     head_free(&saved);
     if (!is_known || is_saved)
@@ -125,7 +125,7 @@ static bool save_first_night(struct copy *copy, const struct offsite_target *tar
                             .purpose = MIRROR_TO_CONVERT,
                             .copy_of = "",
                             .path = ""};
-    struct list_writer writer = {0};
+    struct list_writer writer = {};
     is_saved = add_night(copy, &mirror, &writer);
     list_writer_free(&writer);
     mirror_close(&mirror);
@@ -139,7 +139,7 @@ static bool delete_old_files(struct copy *copy)
     static const char *const files[] = {MIRROR_LIST,     MIRROR_NEXT_LIST,
                                         MIRROR_SETTINGS, MIRROR_NEXT_SETTINGS,
                                         MIRROR_SEAL,     MIRROR_SEAL ".next"};
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         medium_add_name(&names, files[i], 0);
     if (!medium_list(copy->medium, MIRROR_CHANGES, medium_add_name, &names))

@@ -130,7 +130,7 @@ static void add_time(struct line *line, struct buf *headers, const struct object
 static bool repair_value(const struct mirror *mirror, const struct object *object,
                          const char *header, struct buf *lines)
 {
-    SCOPED_BUF path = BUF_INIT, attribute = BUF_INIT;
+    SCOPED_BUF path = {}, attribute = {};
     const char *word = text_after_prefix(header, STORED_USER_PREFIX);
     buf_addf(&attribute, "user.%s", word ? word : header);
     for (size_t i = 0; i < attribute.len; i++)
@@ -153,7 +153,7 @@ static void repair_values(const struct mirror *mirror, const struct object *obje
     if (!strstr(buf_text(headers), REPLACEMENT))
         return;
 
-    SCOPED_BUF repaired = BUF_INIT;
+    SCOPED_BUF repaired = {};
     char *rest = headers->data;
     for (const char *name, *value; stored_headers_next(&rest, &name, &value);) {
         if (strstr(value, REPLACEMENT) && repair_value(mirror, object, name, &repaired))
@@ -249,7 +249,7 @@ static bool write_line(struct description *description, const struct object *obj
     if (line.unchecked && mirror->purpose != MIRROR_TO_CHECK)
         line.version.md5 = md5;
 
-    SCOPED_BUF headers = BUF_INIT, encoded_headers = BUF_INIT, encoded_key = BUF_INIT;
+    SCOPED_BUF headers = {}, encoded_headers = {}, encoded_key = {};
     line.version.state = add_headers(description, &lines.key, object, &headers);
     add_time(&line, &headers, object, verdict);
     set_size(&line.version, object, verdict, buf_text(&headers));
@@ -273,7 +273,7 @@ static bool fill_batch(struct description *description, size_t *position)
 {
     const struct mirror *mirror = description->mirror;
     while (*position < mirror->collation.count && !file_batch_is_full(&description->batch)) {
-        SCOPED_OBJECT object = {0};
+        SCOPED_OBJECT object = {};
         if (interrupt_seen() || !take_object(mirror, position, &object))
             return false;
 
@@ -289,7 +289,7 @@ static bool write_batch(struct description *description, size_t position, size_t
 {
     const struct file_batch *batch = &description->batch;
     for (size_t next = 0; position < end;) {
-        SCOPED_OBJECT object = {0};
+        SCOPED_OBJECT object = {};
         if (interrupt_seen() || !take_object(description->mirror, &position, &object))
             return false;
 

@@ -12,7 +12,7 @@
 /* Overrides a setting of the path's remote. */
 static bool configure(const char *path, const char *setting, const char *value)
 {
-    SCOPED_BUF variable = BUF_INIT;
+    SCOPED_BUF variable = {};
     buf_adds(&variable, "RCLONE_CONFIG_");
     for (size_t i = 0; i < strcspn(path, ":,"); i++)
         buf_addc(&variable, (char)toupper((unsigned char)path[i]));
@@ -26,7 +26,7 @@ static bool configure(const char *path, const char *setting, const char *value)
 
 static bool reopen(struct offsite_target *target, const char *typed)
 {
-    struct offsite_target earlier = {0};
+    struct offsite_target earlier = {};
     bool is_open = offsite_target_open(&earlier, typed);
     offsite_target_free(target);
     *target = earlier;
@@ -35,7 +35,7 @@ static bool reopen(struct offsite_target *target, const char *typed)
 
 bool earlier_open_night(struct offsite_target *target, const char *typed, const struct night *night)
 {
-    SCOPED_BUF directory = BUF_INIT;
+    SCOPED_BUF directory = {};
     say("Reading the night %s.\n", nights_path(target, night->name, &directory));
     if (!target->crypt.len)
         return reopen(target, buf_text(&directory));

@@ -114,7 +114,7 @@ static void add_header(void *arg, const char *name, const struct json *member)
         return;
     }
 
-    SCOPED_BUF header = BUF_INIT;
+    SCOPED_BUF header = {};
     if (translation->is_encrypted && !strcmp(name, CIPHERTEXT_LABEL))
         buf_adds(&header, STORED_ENCRYPTED);
     else if (text_is_one_of("cache-control|content-disposition|content-encoding|content-language",

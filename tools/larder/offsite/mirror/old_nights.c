@@ -65,7 +65,7 @@ static bool read_names(DIR *directory, struct nights *nights)
 
 bool nights_list(const struct offsite_target *target, struct nights *nights)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (!offsite_target_is_on_disk(target))
         return true;
 
@@ -88,7 +88,7 @@ bool nights_list(const struct offsite_target *target, struct nights *nights)
 void nights_free(struct nights *nights)
 {
     free(nights->items);
-    *nights = (struct nights){0};
+    *nights = (struct nights){};
 }
 
 /* --- Removing --- */
@@ -102,7 +102,7 @@ static int remove_entry(const char *path, const struct stat *info UNUSED, int ty
 
 static bool remove_unfinished(const struct offsite_target *target)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (nftw(nights_path(target, UNFINISHED, &path), remove_entry, OPEN_DIRECTORIES,
              FTW_PHYS | FTW_DEPTH) &&
         errno != ENOENT)
@@ -112,7 +112,7 @@ static bool remove_unfinished(const struct offsite_target *target)
 
 static bool remove_night(const struct offsite_target *target, const struct night *night)
 {
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
+    SCOPED_BUF from = {}, to = {};
     if (rename(nights_path(target, night->name, &from), nights_path(target, UNFINISHED, &to)))
         return fail("cannot remove the night", buf_text(&from));
     if (swap_sync_parent(buf_text(&to)))

@@ -25,7 +25,7 @@ static bool is_verdict(enum status st)
 static void note(struct mirror *mirror, const char *name, enum collation_source source,
                  const char *text)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     buf_addf(&key, "/%s%s", mirror->copy_of, *mirror->copy_of ? "/" : "");
     old_name_decode(&key, name);
 
@@ -56,7 +56,7 @@ enum status mirror_read_text(struct medium *medium, const char *name, struct buf
 
 enum list_verdict mirror_read_settings(struct medium *medium, struct json **buckets)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = mirror_read_text(medium, MIRROR_SETTINGS, &text);
     if (st == ST_NOT_FOUND || (!st && !text.len))
         st = mirror_read_text(medium, MIRROR_NEXT_SETTINGS, &text);
@@ -115,7 +115,7 @@ static void note_changing(void *arg, const char *name)
 /* A change file may be unfinished, because the old job changed nothing until it was durable. */
 static bool read_changes(struct mirror *mirror)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     if (!medium_list(mirror->medium, MIRROR_CHANGES, medium_add_name, &names))
         return false;
     if (!buf_ok(&names))
@@ -132,7 +132,7 @@ static bool read_changes(struct mirror *mirror)
 /* Notes the files that a check of release 1.7.0 has found corrupt on this machine. */
 static void read_findings(struct mirror *mirror)
 {
-    SCOPED_BUF path = BUF_INIT, names = BUF_INIT;
+    SCOPED_BUF path = {}, names = {};
     const char *id = mirror->target->id;
     offsite_config_path("offsite.corrupt", &path);
     buf_addf(&path, "%s%s", *id ? "-" : "", id);
@@ -174,7 +174,7 @@ void mirror_close(struct mirror *mirror)
 
 bool mirror_ends_with_write(const struct mirror *mirror, const char *file)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct stat facts;
     const char *directory = mirror->target->path.data;
     if (!offsite_path_is_local(directory) ||
@@ -195,7 +195,7 @@ static void find_style(struct mirror *mirror)
     style->is_on_disk = offsite_target_is_on_disk(target);
     style->is_escaped = *target->store;
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct stat folder;
     bool has_own_folder = *target->store && !target->crypt.len;
     offsite_target_join(target->base.data, has_own_folder ? OFFSITE_RESERVED : "", &path);
@@ -216,7 +216,7 @@ struct listing {
 static bool is_object(struct listing *listing, const char *name)
 {
     const struct mirror *mirror = listing->mirror;
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     buf_add(&folder, name, strcspn(name, "/"));
     if (text_is_one_of(OFFSITE_RESERVED "|" RCLONE_STAGING "|lost+found", buf_text(&folder)))
         return false;
@@ -249,7 +249,7 @@ static void note_file(void *arg, const char *line)
     if (!end)
         return;
 
-    SCOPED_BUF text = BUF_INIT, file = BUF_INIT;
+    SCOPED_BUF text = {}, file = {};
     buf_add(&text, line, (size_t)(end + 1 - line));
     SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
     const char *name = string_member(json, "Path");
@@ -277,7 +277,7 @@ static void add_filter(struct buf *option, const struct mirror *mirror)
         return;
     }
 
-    SCOPED_BUF spelt = BUF_INIT;
+    SCOPED_BUF spelt = {};
     rclone_spell(&spelt, mirror->path);
     option->failed |= !buf_ok(&spelt);
     buf_adds(option, "--include=/");
@@ -289,7 +289,7 @@ static void add_filter(struct buf *option, const struct mirror *mirror)
 /* Returns whether TARGET knows its files' MD5s without reading them, as S3 does. */
 static bool knows_md5s(const struct offsite_target *target)
 {
-    SCOPED_BUF output = BUF_INIT;
+    SCOPED_BUF output = {};
     if (offsite_target_is_on_disk(target) ||
         !rclone_run(&(struct rclone_run){.output = &output},
                     RCLONE_WORDS("backend", "features", "--", target->path.data)))
@@ -303,7 +303,7 @@ static bool knows_md5s(const struct offsite_target *target)
 static bool list_files(struct listing *listing)
 {
     const struct offsite_target *target = listing->mirror->target;
-    SCOPED_BUF line = BUF_INIT, filter = BUF_INIT;
+    SCOPED_BUF line = {}, filter = {};
     add_filter(&filter, listing->mirror);
     if (!buf_ok(&filter))
         return offsite_fail_for_memory();
@@ -324,7 +324,7 @@ static bool list_files(struct listing *listing)
 
 bool mirror_list_files(struct mirror *mirror)
 {
-    if (!rclone_check_version(&(struct rclone_remotes){0}))
+    if (!rclone_check_version(&(struct rclone_remotes){}))
         return false;
     find_style(mirror);
 

@@ -137,7 +137,7 @@ static bool upload_keys(struct execution *execution)
 {
     struct plan *plan = execution->plan;
     struct restored_bucket *filled = NULL;
-    struct key_task task = {0};
+    struct key_task task = {};
     enum list_step step;
     for (size_t i = 0; (step = source_next(plan->source, &task.lines)) == LIST_GOT_ONE; i++) {
         assert(i < plan->key_count);

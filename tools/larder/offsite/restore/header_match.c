@@ -39,7 +39,7 @@ static bool has_lines_of(const struct buf *all, const struct buf *wanted)
 
 enum header_match header_match_compare(const struct version_entry *saved, const struct buf *present)
 {
-    SCOPED_BUF lines = BUF_INIT, wanted = BUF_INIT;
+    SCOPED_BUF lines = {}, wanted = {};
     if (!version_entry_headers(saved, &lines))
         return MATCH_UNKNOWN;
 

@@ -22,7 +22,7 @@ static bool store_has_content(struct client *store, const struct key *key,
     if (!store)
         return false;
 
-    struct store_cursor cursor = {0};
+    struct store_cursor cursor = {};
     store_cursor_open(&cursor, store, key->bytes);
     store_cursor_take(&cursor, key);
 
@@ -36,7 +36,7 @@ static bool store_has_content(struct client *store, const struct key *key,
 /* This reads on in both states. A held state that cannot be read may have such an object. */
 static bool find_lost_object(struct source *source, struct state *held, struct client *store)
 {
-    struct key_lines lines = {0}, chosen = {0};
+    struct key_lines lines = {}, chosen = {};
     enum list_step step, chosen_step = source_next(source, &chosen);
     while ((step = source_next_in(source, held, &lines)) == LIST_GOT_ONE) {
         const struct line *line = key_lines_current(&lines);
@@ -64,7 +64,7 @@ static bool check_hold(struct source *source, uint32_t number, struct client *st
     if (!list)
         return true;
 
-    struct state held = {0};
+    struct state held = {};
     if (!state_open(&held, copy, number) || find_lost_object(source, &held, store)) {
         const char *held_store = lineage_store(held.lineage);
         source->lacks_former_store |=

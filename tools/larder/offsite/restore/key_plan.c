@@ -18,7 +18,7 @@ bool key_plan_lacks_headers(const struct line *line)
 
 bool key_plan_needs_closed_bucket(const struct key_lines *saved)
 {
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     if (saved->count > 1 || !version_entry_headers(&saved->lines->version, &headers))
         return true;
 
@@ -97,7 +97,7 @@ static enum key_verdict compare_current(const struct key_facts *facts)
 
 struct key_plan key_plan_make(const struct key_facts *facts)
 {
-    struct key_plan plan = {0};
+    struct key_plan plan = {};
     if (facts->mode == MODE_HISTORY)
         plan.pending = (uint32_t)facts->saved->count;
     else if (facts->mode == MODE_CLOSED)
@@ -124,7 +124,7 @@ bool key_plan_is_lost(const struct line *line, const struct stored_version *sort
     if (line->version.marker)
         return false;
 
-    struct stored_version wanted = {0};
+    struct stored_version wanted = {};
     memcpy(wanted.md5, line->version.md5, strnlen(line->version.md5, MD5_HEX));
     return !count || !bsearch(&wanted, sorted, count, sizeof wanted, order_by_md5);
 }

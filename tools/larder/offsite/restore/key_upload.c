@@ -77,7 +77,7 @@ static enum version_place place_of(const struct key_job *job)
 static bool expires_at_once(const struct key_job *job, const struct lifecycle *rules,
                             const struct line *line, uint64_t now_ms)
 {
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     if (!rules || line != job->lines->lines || !version_entry_headers(&line->version, &headers))
         return false;
 
@@ -185,7 +185,7 @@ static enum attempt send_file(void *arg, const struct saved_file *file)
     struct version_order order = order_for(job, file->line);
     order.is_salvaged = file->is_corrupt;
 
-    struct version_request request = {0};
+    struct version_request request = {};
     enum attempt attempt = version_request_build(&request, &file->line->version, &order)
                                ? send_request(job, file, &request)
                                : refuse(job, file->line, MALFORMED);
@@ -237,7 +237,7 @@ static enum attempt add_marker(const struct key_job *job, const struct line *lin
 static enum attempt finish_arrived(const struct key_job *job, const struct line *line)
 {
     const struct version_order order = order_for(job, line);
-    struct version_request request = {0};
+    struct version_request request = {};
     enum attempt attempt = version_request_build(&request, &line->version, &order)
                                ? put_properties(job, line, &request)
                                : refuse(job, line, MALFORMED);

@@ -69,7 +69,7 @@ static enum attempt copy_bytes(const struct saved_file *file, struct destination
  * also works without a label, so the file system need not have extended attributes. */
 static bool set_attributes(struct destination *output, const struct version_entry *version)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     if (!version_entry_headers(version, &lines))
         return offsite_fail_for_memory();
 
@@ -103,7 +103,7 @@ static enum attempt fill(const struct saved_file *file, struct destination *outp
 static enum attempt write_file(void *arg, const struct saved_file *file)
 {
     const struct place *place = arg;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s%s", file->source->options->to, file->lines->key.bytes);
 
     struct destination output;
@@ -193,7 +193,7 @@ static bool restore_key(void *arg, unsigned thread UNUSED, const struct key_task
         return true;
     }
 
-    struct place place = {0};
+    struct place place = {};
     place.dir = tree_enter(tree->top, lines->key.bytes + 1, &place.name);
     if (place.dir < 0) {
         summary_fail(summary, lines, lines->lines,
@@ -213,7 +213,7 @@ static bool restore_key(void *arg, unsigned thread UNUSED, const struct key_task
 static bool claim_file(struct source *source, struct name_claims *claims,
                        const struct key_lines *lines)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (name_claims_add(claims, lines->key.bytes, &why))
         return true;
 
@@ -224,11 +224,11 @@ static bool claim_file(struct source *source, struct name_claims *claims,
 /* Counts the selected objects. A dry run also names those that it knows would fail. */
 static bool count_objects(struct source *source, uint64_t *count)
 {
-    struct name_claims claims = {0};
+    struct name_claims claims = {};
     if (source->options->dry_run)
         claims.rules = name_rules_probe(source->options->to);
 
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     uint64_t bytes = 0;
     enum list_step step;
     while ((step = source_next(source, &lines)) == LIST_GOT_ONE) {
@@ -252,7 +252,7 @@ static bool count_objects(struct source *source, uint64_t *count)
         return false;
     }
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     progress_counts(&text, "# object~ (", count);
     progress_bytes(&text, bytes);
     say("%s: write %s) into %s, and %s existing files\n", source->path.data, buf_text(&text),
@@ -265,7 +265,7 @@ static bool write_objects(struct tree *tree, uint64_t count)
     struct name_claims claims = {.rules = name_rules_probe(tree->source->options->to)};
     struct task_batch batch = {tree->source, restore_key, tree,
                                .progress = progress_new("restoring", "objects", count)};
-    struct key_task task = {0};
+    struct key_task task = {};
     enum list_step step;
     while ((step = source_next(tree->source, &task.lines)) == LIST_GOT_ONE) {
         if (!key_lines_current(&task.lines) || !claim_file(tree->source, &claims, &task.lines))

@@ -105,7 +105,7 @@ static struct lifecycle *read_rules(const struct json *settings)
 static bool choose_course(struct plan *plan, struct restored_bucket *bucket)
 {
     struct client *client = plan->store->client;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool exists, is_empty = false;
     if (!buckets_exists(client, bucket->name, &exists, &why)) {
         output_error("could not look up the bucket /%s/%s", bucket->name, buf_text(&why));
@@ -166,7 +166,7 @@ static bool read_saved_settings(struct plan *plan)
     if (!listed || plan->source->options->without_settings)
         return true;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, listed);
     plan->saved = restore_parse_settings(buf_text(&text), text.len);
     if (plan->saved)
@@ -181,7 +181,7 @@ static bool read_saved_settings(struct plan *plan)
 static bool add_named_buckets(struct plan *plan)
 {
     char name[KEY_BUCKET_MAX + 1];
-    SCOPED_BUF folder = BUF_INIT;
+    SCOPED_BUF folder = {};
     buf_addf(&folder, "%s/", plan->source->path.data);
     if (!buf_ok(&folder))
         return offsite_fail_for_memory();
@@ -240,7 +240,7 @@ static void name_lost_history(const struct plan *plan, const struct key_facts *f
         if (!key_plan_is_lost(line, facts->stored, facts->stored_count))
             continue;
 
-        SCOPED_BUF name = BUF_INIT;
+        SCOPED_BUF name = {};
         const struct copy_file *file = line->lacks ? NULL : file_table_find(files, line);
         bool has_file = file && file_table_name(files, file, &name);
         say("old version not in the store: %s (version %s, %s%s)\n", facts->saved->key.bytes,
@@ -321,7 +321,7 @@ static bool count_line(struct plan *plan, struct restored_bucket *bucket,
     if (line->version.marker)
         return true;
 
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     if (!version_entry_headers(&line->version, &headers))
         return offsite_fail_for_memory();
 
@@ -412,7 +412,7 @@ static bool survey_key(struct survey *survey, const struct key_lines *lines)
 static bool survey_keys(struct survey *survey)
 {
     struct source *source = survey->plan->source;
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     enum list_step step;
     while ((step = source_next(source, &lines)) == LIST_GOT_ONE)
         if (!survey_key(survey, &lines))
@@ -435,7 +435,7 @@ static bool count_forfeited(struct plan *plan, struct restored_bucket *bucket)
     char folder[FOLDER_SIZE];
     size_t len = strlen(folder_of(bucket->name, folder));
     struct state *state = &plan->source->chosen.state;
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     enum list_step step;
     while ((step = state_next(state, &lines, NULL)) == LIST_GOT_ONE) {
         int order = strncmp(lines.key.bytes, folder, len);

@@ -79,7 +79,7 @@ static void show_objects(const struct review *review, const struct restored_buck
                                          [COURSE_UNFINISHED] = " in an unfinished bucket",
                                          [COURSE_EMPTY] = " in an empty bucket"};
     const struct bucket_figures *figures = &bucket->figures;
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
 
     const char *path = review->plan->source->path.data;
     if (strchr(path + 1, '/'))
@@ -139,7 +139,7 @@ static void check_tags(struct review *review, const struct restored_bucket *buck
 /* Refuses the restore if the open bucket lacks a protection that the copy has. */
 static void check_protection(struct review *review, const struct restored_bucket *bucket)
 {
-    SCOPED_BUF missing = BUF_INIT;
+    SCOPED_BUF missing = {};
     restore_add_missing_protection(&missing, bucket->saved, bucket->present);
     if (!missing.len && buf_ok(&missing))
         return;
@@ -167,7 +167,7 @@ static void review_open_bucket(struct review *review, const struct restored_buck
 static void review_empty_bucket(struct review *review, const struct restored_bucket *bucket)
 {
     const struct offsite_store *store = review->plan->store;
-    SCOPED_BUF lifted = BUF_INIT;
+    SCOPED_BUF lifted = {};
     ask_consent_if(review, restore_show_replaced(bucket->saved, bucket->present));
     restore_add_missing_protection(&lifted, bucket->present, bucket->saved);
 

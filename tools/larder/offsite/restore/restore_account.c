@@ -21,7 +21,7 @@ static void add_tag_readers(void *arg, const char *member UNUSED, const struct j
 
 bool restore_find_tag_readers(struct client *admin, struct buf *names)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     SCOPED_JSON *lists = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
     json_each(lists, add_tag_readers, names);
     if (lists && buf_ok(names))

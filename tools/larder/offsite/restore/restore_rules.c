@@ -64,7 +64,7 @@ static void add_acl(struct buf *out, const struct xml *root)
 void restore_put_setting(struct buf *out, const char *name, const char *document)
 {
     SCOPED_XML *root = parse_xml(document);
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     /*
      * A document that is not XML, such as a policy, is saved as it is. XML with an empty root sets
@@ -218,7 +218,7 @@ void restore_policy_without_tags(const char *policy, struct buf *out)
 
 static uint64_t digest_of(const struct json *statement)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     json_add_value(&text, statement);
     return import_digest(&text);
 }
@@ -227,7 +227,7 @@ static uint64_t digest_of(const struct json *statement)
  * too, because it denies at least as much. */
 static bool has_deny(const struct json *policy, const struct json *deny)
 {
-    SCOPED_BUF unconditional = BUF_INIT;
+    SCOPED_BUF unconditional = {};
     json_begin(&unconditional);
     json_each(deny, put_unless_condition, &unconditional);
     json_close_object(&unconditional);

@@ -23,7 +23,7 @@
 /* Prints an outline of an XML document, or the statements of a policy. */
 static void show_document(const char *text)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     SCOPED_XML *root = NULL;
     SCOPED_JSON *policy = json_parse(text, strlen(text), NULL);
     const struct json *statement;
@@ -58,7 +58,7 @@ bool restore_show_settings(const struct json *saved)
 
 void restore_show_differences(const struct json *saved, const struct json *present)
 {
-    SCOPED_BUF titles = BUF_INIT;
+    SCOPED_BUF titles = {};
     for (const struct restored_setting *setting = restored_settings; setting->name; setting++)
         if (strcmp(string_member(saved, setting->name), string_member(present, setting->name)) != 0)
             buf_addf(&titles, "%s%s", titles.len ? ", " : "", setting->title);
@@ -101,7 +101,7 @@ bool restore_has_settings(const struct json *saved, const struct json *present)
 static bool put(struct remote *store, const char *bucket, const char *name, const char *text)
 {
     char query[32];
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     (void)snprintf(query, sizeof query, "%s=", name);
     buf_adds(&body, text);
 
@@ -163,7 +163,7 @@ bool restore_create_bucket(struct remote *store, const char *bucket)
 
 bool restore_close_bucket(struct client *admin, const struct remote *store, const char *bucket)
 {
-    SCOPED_BUF policy = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF policy = {}, why = {};
     buf_adds(&policy, closing_policy(store));
     if (buf_ok(&policy) && bucket_route_change(admin, "PUT", bucket, "policy", &policy, &why))
         return true;
@@ -197,7 +197,7 @@ bool restore_begin_bucket(struct remote *store, const char *bucket, const struct
 static bool open_bucket(struct remote *store, const char *bucket, const char *text, bool lacks_tags,
                         struct buf *why)
 {
-    SCOPED_BUF policy = BUF_INIT, denials = BUF_INIT;
+    SCOPED_BUF policy = {}, denials = {};
     if (lacks_tags)
         restore_policy_without_tags(text, &policy);
     else
@@ -223,7 +223,7 @@ bool restore_finish_bucket(struct remote *store, const char *bucket, const struc
                            bool lacks_tags, uint64_t *omitted)
 {
     const char *policy = string_member(saved, "policy");
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (!apply_phase(store, bucket, saved, RESTORE_AFTER_OBJECTS, omitted))
         return false;
 

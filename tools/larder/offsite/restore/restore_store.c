@@ -49,7 +49,7 @@ static const char *connect_as_user(struct restore_store *restore)
         return "a token lacks the permission 'keys'. Use a machine of the store, or also set "
                "LARDER_ACCESS_KEY and LARDER_SECRET_KEY to an access key with that permission";
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     SCOPED_JSON *list =
         accounts_call(restore->admin, &(struct accounts_call){.retries = true}, &why);
     if (!list) {
@@ -120,8 +120,8 @@ static bool mention_former_store(struct chosen_state *chosen)
         oldest->number == chosen->state.night.number)
         return true;
 
-    struct list_reader reader = {0};
-    struct list_head head = {0};
+    struct list_reader reader = {};
+    struct list_head head = {};
     bool has_former = copy_open_list(&chosen->copy, oldest, &reader, &head) == LIST_IS_VALID &&
                       strcmp(lineage_store(head.lineage), chosen->present) != 0;
     list_reader_free(&reader);

@@ -51,7 +51,7 @@ static void find_copy_of(struct source *source, const struct offsite_config *con
 
 static bool selects_any_key(struct source *source)
 {
-    struct key_lines lines = {0};
+    struct key_lines lines = {};
     bool is_found = source_next(source, &lines) == LIST_GOT_ONE;
     key_lines_free(&lines);
     return state_rewind(&source->chosen.state) && is_found;
@@ -61,7 +61,7 @@ static bool selects_any_key(struct source *source)
  * stays as it was typed if only that spelling selects something. */
 static bool decode_path(struct source *source)
 {
-    SCOPED_BUF typed = BUF_INIT, decoded = BUF_INIT;
+    SCOPED_BUF typed = {}, decoded = {};
     buf_assign(&typed, &source->path);
     buf_assign(&decoded, &source->path);
     if (!buf_ok(&typed) || !buf_ok(&decoded))
@@ -92,7 +92,7 @@ bool source_open(struct source *source, const struct offsite_config *config)
     find_copy_of(source, config);
 
     /* Both spellings of PATH begin with this text. */
-    SCOPED_BUF start = BUF_INIT;
+    SCOPED_BUF start = {};
     buf_add(&start, buf_text(&source->path), strcspn(buf_text(&source->path), "%"));
     if (!buf_ok(&source->copy_of) || !buf_ok(&source->path) || !buf_ok(&start))
         return offsite_fail_for_memory();
@@ -148,8 +148,8 @@ enum list_step source_next(struct source *source, struct key_lines *lines)
 
 static bool has_selected_object(struct source *source, uint32_t number)
 {
-    struct state state = {0};
-    struct key_lines lines = {0};
+    struct state state = {};
+    struct key_lines lines = {};
     bool is_found = false;
     if (state_open(&state, &source->chosen.copy, number))
         while (!is_found && source_next_in(source, &state, &lines) == LIST_GOT_ONE)
@@ -180,9 +180,9 @@ static uint64_t find_last_night(struct source *source)
 /* Does the same for the nights of a mirror, in which a plain file name shows the object. */
 static uint64_t find_last_linked_night(const struct source *source)
 {
-    SCOPED_BUF path = BUF_INIT;
-    struct offsite_target target = {0};
-    struct nights nights = {0};
+    SCOPED_BUF path = {};
+    struct offsite_target target = {};
+    struct nights nights = {};
     uint64_t time_ms = 0;
 
     /* With --at, the chosen TARGET may be one of those nights. */

@@ -66,7 +66,7 @@ void store_cursor_close(struct store_cursor *cursor)
     object_list_free(&cursor->list);
     buf_free(&cursor->prefix);
     free(cursor->versions);
-    *cursor = (struct store_cursor){0};
+    *cursor = (struct store_cursor){};
 }
 
 bool store_cursor_check(const struct store_cursor *cursor)
@@ -74,7 +74,7 @@ bool store_cursor_check(const struct store_cursor *cursor)
     if (!cursor->failure)
         return true;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct client *client = cursor->list.client;
     bool has_response = cursor->failure == ST_PEER && client_status(client);
     client_why(client, has_response ? ST_OK : cursor->failure, &why);
@@ -87,7 +87,7 @@ bool store_bucket_is_empty(struct client *client, const char *bucket, bool *is_e
     char prefix[KEY_BUCKET_MAX + 3];
     (void)snprintf(prefix, sizeof prefix, "/%s/", bucket);
 
-    struct store_cursor cursor = {0};
+    struct store_cursor cursor = {};
     store_cursor_open(&cursor, client, prefix);
     *is_empty = !cursor.has_next;
     bool is_listed = store_cursor_check(&cursor);

@@ -22,14 +22,14 @@ enum { PROMPTS_MAX = 3, NAMES_SHOWN_MAX = 50 };
 static bool try_password(struct store_keys *keys, const char *encrypted, const char *password)
 {
     wire_memory_free(&keys->memory);
-    keys->memory = (struct wire_memory){0};
+    keys->memory = (struct wire_memory){};
     return password && *password &&
            store_backup_decrypt(encrypted, password, &keys->content, &keys->memory);
 }
 
 static bool try_file(struct store_keys *keys, const char *encrypted, const char *path)
 {
-    SCOPED_BUF password = BUF_INIT;
+    SCOPED_BUF password = {};
     if (!root_key_read_password(path, &password))
         return false;
     return try_password(keys, encrypted, buf_text(&password));
@@ -112,7 +112,7 @@ static const char *policy_name(const char *entry)
 static void show_entries(const struct account_table *table, const char *kind,
                          const char *(*name_of)(const char *entry))
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     size_t count = 0;
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         const char *name = entry->line ? name_of(entry->name) : NULL;
@@ -128,7 +128,7 @@ static void show_entries(const struct account_table *table, const char *kind,
 
 bool store_keys_plan(struct store_keys *keys)
 {
-    struct account_table kept = {0};
+    struct account_table kept = {};
     bool is_valid =
         account_export_keep_valid(keys->content.export, loop_wall_ms(), &keys->export, &kept);
     if (is_valid) {
@@ -145,7 +145,7 @@ bool store_keys_plan(struct store_keys *keys)
 
 bool store_keys_import(const struct store_keys *keys, struct client *admin, bool has_tags)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (accounts_import_export(admin, &keys->export, has_tags ? IMPORT_WITH_TAGS : IMPORT_CHECKED,
                                &why))
         return true;

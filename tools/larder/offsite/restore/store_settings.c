@@ -18,7 +18,7 @@ static const char *in_words(enum roster_option option, const char *value)
 /* Prints the command that would apply a setting. */
 static void show_command(enum roster_option option, const char *value)
 {
-    SCOPED_BUF quoted = BUF_INIT;
+    SCOPED_BUF quoted = {};
     text_quote_for_shell(&quoted, in_words(option, value));
     say("    larder config set %s %s\n", roster_option_names[option], buf_text(&quoted));
 }
@@ -49,8 +49,8 @@ static void add_setting(const struct store_settings *settings, enum roster_optio
  * command prints why not. */
 static bool try_setting(const struct store_settings *settings, enum roster_option option)
 {
-    SCOPED_BUF ignored = BUF_INIT;
-    struct child command = {0};
+    SCOPED_BUF ignored = {};
+    struct child command = {};
     begin_command(settings, &command);
     child_add(&command, "--dry-run");
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
@@ -129,14 +129,14 @@ void store_settings_show_unverified(const struct backup_settings *saved)
 
 bool store_settings_apply(const struct store_settings *settings, enum setting_step step)
 {
-    SCOPED_BUF names = BUF_INIT, ignored = BUF_INIT;
+    SCOPED_BUF names = {}, ignored = {};
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
         if (settings->steps[i] == step)
             buf_addf(&names, "%s%s", names.len ? ", " : "", roster_option_names[i]);
     if (!names.len && buf_ok(&names))
         return true;
 
-    struct child command = {0};
+    struct child command = {};
     begin_command(settings, &command);
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
         if (settings->steps[i] == step)
@@ -154,10 +154,10 @@ bool store_settings_apply(const struct store_settings *settings, enum setting_st
 static bool apply_secret(const struct store_settings *settings, enum roster_option option)
 {
     const char *name = roster_option_names[option];
-    SCOPED_BUF urls = BUF_INIT, ignored = BUF_INIT;
+    SCOPED_BUF urls = {}, ignored = {};
     buf_addf(&urls, "%s\n", settings->saved.values[option]);
 
-    struct child command = {0};
+    struct child command = {};
     begin_command(settings, &command);
     child_add(&command, "%s=-", name);
     if (!service_run(NULL, &command, &urls, &ignored)) {

@@ -70,7 +70,7 @@ static const struct {
 static void name_line(enum restore_result result, const struct key_lines *lines,
                       const struct line *line, const char *why)
 {
-    SCOPED_BUF details = BUF_INIT;
+    SCOPED_BUF details = {};
     if (line != lines->lines)
         buf_addf(&details, " (version %s)", line->version.version);
     if (why)

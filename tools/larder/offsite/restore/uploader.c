@@ -94,7 +94,7 @@ static struct response send_native(struct uploader *uploader, const struct key *
     if (http / 100 == 2)
         return (struct response){.http = http};
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     client_why(uploader->native, *st, &why);
     buf_clear(&uploader->why);
     buf_adds(&uploader->why, buf_text(&why) + strspn(buf_text(&why), ": "));
@@ -160,7 +160,7 @@ static struct response put_native(struct uploader *uploader, struct file_upload 
                                   struct stream *stream, struct retrying *retrying)
 {
     /* One text with several lines lets a header have an empty value. */
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     buf_adds(&lines, "x-amz-content-sha256: " UNSIGNED_PAYLOAD "\r\n" HEADER_EMPTY ": 1");
     for (const char *at = upload->headers, *end; (end = strchr(at, '\n')); at = end + 1)
         buf_addf(&lines, "\r\n%.*s", (int)(end - at), at);
@@ -204,7 +204,7 @@ enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload)
     if (!connect_for(uploader, key))
         return ATTEMPT_STOPPED;
 
-    struct retrying retrying = {0};
+    struct retrying retrying = {};
     struct response response;
     do {
         struct stream stream = {.left = file->size};
@@ -239,7 +239,7 @@ static enum attempt change(struct uploader *uploader, const struct key *key,
     if (!connect_for(uploader, key))
         return ATTEMPT_STOPPED;
 
-    struct retrying retrying = {0};
+    struct retrying retrying = {};
     struct response response;
     do
         response = send_s3(uploader, key, *request);
@@ -266,7 +266,7 @@ enum attempt uploader_add_marker(struct uploader *uploader, const struct key *ke
 void uploader_find_mtime(struct uploader *uploader, const struct key *key,
                          struct stored_version *found)
 {
-    *found = (struct stored_version){0};
+    *found = (struct stored_version){};
     if (!plan_uses_s3(key) || !connect_for(uploader, key))
         return;
     if (send_s3(uploader, key, (struct remote_request){.method = "HEAD"}).http != 200)
@@ -305,7 +305,7 @@ enum header_match uploader_compare_headers(struct uploader *uploader, const stru
     if (version->state != HEADERS_COMPLETE)
         return MATCH_SAME;
 
-    SCOPED_BUF present = BUF_INIT;
+    SCOPED_BUF present = {};
     if (!fetch_headers(uploader, &saved->key, &present))
         return MATCH_UNKNOWN;
     return header_match_compare(version, &present);

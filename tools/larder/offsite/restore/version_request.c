@@ -57,7 +57,7 @@ bool version_is_client_header(const char *name)
 static void add_client_headers(const struct building *building)
 {
     struct buf *out = &building->request->headers;
-    SCOPED_BUF copy = BUF_INIT;
+    SCOPED_BUF copy = {};
     buf_adds(&copy, building->lines);
     out->failed |= !buf_ok(&copy);
 
@@ -231,7 +231,7 @@ static bool add_tags(const struct building *building)
 bool version_request_build(struct version_request *request, const struct version_entry *version,
                            const struct version_order *order)
 {
-    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF lines = {};
     if (!version_entry_headers(version, &lines))
         return false;
 

@@ -56,7 +56,7 @@ uint64_t known_files_since(const struct json *lineage, const struct owner *owner
 static size_t add_owner(struct known_files_span *span, struct client *client, int dir,
                         const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct owner owner;
     struct stat saved;
     if (durable_read(dir, name, &text) || !owner_parse(&owner, buf_text(&text)) ||
@@ -87,7 +87,7 @@ static size_t add_owner(struct known_files_span *span, struct client *client, in
  * and may have lost keys while it had them. */
 static bool has_every_shard(struct client *client)
 {
-    struct topology topology = {0};
+    struct topology topology = {};
     enum status st = topology_fetch(&topology, client);
     bool has_all = !st && (!topology.map || topology.map->count == topology.map->last);
     topology_free(&topology);
@@ -97,8 +97,8 @@ static bool has_every_shard(struct client *client)
 /* Keys move between shards, so the store must have exactly the shards that owned the volume. */
 struct known_files_span known_files_find(struct client *client, const char *volume)
 {
-    struct known_files_span span = {0};
-    SCOPED_BUF path = BUF_INIT;
+    struct known_files_span span = {};
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/.larder", volume);
     DIR *dir = opendir(buf_text(&path));
     if (!dir)
@@ -115,7 +115,7 @@ struct known_files_span known_files_find(struct client *client, const char *volu
     (void)closedir(dir);
 
     if (owners != shards || !has_every_shard(client))
-        return (struct known_files_span){0};
+        return (struct known_files_span){};
     return span;
 }
 

@@ -37,7 +37,7 @@ static enum status skip(struct live_disks *disks, const char *location, bool is_
 static enum status add_if_local(struct live_disks *disks, struct live_disk *disk, const char *dir,
                                 const struct disk_health *health)
 {
-    SCOPED_BUF path = BUF_INIT, id = BUF_INIT;
+    SCOPED_BUF path = {}, id = {};
     struct live_disk *list = grow_list(disks->local, disks->count, &disks->capacity, sizeof *list);
     if (!list)
         return ST_NO_MEMORY;
@@ -62,7 +62,7 @@ static enum status add_if_local(struct live_disks *disks, struct live_disk *disk
 static enum status add_volume(struct live_disks *disks, struct http_fetcher *fetcher,
                               const struct listed_volume *volume)
 {
-    SCOPED_VOLUME_HEALTH health = {0};
+    SCOPED_VOLUME_HEALTH health = {};
     char why[VOLUME_WHY];
     enum status st = ST_UNAVAILABLE;
     if (volume_readable(volume->now.state))
@@ -106,7 +106,7 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
 
 enum status live_disks_find(struct live_disks *disks, struct client *client)
 {
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
         return ST_NO_MEMORY;

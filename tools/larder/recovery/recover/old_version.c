@@ -101,7 +101,7 @@ static const char *examine(struct survey *survey, struct scan_file file)
     }
 
     /* Read the attributes through the descriptor, so that they are those of the file just read. */
-    SCOPED_BUF headers = BUF_INIT;
+    SCOPED_BUF headers = {};
     char path[32];
     (void)snprintf(path, sizeof path, "/proc/self/fd/%d", source.source);
     old_attributes_read(path, &file, &headers);

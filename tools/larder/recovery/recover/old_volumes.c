@@ -69,7 +69,7 @@ static bool is_open_index(const FTSENT *dir)
  * container. Comparing it with the store would compare it with itself. */
 static void check_identity(struct search *search, int volume)
 {
-    SCOPED_BUF id = BUF_INIT;
+    SCOPED_BUF id = {};
     const struct buf *ids = &search->live->remote_ids;
     if (search->live->has_webdav)
         search->old->doubt =
@@ -85,7 +85,7 @@ static void check_identity(struct search *search, int volume)
 /* Adds a directory once. It is an ancestor of the current entry, whose path is `path`. */
 static void add_volume(struct search *search, FTSENT *dir, const char *path)
 {
-    SCOPED_BUF name = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF name = {}, text = {};
     struct owner owner;
     int len = (int)dir->fts_pathlen;
     if (dir->fts_number)

@@ -171,7 +171,7 @@ static uint64_t announce(struct job *job)
 {
     const struct http_call_spec spec = {
         .method = "POST", .repeatable = true, .timeout_ms = REQUEST_MS};
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     unsigned tries = 0;
     enum status st;
     int http;
@@ -207,7 +207,7 @@ static uint64_t announce(struct job *job)
  * the lock, so a DELETE may have come before the files. */
 static bool is_still_wanted(const struct job *job)
 {
-    struct info now = {0};
+    struct info now = {};
     enum status st = info_fetch(job->client, &job->info.key, &now);
     bool is_wanted = !st && info_is_visible(&now.record) &&
                      now.record.generation == job->arrival.generation &&
@@ -300,7 +300,7 @@ static bool finish_form(struct job *job)
 
     while (job->count)
         recovered_file_close(&job->files[--job->count]);
-    job->arrival = (struct arrival){0};
+    job->arrival = (struct arrival){};
     job->bytes = 0;
     return is_delivered;
 }

@@ -36,14 +36,14 @@ struct record_recovery {
 
 static void say_skipped(const struct key *home, const char *why)
 {
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     old_sidecar_name(&name, home);
     say("skipped   %s: %s\n", buf_text(&name), why);
 }
 
 static enum status post(struct record_recovery *records, const struct revival *revival)
 {
-    SCOPED_BUF path = BUF_INIT, body = BUF_INIT;
+    SCOPED_BUF path = {}, body = {};
     buf_adds(&path, ROUTE_FINDINGS "?revival");
     url_put_bytes(&path, "key", records->object.bytes, records->object.len);
     revival_write(&body, &records->object, revival);
@@ -73,7 +73,7 @@ static void say_if_public(const struct record_recovery *records, const struct ke
         !settings_bucket_of(records->object.bytes, bucket))
         return;
 
-    SCOPED_BUF name = BUF_INIT, word = BUF_INIT;
+    SCOPED_BUF name = {}, word = {};
     history_full_name(&name, key_is_sidecar(home) ? &records->object : home);
     key_encode(&word, bucket, strlen(bucket));
     say("public    %s: it %s with a public ACL. To close it and the rest of its bucket, run "
@@ -85,7 +85,7 @@ static void say_if_public(const struct record_recovery *records, const struct ke
 static enum status offer(struct record_recovery *records, const struct key *home,
                          const struct revival *revival)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = post(records, revival);
 
     switch (st ? 0 : client_status(records->client)) {
@@ -238,7 +238,7 @@ enum status recover_records_run(const struct file_recovery *recovery, struct cli
                                       .choice = choice,
                                       .lookup = scan_reader_new(unknown)};
     struct scan_reader *reader = scan_reader_new(unknown);
-    struct scan_group group = {0};
+    struct scan_group group = {};
 
     enum status st = reader && records.lookup ? ST_OK : ST_NO_MEMORY;
     while (!st) {

@@ -92,7 +92,7 @@ static struct json *fetch(struct alerts *alerts, const char *master, const char 
 {
     /* This header keeps the request from counting as work for an idle master. */
     static const char *const routine[] = {HEADER_ROUTINE ": 1", NULL};
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, master, path);
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .headers = routine, .timeout_ms = STATUS_MS};
@@ -136,7 +136,7 @@ static bool is_leading(const struct store_status *status)
 static enum leadership examine(struct alerts *alerts, struct order *order,
                                struct alert_findings *findings)
 {
-    struct view first = {0}, named = {0};
+    struct view first = {}, named = {};
     char *rest = order->masters.data;
     const char *master = strsep(&rest, ",");
     while (master && !fetch_view(alerts, master, &first))
@@ -177,7 +177,7 @@ static void clear_targets(struct targets *targets)
     buf_free(&targets->encrypted);
     for (size_t i = 0; i < DELIVERY_URLS_MAX; i++)
         buf_free(&targets->list[i].error);
-    *targets = (struct targets){0};
+    *targets = (struct targets){};
 }
 
 /* Makes every URL due for the next message, or the next heartbeat. */
@@ -207,7 +207,7 @@ static void attempt(struct alerts *alerts, struct target *target, const char *ur
     if (target->is_done || target->checks_to_wait)
         return;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (number)
         buf_addf(&why, "for URL %u, ", number);
     enum delivery_result result = delivery_send(url, message, &alerts->thread, &why);
@@ -229,7 +229,7 @@ static bool deliver(struct alerts *alerts, struct targets *targets, const struct
         buf_assign(&targets->encrypted, encrypted);
     }
 
-    SCOPED_BUF urls = BUF_INIT;
+    SCOPED_BUF urls = {};
     if (!encrypted_setting_read(buf_text(encrypted), &urls)) {
         buf_clear(&targets->list[0].error);
         buf_adds(&targets->list[0].error, "its URL is encrypted with another cluster secret");
@@ -337,7 +337,7 @@ static void publish_failure(struct alerts *alerts)
 
 static void check(struct alerts *alerts, struct order *order)
 {
-    struct alert_findings findings = {0};
+    struct alert_findings findings = {};
     enum leadership leader = LEADER_NONE;
     if (order->alert.len || order->heartbeat.len)
         leader = examine(alerts, order, &findings);
@@ -367,7 +367,7 @@ static void *run(void *arg)
     while (!thread_pause(&alerts->thread, ALERT_REMINDER_MS)) {
         (void)pthread_mutex_lock(&alerts->thread.lock);
         struct order order = alerts->order;
-        alerts->order = (struct order){0};
+        alerts->order = (struct order){};
         (void)pthread_mutex_unlock(&alerts->thread.lock);
 
         if (order.masters.len)

@@ -73,7 +73,7 @@ static bool read_mailbox(const struct buf *query, const char *name, char mailbox
 
 static const char *parse_mailboxes(struct delivery *delivery)
 {
-    SCOPED_BUF query = BUF_INIT;
+    SCOPED_BUF query = {};
     (void)read_part(delivery->url, CURLUPART_QUERY, &query);
 
     size_t at = 0, count = 0;
@@ -104,7 +104,7 @@ static void encode_semicolons(const char *url, struct buf *out)
 /* Returns NULL, or why the URL is invalid. */
 static const char *parse(struct delivery *delivery, const char *url, bool allows_mail)
 {
-    SCOPED_BUF scheme = BUF_INIT, login = BUF_INIT, encoded = BUF_INIT;
+    SCOPED_BUF scheme = {}, login = {}, encoded = {};
     encode_semicolons(url, &encoded);
     delivery->url = curl_url();
     if (!delivery->url || !buf_ok(&encoded))
@@ -130,7 +130,7 @@ static const char *parse(struct delivery *delivery, const char *url, bool allows
 
 bool delivery_check_url(const char *url, bool allows_mail, struct buf *why)
 {
-    struct delivery delivery = {0};
+    struct delivery delivery = {};
     const char *fault = parse(&delivery, url, allows_mail);
     release(&delivery);
     buf_adds(why, fault ? fault : "");
@@ -203,7 +203,7 @@ static bool append(struct curl_slist **list, const char *line)
 
 static bool add_header(struct delivery *delivery, const char *name, const char *value)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_addf(&line, "%s: %s", name, value);
     return buf_ok(&line) && append(&delivery->headers, line.data) &&
            SET(HTTPHEADER, delivery->headers);
@@ -211,7 +211,7 @@ static bool add_header(struct delivery *delivery, const char *name, const char *
 
 static bool prepare_post(struct delivery *delivery, const char *text)
 {
-    SCOPED_BUF body = BUF_INIT, escaped = BUF_INIT;
+    SCOPED_BUF body = {}, escaped = {};
     escape_chat_text(&escaped, text);
     json_begin(&body);
     json_put_text(&body, "text", buf_text(&escaped));
@@ -223,7 +223,7 @@ static bool prepare_post(struct delivery *delivery, const char *text)
 
 static bool add_mail_body(struct delivery *delivery, const char *text)
 {
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     for (const char *at = text; *at; at++) {
         if (*at == '\n')
             buf_addc(&body, '\r');
@@ -257,7 +257,7 @@ static void add_own_name(struct buf *out)
 /* libcurl sends the URL's path in EHLO, and otherwise the host name up to its first dot. */
 static bool prepare_greeting(struct delivery *delivery)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     (void)read_part(delivery->url, CURLUPART_PATH, &path);
     if (path.len > strlen("/"))
         return true;
@@ -275,7 +275,7 @@ static bool add_mail_headers(struct delivery *delivery, const struct message *me
     if (gmtime_r(&(time_t){time(NULL)}, &parts))
         (void)strftime(date, sizeof date, "%a, %d %b %Y %T +0000", &parts);
 
-    SCOPED_BUF id = BUF_INIT, subject = BUF_INIT;
+    SCOPED_BUF id = {}, subject = {};
     buf_addf(&id, "<%s%s>", message->id, strrchr(delivery->from, '@'));
     escape_mail_subject(&subject, message->text);
 
@@ -321,7 +321,7 @@ static bool prepare(struct delivery *delivery, const struct message *message, st
 static void explain(const struct delivery *delivery, const char *url, CURLcode code, long status,
                     struct buf *why)
 {
-    SCOPED_BUF quote = BUF_INIT;
+    SCOPED_BUF quote = {};
     escape_response(&quote, buf_text(&delivery->response), url);
 
     if (code == CURLE_USE_SSL_FAILED)
@@ -359,7 +359,7 @@ static enum delivery_result perform(struct delivery *delivery, const char *url, 
 enum delivery_result delivery_send(const char *url, const struct message *message,
                                    struct thread *caller, struct buf *why)
 {
-    struct delivery delivery = {0};
+    struct delivery delivery = {};
     const char *fault = parse(&delivery, url, message != NULL);
     if (!fault && !prepare(&delivery, message, caller))
         fault = "libcurl cannot prepare the request";

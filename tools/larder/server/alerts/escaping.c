@@ -32,7 +32,7 @@ void escape_chat_text(struct buf *out, const char *text)
 
 void escape_mail_subject(struct buf *out, const char *text)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     buf_add(&line, text, strcspn(text, "\r\n"));
     const char *rest = buf_text(&line);
     if (text_is_printable_ascii(rest) && !strstr(rest, "=?")) {
@@ -62,7 +62,7 @@ static void mask(char *text, const char *secret)
 
 void escape_response(struct buf *out, const char *response, const char *url)
 {
-    SCOPED_BUF line = BUF_INIT, parts = BUF_INIT;
+    SCOPED_BUF line = {}, parts = {};
     buf_add(&line, response, strcspn(response, "\r\n"));
     buf_adds(&parts, url);
     if (!line.len || *line.data == '<' || !parts.len)

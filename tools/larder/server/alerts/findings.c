@@ -75,7 +75,7 @@ static void add_problems(struct alert_findings *findings, const struct store_sta
 {
     const struct status_problems *problems = &status->problems;
     enum health_effect worst = problems->count ? problems->list[0].refuses : HEALTH_WARNING;
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     struct outage outage;
     bool has_outage = outage_find(&outage, status, volumes);
 
@@ -126,7 +126,7 @@ static void add_backups(struct alert_findings *findings, const struct offsite_co
 {
     for (size_t i = 0; i < copies->count; i++) {
         const struct offsite_copy *copy = &copies->list[i];
-        SCOPED_BUF name = BUF_INIT, problem = BUF_INIT, advice = BUF_INIT;
+        SCOPED_BUF name = {}, problem = {}, advice = {};
         if (!copy->overdue && !copy->failing)
             continue;
 
@@ -144,7 +144,7 @@ static void add_backups(struct alert_findings *findings, const struct offsite_co
 static void add_low_space(struct alert_findings *findings, const struct store_status *status,
                           const struct volume_list *volumes)
 {
-    SCOPED_BUF warning = BUF_INIT;
+    SCOPED_BUF warning = {};
     report_describe_low_space(&warning, status, volumes);
     if (!warning.len)
         return;

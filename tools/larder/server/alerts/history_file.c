@@ -52,7 +52,7 @@ static void write_unsaved(struct history_file *file)
 {
     (void)pthread_mutex_lock(&file->thread.lock);
     SCOPED_BUF text = file->unsaved;
-    file->unsaved = (struct buf){0};
+    file->unsaved = (struct buf){};
     bool is_wanted = text.len && buf_ok(&text) && !file->is_abandoned;
     (void)pthread_mutex_unlock(&file->thread.lock);
 

@@ -453,7 +453,7 @@ static bool open_new_directory(struct disk *disk)
 static bool note_change(struct machine *machine)
 {
     struct membership *members = machine->members;
-    SCOPED_BUF now = BUF_INIT;
+    SCOPED_BUF now = {};
     membership_format(members, "", &now);
     if (buf_equal(&now, &machine->saved))
         return false;
@@ -472,7 +472,7 @@ static bool write_records(const struct membership *members, bool initialized)
     bool all = true, any = false;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         if (!directories_uses(disk) || disk->initialized != initialized)
             continue;
 

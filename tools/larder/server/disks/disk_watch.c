@@ -53,7 +53,7 @@ static uint64_t schedule_probes(const struct disk *disk, size_t position)
 static bool is_in_place(const struct disk *disk)
 {
     char path[FILE_PATH_SIZE], id[IDENTITY_SIZE + 1];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     const char *why;
 
     (void)snprintf(path, sizeof path, "%s/" RECORD_FILE, disk->path);

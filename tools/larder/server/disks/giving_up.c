@@ -40,7 +40,7 @@ struct counting {
  * record, because another disk may have been mounted at the path. */
 static bool still_works(const struct disk *disk)
 {
-    struct probe probe = {0};
+    struct probe probe = {};
     probe_start(&probe, disk->path);
     probe_await(&probe);
     if (probe.error == ETIMEDOUT || !files_exist_at_path(disk, VOLUME_EVIDENCE))
@@ -48,7 +48,7 @@ static bool still_works(const struct disk *disk)
 
     char path[FILE_PATH_SIZE], id[IDENTITY_SIZE + 1] = "";
     const char *why;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     (void)snprintf(path, sizeof path, "%s/" RECORD_FILE, disk->path);
     if (!durable_read(AT_FDCWD, path, &text))
         membership_free(membership_parse(buf_text(&text), text.len, id, &why));
@@ -100,7 +100,7 @@ static bool uses_given_up(const struct machine *machine, const struct record *re
 
 static bool is_on_disk(const struct disk *disk, const struct volume_file *file)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_adds(&path, "volume");
     return directories_uses(disk) &&
            !name_path(&path, file->key, file->generation, file->naming, file->label) &&
@@ -163,7 +163,7 @@ static enum status count_object(const struct counting *counting, const struct ld
 {
     size_t name_len, value_len;
     const char *name = ldb_iter_key(iter, &name_len), *value = ldb_iter_value(iter, &value_len);
-    SCOPED_BUF work_name = BUF_INIT, work = BUF_INIT;
+    SCOPED_BUF work_name = {}, work = {};
     struct record record;
     struct key key;
     record_init(&record);
@@ -235,7 +235,7 @@ static int64_t count_in_index(const struct machine *machine, const struct disk *
     (void)snprintf(path, sizeof path, "%s/index", disk->path);
     enum status st = ST_NO_MEMORY;
     if (counting.has_failed)
-        st = ldb_open(&counting.db, path, &(struct ldb_options){0}, &error);
+        st = ldb_open(&counting.db, path, &(struct ldb_options){}, &error);
     if (!st)
         st = count_objects(&counting, &count);
     if (st)
@@ -254,7 +254,7 @@ static int64_t count_in_index(const struct machine *machine, const struct disk *
 static int64_t ask_master(struct machine *machine)
 {
     const struct member_volumes *volumes = &machine->members->volumes;
-    SCOPED_BUF names = BUF_INIT, path = BUF_INIT;
+    SCOPED_BUF names = {}, path = {};
     for (size_t i = 0; i < volumes->count; i++)
         if (volumes->items[i].lost && !volumes->items[i].removed)
             buf_addf(&names, "%s%s", names.len ? "," : "", volumes->items[i].name);
@@ -311,7 +311,7 @@ bool giving_up_check(struct machine *machine)
     if (!count)
         return true;
 
-    SCOPED_BUF paths = BUF_INIT;
+    SCOPED_BUF paths = {};
     for (size_t i = 0; i < machine->given_up_count; i++)
         buf_addf(&paths, "%s%s", i ? ", " : "", machine->given_up[i].path);
 

@@ -27,7 +27,7 @@ static enum status copy_entries(const char *from, struct checkpoint_load *load,
                                 enum status *reading)
 {
     struct ldb *db = NULL;
-    *reading = ldb_open(&db, from, &(struct ldb_options){0}, NULL);
+    *reading = ldb_open(&db, from, &(struct ldb_options){}, NULL);
     if (*reading)
         return ST_OK;
     struct ldb_iter *iter = ldb_iter_new(db);
@@ -73,7 +73,7 @@ bool index_move_copy(struct machine *machine)
     (void)snprintf(path, sizeof path, "%s/index", target->path);
     output_note("Moving the index off the disk that is given up.");
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct checkpoint_load *load = NULL;
     enum status reading = ST_OK;
     enum status st = checkpoint_load_begin(&load, path, CHECKPOINT_LOAD_COPY, &why);
@@ -103,7 +103,7 @@ bool index_move_finish(struct machine *machine)
     if (!directories_save(machine))
         return false;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     char path[FILE_PATH_SIZE];
     (void)snprintf(path, sizeof path, "%s/index", directories_home(machine)->path);
     enum status st = checkpoint_load_swap(path, &why);

@@ -296,7 +296,7 @@ static bool examine(struct inspection *inspection, struct inspected *dir)
     if (dir->fd < 0)
         return false;
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(dir->fd, RECORD_FILE, &text);
     const char *why = st == ST_CORRUPT ? "it is corrupt" : strerror(errno);
     struct membership *record = NULL;

@@ -173,7 +173,7 @@ static void add_machine(struct buf *urls, const struct membership *members,
 void announcer_update(struct announcer **announcer, const struct membership *members, bool is_quiet)
 {
     const struct roster *roster = is_quiet ? NULL : members->roster;
-    struct buf urls = BUF_INIT;
+    struct buf urls = {};
     for (size_t i = 0; roster && i < roster->count; i++)
         if (strcmp(roster->machines[i].id, members->machine) != 0)
             add_machine(&urls, members, &roster->machines[i]);

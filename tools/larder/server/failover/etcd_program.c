@@ -71,7 +71,7 @@ static bool find_in_path(char path[FILE_PATH_SIZE], struct stat *info)
 static void read_version(struct etcd_program *etcd)
 {
     static const char prefix[] = "etcd Version: ";
-    struct child child = {0};
+    struct child child = {};
     child_set_path(&child, "etcd", etcd->path);
     child_add(&child, "--version");
 
@@ -124,7 +124,7 @@ bool etcd_program_lacks_space(const struct machine *machine)
 static bool are_certificates_good(const struct machine *machine, const struct buf *ca)
 {
     const struct disk *home = secrets_home(machine);
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     return files_read(home, CA_FILE, &pem) && certificates_signed_by(&pem, ca) &&
            files_read(home, CERT_FILE, &pem) && certificates_signed_by(&pem, ca) &&
            certificates_cover(&pem, machine->members->host);
@@ -139,7 +139,7 @@ bool etcd_program_certify(struct machine *machine)
     const struct disk *home = secrets_home(machine);
     unsigned char seed[SECRET_DERIVED_SIZE];
     char hosts[sizeof machine->members->host + 32];
-    SCOPED_BUF ca = BUF_INIT, own = BUF_INIT;
+    SCOPED_BUF ca = {}, own = {};
     if (paths->etcd_cert[0] && files_exist(home, CERT_FILE) && files_exist(home, CA_FILE))
         return true;
     if (!files_exist(directories_home(machine), RECORD_FILE))

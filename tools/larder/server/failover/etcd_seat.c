@@ -23,7 +23,7 @@ static struct json *call(struct machine *machine, const struct roster_machine *h
 {
     const struct http_tls_files tls = {.cert = machine->paths.etcd_cert,
                                        .ca = machine->paths.etcd_ca};
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     size_t len;
     if (!host || !etcd_program_certify(machine))
         return NULL;
@@ -139,7 +139,7 @@ static void add_peer(struct buf *peers, const struct roster_machine *machine)
 
 static bool has_peer_url(const struct json *member, const struct roster_machine *machine)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     roster_add_etcd_url(machine, ETCD_PEER_PORT, &url);
     const char *actual = json_text(json_item(json_member(member, "peerURLs"), 0));
     return actual && strcmp(actual, buf_text(&url)) == 0;
@@ -151,7 +151,7 @@ static bool remove_third_member(struct machine *machine, const struct roster_mac
 {
     SCOPED_JSON *response = call(machine, others[0], "cluster/member/list", "{}", READ_TIMEOUT_MS);
     const struct json *list = json_member(response, "members"), *third = NULL;
-    SCOPED_BUF body = BUF_INIT;
+    SCOPED_BUF body = {};
     size_t known = 0;
 
     for (size_t i = 0; i < json_count(list); i++)
@@ -176,7 +176,7 @@ static bool remove_third_member(struct machine *machine, const struct roster_mac
 static bool add_member(struct machine *machine, const struct roster_machine *via,
                        const struct roster_machine *self)
 {
-    SCOPED_BUF url = BUF_INIT, body = BUF_INIT;
+    SCOPED_BUF url = {}, body = {};
     roster_add_etcd_url(self, ETCD_PEER_PORT, &url);
 
     json_begin(&body);
@@ -211,7 +211,7 @@ bool etcd_seat_acquire(struct machine *machine)
             return false;
     }
 
-    SCOPED_BUF peers = BUF_INIT;
+    SCOPED_BUF peers = {};
     add_peer(&peers, self);
     add_peer(&peers, others[0]);
     add_peer(&peers, others[1]);

@@ -100,7 +100,7 @@ static bool registration_propose(const struct failover *failover, struct roster 
     const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
     bool has_master = master->wanted || master->child.pid;
     const struct membership *members = machine->members;
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     list_volumes(machine, &names);
 
     struct roster_machine self = {.s3_port = machine->options->s3_port,
@@ -145,7 +145,7 @@ static bool change_roster(struct failover *failover, bool has_responded)
     /* The planner needs the status only if there are several machines or a cluster. The last
      * machine of a cluster still has to end it. */
     bool has_plans = roster->count > 1 || roster->mode != ROSTER_SINGLE;
-    SCOPED_STATUS fetched = {0};
+    SCOPED_STATUS fetched = {};
     const struct store_status *status = NULL;
     if (has_responded && has_plans &&
         store_status_take(&fetched, master_client_get(machine, ROUTE_STATUS)))
@@ -257,7 +257,7 @@ bool failover_apply(struct failover *failover)
 /* Returns whether this machine's master knows that the one at `address` serves no clients. */
 static bool is_out_of_service(struct machine *machine, const char *address)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (!store_status_take(&status, master_client_get(machine, ROUTE_STATUS)))
         return false;
 

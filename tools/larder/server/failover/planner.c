@@ -120,7 +120,7 @@ static const struct roster_machine *find_spare(const struct membership *members,
 static bool has_healthy_etcd(const struct store_status *status,
                              const struct roster_machine *machine)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     if (machine)
         roster_add_etcd_url(machine, ETCD_CLIENT_PORT, &url);
     for (size_t i = 0; i < status->cluster.etcd_count; i++)
@@ -180,7 +180,7 @@ static void begin_forming(const struct planner *planner, const struct membership
 static void continue_forming(struct planner *planner, struct machine *machine, struct roster *next)
 {
     bool is_late = has_lasted(&planner->forming_ms, true, FORMING_MS);
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (next->failover != FAILOVER_ON) {
         move_mode(next, ROSTER_SINGLE);
     } else if (etcd_seat_all_healthy(machine, next, &why)) {

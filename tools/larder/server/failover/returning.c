@@ -105,8 +105,7 @@ void returning_give_way(struct returning *returning)
 
     machine->absence = ABSENCE_NONE;
     returning->awaits_judgment = true;
-    (void)!files_write(directories_home(machine), RETURNING_FILE, &(struct buf)BUF_INIT,
-                       FILE_PUBLIC);
+    (void)!files_write(directories_home(machine), RETURNING_FILE, &(struct buf){}, FILE_PUBLIC);
     role_choose_master(machine, false);
     directories_save(machine);
 }
@@ -136,7 +135,7 @@ bool returning_has_news(const struct returning *returning)
 static struct roster *read_announced(const struct membership *members)
 {
     struct roster *newest = NULL;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (!directories_uses(disk) || !files_read(disk, ANNOUNCED_FILE, &text))
@@ -207,7 +206,7 @@ void returning_listen(struct returning *returning)
  * Returns NULL on failure, and for a restored index, which has yet to be reconciled. */
 static struct json *ask_leader(struct machine *machine, const char *path, unsigned timeout_ms)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (!store_status_take(&status, master_client_get(machine, ROUTE_STATUS)) || status.restored)
         return NULL;
 
@@ -247,7 +246,7 @@ void returning_check_volumes(struct returning *returning)
     if (!returning->awaits_judgment)
         return;
 
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     (void)volume_list_read(&list, ask_leader(machine, ROUTE_VOLUMES, MASTER_GET_MS));
     enum judgment worst = list.count ? VOLUME_ACCEPTED : VOLUME_UNJUDGED;
     for (size_t i = 0; i < members->disk_count; i++) {
@@ -282,7 +281,7 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
                           const struct volume_list *list)
 {
     char address[VOLUME_NAME_MAX + 1];
-    SCOPED_BUF id = BUF_INIT;
+    SCOPED_BUF id = {};
     bool has_successor = false, is_member = false;
 
     if (!directories_uses(disk) || disk->replaces || !files_read(disk, VOLUME_EVIDENCE, &id))
@@ -301,7 +300,7 @@ static bool is_superseded(const struct machine *machine, const struct disk *disk
 /* Returns the number of visible keys that cannot be read, or -1 if that is not known. */
 static int64_t count_unreadable(struct machine *machine)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     if (!store_status_take(&status, ask_leader(machine, ROUTE_STATUS, MASTER_GET_MS)))
         return -1;
 
@@ -315,7 +314,7 @@ static int64_t count_unreadable(struct machine *machine)
 static int64_t count_dependent(struct returning *returning, const struct disk *disk)
 {
     struct machine *machine = returning->services->machine;
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     SCOPED_JSON *counts = NULL;
     uint64_t began_ms = loop_now_ms();
     if (began_ms < returning->scan_due_ms[disk - machine->members->disks])
@@ -376,7 +375,7 @@ static void settle_superseded(struct returning *returning, struct disk *disk)
 void returning_check_superseded(struct returning *returning, bool has_foreign)
 {
     struct machine *machine = returning->services->machine;
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     bool has_list = false;
     if (has_foreign)
         has_list = volume_list_read(&list, ask_leader(machine, ROUTE_VOLUMES, MASTER_GET_MS));
@@ -411,7 +410,7 @@ enum { HISTORY_MS = 1500 };
  * entry. */
 static bool add_parameter(struct buf *path, const char *name, struct ldb *db, const char *key)
 {
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     bool found = ldb_get(db, key, strlen(key), &value) == ST_OK;
     url_put_text(path, name, buf_text(&value));
     return found && buf_ok(path);
@@ -426,7 +425,7 @@ static bool describe_index(const struct disk *home, struct buf *path)
     (void)snprintf(directory, sizeof directory, "%s/index", home->path);
     buf_adds(path, ROUTE_EPOCH);
 
-    enum status st = ldb_open(&db, directory, &(struct ldb_options){0}, &error);
+    enum status st = ldb_open(&db, directory, &(struct ldb_options){}, &error);
     bool described = !st && add_parameter(path, "id", db, INDEX_EPOCH) &&
                      add_parameter(path, "sequence", db, INDEX_SEQUENCE);
 
@@ -455,7 +454,7 @@ void returning_check_divergence(struct machine *machine)
 {
     struct membership *members = machine->members;
     const struct disk *home = directories_home(machine);
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
 
     /* The role is no guide, because a machine whose disk has just returned has yet to resume it. */
     bool follows_log = index_state_is_in_log(members) && members->roster->mode == ROSTER_CLUSTER &&

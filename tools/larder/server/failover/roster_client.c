@@ -120,7 +120,7 @@ static void list_addresses(const struct machine *machine, struct buf *list)
 
 bool roster_client_ask_all(struct machine *machine)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     bool found = false;
     list_addresses(machine, &list);
     for (size_t at = 0; at < list.len && buf_ok(&list); at += strlen(list.data + at) + 1)
@@ -158,7 +158,7 @@ static bool store(struct machine *machine, const struct roster *old, const struc
 {
     enum { TIMEOUT_MS = 3000 };
     char path[sizeof ROUTE_MACHINES + 64];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     (void)snprintf(path, sizeof path, ROUTE_MACHINES "?log=%" PRIu64 "&revision=%" PRIu64,
                    old ? old->log : 0, old ? old->revision : 0);
@@ -197,7 +197,7 @@ bool roster_client_refresh(struct machine *machine)
 
 static bool is_equal(const struct roster *a, const struct roster *b)
 {
-    SCOPED_BUF first = BUF_INIT, second = BUF_INIT;
+    SCOPED_BUF first = {}, second = {};
     roster_format(a, NULL, &first);
     roster_format(b, NULL, &second);
     return buf_equal(&first, &second);

@@ -55,7 +55,7 @@ static void add_pattern(struct buf *text, const struct disk *disk)
 
 void set_aside_update(struct set_aside *found, const struct membership *members)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     uint64_t fingerprint = fingerprint_directories(members);
     if (fingerprint == found->fingerprint)
         return;

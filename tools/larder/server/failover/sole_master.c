@@ -88,7 +88,7 @@ static enum index_kind prepare_index(const struct machine *machine)
         return INDEX_UNUSABLE;
 
     (void)snprintf(path, sizeof path, "%s/index", home->path);
-    enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
+    enum status st = ldb_open(&db, path, &(struct ldb_options){}, &error);
     enum index_kind kind = st ? INDEX_FAILED : classify(machine->members, db);
     if (kind == INDEX_MARKED)
         st = mark_restored(db, INDEX_REQUESTED, &error);
@@ -105,13 +105,13 @@ bool sole_master_check_index(const struct machine *machine, const struct roster 
 {
     const struct disk *home = directories_home(machine);
     char path[FILE_PATH_SIZE], *error = NULL;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct ldb *db;
     if (!files_exist(home, INDEX_EVIDENCE))
         return true;
 
     (void)snprintf(path, sizeof path, "%s/index", home->path);
-    enum status st = ldb_open(&db, path, &(struct ldb_options){0}, &error);
+    enum status st = ldb_open(&db, path, &(struct ldb_options){}, &error);
     if (!st)
         st = ldb_get(db, INDEX_ROSTER, strlen(INDEX_ROSTER), &text);
     struct roster *stored = st ? NULL : roster_parse(text.data, text.len);
@@ -166,7 +166,7 @@ static bool finds_other_master(struct machine *machine)
     if (machine->members->roster || !machine->members->joined)
         return roster_client_ask_all(machine);
 
-    SCOPED_VOLUME_LIST list = {0};
+    SCOPED_VOLUME_LIST list = {};
     return volume_list_read(&list, master_client_get(machine, ROUTE_VOLUMES)) && list.count > 0;
 }
 
@@ -234,7 +234,7 @@ bool sole_master_begin(struct machine *machine)
 
 bool sole_master_lower_minimum(const struct disk *home, unsigned minimum)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     struct disk opened = *home;
     opened.fd = open(home->path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (opened.fd < 0) {
@@ -253,7 +253,7 @@ bool sole_master_lower_minimum(const struct disk *home, unsigned minimum)
 
 void sole_master_load_minimum(struct machine *machine)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     uint64_t minimum = 0;
     if (!files_read(directories_home(machine), MINIMUM_FILE, &text))
         return;

@@ -37,7 +37,7 @@ static void *run(void *loop)
 struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tls,
                                       const char *value)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct empty_reply *reply = calloc(1, sizeof *reply);
     if (reply)
         reply->loop = loop_new();

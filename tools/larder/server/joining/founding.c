@@ -137,7 +137,7 @@ void founding_warn(const struct machine *machine)
 {
     size_t count = count_machines(machine->members);
     size_t listed = machine->options->peers.count;
-    SCOPED_BUF ca = BUF_INIT, key = BUF_INIT;
+    SCOPED_BUF ca = {}, key = {};
 
     if (listed && count > listed)
         output_error(
@@ -196,7 +196,7 @@ static bool check_options(struct machine *machine)
  * whose name still leads to it. */
 static bool make_proof(const struct peers *peers, const struct peer *peer, char proof[PROOF_SIZE])
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     unsigned char key[SECRET_DERIVED_SIZE], digest[SHA256_SIZE];
     buf_adds(&text, peer->address);
     for (size_t i = 0; i < peers->count; i++)
@@ -229,7 +229,7 @@ static bool load_certificate(const struct search *search)
     if (!derives_ca(machine))
         return load_given_certificate(machine->members);
 
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     if (certificates_issue(&machine->token.ca, &machine->token.ca_key, search->self->host, &pem))
         return master_client_load_certificate(&pem);
     output_error("OpenSSL could not issue a certificate for %s", search->self->host);
@@ -404,7 +404,7 @@ static void report_store(struct search *search, size_t at)
         return;
     }
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     const char *before = "its store does not know this machine, which may belong to a store on ";
     for (size_t i = 0; i < search->peers->count; i++)
         if (is_outside(search, i, roster)) {

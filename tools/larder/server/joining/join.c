@@ -153,7 +153,7 @@ static bool start_record(struct machine *machine)
 static bool read_given_token(struct machine *machine)
 {
     struct membership *members = machine->members;
-    struct token *token = &machine->token, stored = {0};
+    struct token *token = &machine->token, stored = {};
     if (machine->options->token && !token_read(token, machine->options->token))
         return false;
 
@@ -242,7 +242,7 @@ static bool open_for_probes(struct machine *machine)
     if (machine->token.store[0])
         return master_client_open_without_secret(machine, &machine->token.ca);
 
-    struct token stored = {0};
+    struct token stored = {};
     stored_token_read(machine->members, &stored);
     bool is_open = master_client_open_without_secret(machine, &stored.ca);
     token_free(&stored);
@@ -381,7 +381,7 @@ bool join_contact_master(struct machine *machine)
         return false;
 
     char host[NETWORK_HOST_SIZE];
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_VOLUME_LIST volumes = {};
     bool ok = await_master(machine, &volumes);
     if (machine->has_met_old_release)
         return false;

@@ -82,7 +82,7 @@ void stored_token_read(const struct membership *members, struct token *token)
 bool stored_token_conflicts(const struct membership *members, const struct token *other)
 {
     char path[FILE_PATH_SIZE];
-    struct token own = {0};
+    struct token own = {};
     bool conflicts = find_as_recorded(members, &members->revoked, path) &&
                      token_try_read(&own, path) &&
                      !revocations_are_same(&own.secret, &other->secret);
@@ -103,7 +103,7 @@ static bool keeps_ca(const struct machine *machine)
 {
     const struct membership *members = machine->members;
     const struct disk *home = directories_home(machine);
-    SCOPED_BUF name = BUF_INIT, ca = BUF_INIT;
+    SCOPED_BUF name = {}, ca = {};
     buf_addf(&name, "%s/ca.pem", secrets_folder_of(machine, home));
 
     /*

@@ -72,7 +72,7 @@ static struct json *parse_json(const char *text, size_t len)
 
 const char *token_parse(struct token *token, const char *text, size_t len)
 {
-    SCOPED_BUF decoded = BUF_INIT;
+    SCOPED_BUF decoded = {};
     SCOPED_JSON *json = NULL;
     if (text_decode(&decoded, text, len))
         json = parse_json(buf_text(&decoded), decoded.len);
@@ -101,7 +101,7 @@ bool token_check_arguments(int argc, char *const *argv)
 
 bool token_read(struct token *token, const char *path)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     enum status st = durable_read(AT_FDCWD, path, &text);
     const char *why = not_a_token;
     if (st == ST_OK)
@@ -116,7 +116,7 @@ bool token_read(struct token *token, const char *path)
 
 bool token_try_read(struct token *token, const char *path)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     return !durable_read(AT_FDCWD, path, &text) && !token_parse(token, buf_text(&text), text.len);
 }
 
@@ -127,7 +127,7 @@ bool token_is_revoked(const struct token *token, const struct revocations *list)
 
 bool token_file_is_revoked(const char *path, const struct revocations *list)
 {
-    struct token token = {0};
+    struct token token = {};
     bool is_revoked =
         list->hex[0] && token_try_read(&token, path) && token_is_revoked(&token, list);
     token_free(&token);
@@ -136,7 +136,7 @@ bool token_file_is_revoked(const char *path, const struct revocations *list)
 
 void token_format(const struct token *token, struct buf *out)
 {
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     base64_add(&secret, buf_text(&token->secret), token->secret.len);
 
     json_begin(out);

@@ -96,7 +96,7 @@ static void choose_listen(struct machine *machine, const char *master_host)
 static bool fit_certificate(const struct machine *machine, char host[NETWORK_HOST_SIZE])
 {
     const char *path = machine->members->settings[SETTING_TLS_CERT];
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     char name[NETWORK_HOST_SIZE];
     const char *why = NULL;
     network_host_name(name);

@@ -67,7 +67,7 @@ static bool resolves(const char *host)
 static bool certificate_lacks(const struct membership *members, const char *host)
 {
     const char *path = members->settings[SETTING_TLS_CERT];
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     return *path && !durable_read(AT_FDCWD, path, &pem) && !certificates_cover(&pem, host);
 }
 

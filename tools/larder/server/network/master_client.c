@@ -99,7 +99,7 @@ void master_client_close(struct machine *machine)
 static int send_once(struct machine *machine, const char *address, const char *path,
                      struct http_call_spec spec)
 {
-    SCOPED_BUF url = BUF_INIT;
+    SCOPED_BUF url = {};
     url_begin(&url, address, path);
     spec.url = buf_text(&url);
     if (!buf_ok(&url))

@@ -303,7 +303,7 @@ bool network_address_towards(const char *peer, char host[NETWORK_HOST_SIZE])
     bool found = false;
 
     for (const struct addrinfo *info = list; info && !found; info = info->ai_next) {
-        struct sockaddr_storage own = {0};
+        struct sockaddr_storage own = {};
         socklen_t len = sizeof own;
         int fd = socket(info->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         if (fd < 0)

@@ -22,7 +22,7 @@ static bool is_setting(const char *line)
 
 uint64_t given_file_version(const char *file)
 {
-    SCOPED_BUF bytes = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF bytes = {}, text = {};
     struct stat info;
     uint64_t hash = 0;
     if (stat(file, &info) || !S_ISREG(info.st_mode))
@@ -44,7 +44,7 @@ uint64_t given_file_version(const char *file)
 
 static void add_items(struct buf *list, const char *value)
 {
-    struct option_list items = {0};
+    struct option_list items = {};
     list->failed |= !options_list_add(&items, value);
     for (size_t i = 0; i < items.count; i++)
         buf_addf(list, "%s%s", list->len ? "," : "", items.items[i]);

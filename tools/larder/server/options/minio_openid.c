@@ -152,7 +152,7 @@ static const char *why_unused(const struct minio_openid *openid,
 
 static bool add_role_policies(struct option_list *list, const char *names)
 {
-    struct option_list originals = {0};
+    struct option_list originals = {};
     char alias[POLICY_ALIAS_SIZE];
     bool ok = options_list_add(&originals, names ? names : "");
     for (size_t i = 0; ok && i < originals.count; i++)
@@ -165,8 +165,8 @@ static bool add_role_policies(struct option_list *list, const char *names)
 static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const char *ca)
 {
     const char *client = value_of(openid, provider, "CLIENT_ID");
-    struct option_list policies = {0};
-    SCOPED_BUF item = BUF_INIT;
+    struct option_list policies = {};
+    SCOPED_BUF item = {};
 
     buf_addf(&item, "%s client-id=\"%s\" audience=\"%s\" party=\"%s\" other-address%s",
              value_of(openid, provider, "CONFIG_URL"), client, client, client,
@@ -224,7 +224,7 @@ static bool translate(struct minio_openid *openid, const struct oidc_options *ty
     buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : usual);
     bool ok = buf_ok(&openid->claim) && options_list_add(&openid->scopes, scopes ? scopes : "");
 
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (why_unsupported(openid, true, &text))
         return ok;
 
@@ -258,7 +258,7 @@ static void digest_issuer(const struct minio_openid *openid, size_t provider,
                           char hex[IDENTITY_SIZE + 1])
 {
     const char *url = value_of(openid, provider, "CONFIG_URL");
-    unsigned char digest[SHA256_SIZE] = {0};
+    unsigned char digest[SHA256_SIZE] = {};
     (void)!crypto_digest(CRYPTO_SHA256, url, oidc_issuer_length(url), digest);
     hex_encode(hex, digest, IDENTITY_SIZE / 2);
 }
@@ -341,7 +341,7 @@ bool minio_openid_apply(struct machine *machine)
             members->secured && (members->minio_root || providers->variable_count);
 
     bool is_full = setting_is_on(machine, "minio-openid");
-    SCOPED_BUF text = BUF_INIT, conflict = BUF_INIT;
+    SCOPED_BUF text = {}, conflict = {};
     const char *why = why_unsupported(openid, is_full, &text);
     if (sso->overriding) {
         buf_addf(&conflict,

@@ -101,7 +101,7 @@ static bool apply(struct machine *machine, const struct mapping *mapping)
         return true;
     }
 
-    SCOPED_BUF value = BUF_INIT;
+    SCOPED_BUF value = {};
     const char *why = why_ignored(machine, text);
     if (!why)
         add_items(mapping, text, &value);

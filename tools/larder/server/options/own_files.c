@@ -43,7 +43,7 @@ static bool check_master_lines(const struct buf *text, const char *path)
  * the server may read. */
 static bool read_file(const char *path, enum recipient to, struct given **lines)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (!path || !given_file_version(path) || durable_read(AT_FDCWD, path, &text))
         return true;
     if (to == TO_MASTER && !check_master_lines(&text, path))
@@ -69,7 +69,7 @@ static bool read_file(const char *path, enum recipient to, struct given **lines)
 /* Refuses a --master-config that cannot be read, because its lines would count as deleted. */
 static bool check_readable(const char *path)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (given_file_version(path))
         return true;
 

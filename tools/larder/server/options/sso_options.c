@@ -54,11 +54,11 @@ static bool check_alone(struct oidc_options *oidc, struct buf *why)
 
 bool sso_options_check_lines(const struct buf *text, const char *path)
 {
-    struct oidc_options oidc = {0};
+    struct oidc_options oidc = {};
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(oidc)};
     const struct option_program program = {
         .name = "larder", .options = specs, .count = sizeof specs / sizeof *specs};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
 
     bool ok = options_config_subset(&program, buf_text(text), text->len, path) &&
               check_alone(&oidc, &why);
@@ -71,7 +71,7 @@ bool sso_options_check_lines(const struct buf *text, const char *path)
 /* Also checks that the store has access keys. An error message begins with `context`. */
 static bool check(const struct machine *machine, struct oidc_options *oidc, const char *context)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (check_alone(oidc, &why)) {
         bool has_access_keys = machine->members->secured || machine->token.store[0];
         if (!oidc->issuer || has_access_keys ||
@@ -102,7 +102,7 @@ bool sso_options_choose(struct machine *machine)
                          "first issuer in --oidc-issuer");
         /* Pass nothing without an issuer. */
         if (!in_config && !sso->oidc.issuer)
-            *sso = (struct sso_options){0};
+            *sso = (struct sso_options){};
         return true;
     }
 
@@ -111,7 +111,7 @@ bool sso_options_choose(struct machine *machine)
      * Variables alone are ignored with a warning.
      */
     if (!check(machine, &sso->oidc, has_options ? "" : MINIO_OPENID "* is ignored: ")) {
-        *sso = (struct sso_options){0};
+        *sso = (struct sso_options){};
         return !has_options;
     }
     minio_openid_report(machine);
@@ -129,7 +129,7 @@ bool sso_options_prepare(const struct machine *machine)
         return true;
     }
 
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     buf_addf(&content, "%s\n", machine->sso.client_secret);
     return files_write(home, MINIO_CLIENT_SECRET_FILE, &content, FILE_PRIVATE);
 }

@@ -132,7 +132,7 @@ static const char *advice_for(const char *name)
  * the values, which may be secrets. */
 bool variables_drop_unused(void)
 {
-    SCOPED_BUF names = BUF_INIT; /* Each is followed by a NUL. */
+    SCOPED_BUF names = {}; /* Each is followed by a NUL. */
     for (char **entry = environ; *entry; entry++) {
         if (fnmatch("MINIO_*=?*", *entry, 0) == 0) {
             buf_add(&names, *entry, strcspn(*entry, "="));

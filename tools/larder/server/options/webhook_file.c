@@ -47,14 +47,14 @@ static const char *value_of(const char *base, const char *suffix, struct buf *st
 
 static bool is_set(const char *base, const char *suffix)
 {
-    SCOPED_BUF storage = BUF_INIT;
+    SCOPED_BUF storage = {};
     return *value_of(base, suffix, &storage) != '\0';
 }
 
 /* Adds the target whose variables have this suffix. MinIO's default target gets the name "_". */
 static bool add_target(struct webhook_targets *targets, const char *suffix)
 {
-    struct buf storage[3] = {BUF_INIT, BUF_INIT, BUF_INIT};
+    struct buf storage[3] = {{}, {}, {}};
     const char *enable = value_of(WEBHOOK "ENABLE", suffix, &storage[0]);
     const char *url = value_of(WEBHOOK "ENDPOINT", suffix, &storage[1]);
     const char *token = value_of(WEBHOOK "AUTH_TOKEN", suffix, &storage[2]);
@@ -123,7 +123,7 @@ static bool read_variable(struct webhook_targets *targets, const char *name, boo
 
 static bool take_variables(struct webhook_targets *targets, bool has_file)
 {
-    SCOPED_BUF names = BUF_INIT; /* Each is followed by a NUL. */
+    SCOPED_BUF names = {}; /* Each is followed by a NUL. */
     for (char **entry = environ; *entry; entry++) {
         if (text_after_prefix(*entry, NOTIFY)) {
             buf_add(&names, *entry, strcspn(*entry, "="));
@@ -158,7 +158,7 @@ bool webhook_file_check(const char *path)
         return false;
     }
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     struct webhook_targets *targets = calloc(1, sizeof *targets);
     bool ok = targets && webhook_targets_read(targets, path, &why);
     if (!ok)

@@ -38,7 +38,7 @@ static const struct disk *next_other(const struct machine *machine, size_t *at)
 
 static void copy_config(const struct disk *from, const struct disk *to)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     if (files_read(from, CONFIG, &text))
         (void)!files_write(to, CONFIG, &text, FILE_PRIVATE);
 }
@@ -61,7 +61,7 @@ static void adopt_config(const struct machine *machine)
  * in for the home disk. A spare has no lock, and the times tell which disk was the home last. */
 static bool has_later_change(const struct disk *disk, const struct disk *home)
 {
-    SCOPED_BUF folder = BUF_INIT, home_folder = BUF_INIT;
+    SCOPED_BUF folder = {}, home_folder = {};
     buf_addf(&folder, "%s/" BACKUP_JOB_FOLDER, disk->path);
     buf_addf(&home_folder, "%s/" BACKUP_JOB_FOLDER, home->path);
     return files_exist(disk, CONFIG_LOCK) &&
@@ -83,7 +83,7 @@ static void catch_up(const struct machine *machine)
             copy_config(other, home);
         else
             (void)unlinkat(home->fd, CONFIG, 0);
-        (void)!files_write(home, CONFIG_LOCK, &(struct buf)BUF_INIT, FILE_PRIVATE);
+        (void)!files_write(home, CONFIG_LOCK, &(struct buf){}, FILE_PRIVATE);
     }
 }
 
@@ -121,7 +121,7 @@ static enum presence place_config(struct backup_job *job, const struct machine *
         adopt_config(machine);
     }
 
-    struct stat info = {0};
+    struct stat info = {};
     bool has_config = fstatat(home->fd, CONFIG, &info, 0) == 0;
     if (!has_config && errno != ENOENT)
         return CONFIG_UNKNOWN;
@@ -136,7 +136,7 @@ static enum presence place_config(struct backup_job *job, const struct machine *
 
 void backup_job_follow_secrets(const struct machine *machine)
 {
-    (void)place_config(&(struct backup_job){0}, machine);
+    (void)place_config(&(struct backup_job){}, machine);
 }
 
 void backup_job_keep(struct backup_job *job, const struct machine *machine,

@@ -185,7 +185,7 @@ void child_signal(const struct child *child, int number)
 /* Prints the first `len` bytes of the buffer as a line, and removes them and their newline. */
 static void print_line(struct child *child, size_t len)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     buf_addf(&text, "[%s] %.*s", child->label, (int)len, child->line);
     if (!child->noise || !strstr(buf_text(&text), child->noise))
         output_note(buf_text(&text));

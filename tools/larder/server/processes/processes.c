@@ -148,10 +148,10 @@ static void restart_if_due(struct process *process)
 /* Passes a reload on to the master and the volume servers, and reports the combined result. */
 static void reload(const struct processes *processes, const siginfo_t *hangup)
 {
-    SCOPED_BUF failures = BUF_INIT;
+    SCOPED_BUF failures = {};
     for (size_t i = PROCESS_MASTER; i < PROCESS_ETCD; i++) {
         const struct child *child = &processes->list[i].child;
-        SCOPED_BUF why = BUF_INIT;
+        SCOPED_BUF why = {};
         if (child->pid && !reload_request(child->pid, &why))
             buf_addf(&failures, "\n  [%s] %s", child->label, buf_text(&why));
     }
@@ -168,7 +168,7 @@ static void handle_signals(struct processes *processes)
         siginfo_t info;
         (void)sigemptyset(&one);
         (void)sigaddset(&one, numbers[i]);
-        int number = sigtimedwait(&one, &info, &(struct timespec){0});
+        int number = sigtimedwait(&one, &info, &(struct timespec){});
 
         processes->stops += number == SIGINT || number == SIGTERM;
         if (number == SIGHUP && processes->have_started)

@@ -36,7 +36,7 @@ static void add_settings(const struct machine *machine, enum recipient to, unsig
         if (!(setting->to & to))
             continue;
 
-        SCOPED_BUF scratch = BUF_INIT;
+        SCOPED_BUF scratch = {};
         struct setting_value value = setting_resolve(machine, setting, to, &scratch);
         if (value.argument)
             child_add(child, "--%s=%s", setting_own_name(setting), value.argument);
@@ -50,7 +50,7 @@ static void add_settings(const struct machine *machine, enum recipient to, unsig
  * from the start. */
 void programs_add_new_disks(const struct machine *machine, struct child *child)
 {
-    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF list = {};
     char address[VOLUME_NAME_MAX + 1];
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
@@ -66,7 +66,7 @@ static void add_cluster_options(const struct machine *machine, struct child *chi
 {
     const struct membership *members = machine->members;
     const struct roster *roster = members->roster;
-    SCOPED_BUF urls = BUF_INIT;
+    SCOPED_BUF urls = {};
 
     size_t first = 0;
     while (first < ROSTER_SEATS && strcmp(roster->seats[first], members->machine) != 0)
@@ -159,7 +159,7 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     add_text(child, "base", address);
     add_text(child, "socket-dir", machine->sockets.path);
 
-    SCOPED_BUF masters = BUF_INIT;
+    SCOPED_BUF masters = {};
     programs_list_volume_masters(machine, &masters);
     add_text(child, "master", buf_text(&masters));
     child->arguments.failed |= !buf_ok(&masters);
@@ -207,7 +207,7 @@ void programs_console(const struct machine *machine, struct child *child)
 void programs_rebuild(const struct machine *machine, struct child *child)
 {
     const struct membership *members = machine->members;
-    SCOPED_BUF volumes = BUF_INIT, lost = BUF_INIT;
+    SCOPED_BUF volumes = {}, lost = {};
     char address[VOLUME_NAME_MAX + 1];
 
     for (size_t i = 0; i < members->disk_count; i++) {

@@ -158,7 +158,7 @@ static void keep_etcd(struct services *services)
     bool has_seat = roster_has_seat(members->roster, members->machine);
     if (!has_seat && members->seat.log) {
         if (discard_etcd(services))
-            members->seat = (struct seat){0};
+            members->seat = (struct seat){};
     }
 
     bool lacks_etcd = has_seat && machine->etcd.problem[0];

@@ -53,7 +53,7 @@ static void remove_locked(const char *path, int fd)
 
 static void remove_abandoned(void)
 {
-    glob_t found = {0};
+    glob_t found = {};
     if (!glob(PREFIX "??????", GLOB_NOSORT, NULL, &found))
         for (size_t i = 0; i < found.gl_pathc; i++)
             remove_locked(found.gl_pathv[i], lock_directory(found.gl_pathv[i]));

@@ -30,7 +30,7 @@ static bool is_imported(const struct machine *machine)
 bool access_keys_keep_secret(const struct machine *machine, const struct buf *last)
 {
     const struct disk *home = secrets_home(machine);
-    SCOPED_BUF kept = BUF_INIT;
+    SCOPED_BUF kept = {};
     bool has_changed = last->len && !buf_equal(last, &machine->token.secret);
 
     /* A file with an even earlier secret stays, because the access keys may still be encrypted with
@@ -75,7 +75,7 @@ void access_keys_find_previous_secret(const struct machine *machine, struct buf 
 
 void access_keys_add_options(const struct machine *machine, struct child *child)
 {
-    SCOPED_BUF previous = BUF_INIT;
+    SCOPED_BUF previous = {};
     if (!machine->members->secured)
         return;
 
@@ -188,7 +188,7 @@ bool access_keys_merge(struct machine *machine, struct buf *accounts, struct buf
 
     struct mirror mirror = {
         .source = SOURCE_MIRROR, .post = post, .arg = machine, .content = *accounts};
-    *accounts = (struct buf)BUF_INIT;
+    *accounts = (struct buf){};
 
     bool ok = mirror_merge(&mirror, accounts);
     buf_adds(why, buf_text(&mirror.why));

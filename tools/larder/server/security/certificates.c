@@ -182,7 +182,7 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
     if (!ca_key->len || certificates_are_fresh(ca))
         return false;
 
-    struct buf renewed = BUF_INIT;
+    struct buf renewed = {};
     char *rest = NULL;
     BIO *in = reader(ca);
     X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
@@ -232,7 +232,7 @@ static void add_alternative_names(struct buf *out, const char *hosts)
 static bool issue(const struct buf *ca, const struct buf *ca_key, const char *hosts, bool for_etcd,
                   struct buf *out)
 {
-    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF names = {};
     add_alternative_names(&names, hosts);
 
     const struct extension extensions[] = {
@@ -295,7 +295,7 @@ bool certificates_derive_ca(struct buf *ca, struct buf *ca_key)
 bool certificates_for_etcd(const unsigned char *seed, const char *hosts, struct buf *ca,
                            struct buf *out)
 {
-    SCOPED_BUF ca_key = BUF_INIT;
+    SCOPED_BUF ca_key = {};
     if (!create_ca("larder etcd CA", derive_key(seed), ca, &ca_key))
         return false;
     return issue(ca, &ca_key, hosts, true, out);

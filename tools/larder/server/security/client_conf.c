@@ -72,7 +72,7 @@ void client_conf_write(const struct machine *machine)
     const char *scheme = members->tls ? "https://" : "http://";
     for (const struct disk *disk = members->disks; disk < members->disks + members->disk_count;
          disk++) {
-        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF text = {};
         if (!directories_uses(disk))
             continue;
 

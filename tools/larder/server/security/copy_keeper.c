@@ -53,7 +53,7 @@ static uint64_t accounts_revision(const struct machine *machine)
  * lacks the root access key, so the store is asked instead. Returns false if that fails. */
 static bool read_accounts(struct machine *machine, struct buf *accounts)
 {
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     if (has_own_credentials(machine))
         return access_keys_merge(machine, accounts, &why);
     if (!machine->access_keys.has_synced)
@@ -69,7 +69,7 @@ static void find_root_key(struct machine *machine)
 {
     struct copy_keeper *keeper = &machine->copy_keeper;
     const struct root_key *given = &machine->root_key;
-    SCOPED_BUF accounts = BUF_INIT;
+    SCOPED_BUF accounts = {};
 
     if (read_accounts(machine, &accounts)) {
         keeper->revision = accounts_revision(machine);
@@ -85,7 +85,7 @@ static void find_root_key(struct machine *machine)
 static void format_content(const struct machine *machine, struct buf *content)
 {
     const struct membership *members = machine->members;
-    SCOPED_BUF previous = BUF_INIT;
+    SCOPED_BUF previous = {};
     access_keys_read_previous_secret(machine, &previous);
 
     /* This struct borrows its buffers, so it must not be freed. */
@@ -112,7 +112,7 @@ struct update {
 /* Returns whether a disk's file has the content. If so, the other disks get the same file. */
 static bool adopt_file(struct update *update, const struct buf *file, const char *password)
 {
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     if (update->file.len)
         return buf_equal(file, &update->file);
     if (!secrets_copy_decrypt(file, password, &content))
@@ -129,7 +129,7 @@ static bool update_disk(const struct machine *machine, const struct disk *disk,
                         struct update *update)
 {
     const char *password = buf_text(&machine->copy_keeper.root_password);
-    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF file = {};
     if (secrets_copy_read(disk, COPY_FILE, &file) && adopt_file(update, &file, password))
         return true;
 
@@ -178,7 +178,7 @@ void copy_keeper_begin(struct machine *machine)
     bool is_outdated = false;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF file = {};
         if (!directories_uses(disk))
             continue;
 
@@ -191,7 +191,7 @@ void copy_keeper_begin(struct machine *machine)
     if (!keeper->is_on || !is_outdated)
         return;
 
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     find_root_key(machine);
     format_content(machine, &content);
     if (keeper->root_password.len)
@@ -216,7 +216,7 @@ void copy_keeper_refresh(struct machine *machine)
     if (!keeper->root_password.len || keeper->revision != accounts_revision(machine))
         return;
 
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     format_content(machine, &content);
     if (buf_equal(&content, &keeper->content) &&
         buf_equal(&keeper->root_password, &keeper->password))

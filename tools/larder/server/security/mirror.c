@@ -36,7 +36,7 @@ struct rewrite {
 static void note_undone(const struct rewrite *rewrite, const char *name)
 {
     struct buf *undone = &rewrite->mirror->undone;
-    SCOPED_BUF quoted = BUF_INIT;
+    SCOPED_BUF quoted = {};
     buf_addf(&quoted, "'%s'", name);
 
     bool is_refused = rewrite->refused && strstr(rewrite->refused, buf_text(&quoted));
@@ -85,7 +85,7 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
 {
     struct rewrite rewrite = {.mirror = mirror,
                               .refused = strstr(buf_text(stored), "\n" ACCOUNTS_REFUSED)};
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     bool ok = text_decode(&text, buf_text(&mirror->content), mirror->content.len) &&
               !account_merge(&rewrite.file, &mirror->content, SOURCE_SEPARATE, &mirror->why) &&
               !account_merge(&rewrite.store, stored, SOURCE_SEPARATE, &mirror->why);
@@ -137,7 +137,7 @@ static bool write_back(struct mirror *mirror, const struct buf *stored)
 
 bool mirror_merge(struct mirror *mirror, struct buf *stored)
 {
-    SCOPED_BUF path = BUF_INIT, body = BUF_INIT, response = BUF_INIT;
+    SCOPED_BUF path = {}, body = {}, response = {};
     buf_adds(&path, ROUTE_ACCOUNTS);
     url_put_text(&path, "merge", mirror->source == SOURCE_MIRROR ? "mirror" : "import");
     url_put_flag(&path, "sealed");
@@ -206,7 +206,7 @@ static void report_refusal(const struct mirror *mirror, const char *names, const
 
 bool mirror_exchange(struct mirror *mirror)
 {
-    SCOPED_BUF stored = BUF_INIT, copy = BUF_INIT;
+    SCOPED_BUF stored = {}, copy = {};
     bool ok = mirror_merge(mirror, &stored);
     const char *refused = strstr(buf_text(&stored), "\n" ACCOUNTS_REFUSED);
     mirror->revision = revision_line_number(buf_text(&stored));

@@ -114,7 +114,7 @@ static void add_policy(struct buf *out, const char *bucket, const struct permiss
 static bool create_open(struct client *client, const char *name,
                         const struct permission *permission, bool is_retry, struct buf *why)
 {
-    SCOPED_BUF policy = BUF_INIT;
+    SCOPED_BUF policy = {};
     add_policy(&policy, name, permission);
     bool ok = bucket_route_change(client, "PUT", name, "create-with-policy", &policy, why);
     int http = client_status(client);
@@ -140,7 +140,7 @@ static bool initial_bucket_create(struct client *client, const char *entry, size
                                   bool is_retry, struct buf *why)
 {
     char name[NAME_SIZE];
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     const struct permission *permission = split(entry, len, name);
 
     bool ok;
@@ -173,7 +173,7 @@ static bool parse_buckets(const char *origin, const char *list, struct buf *buck
 
 bool provisions_check_buckets(const char *list)
 {
-    SCOPED_BUF buckets = BUF_INIT;
+    SCOPED_BUF buckets = {};
     return !list || parse_buckets("--buckets", list, &buckets);
 }
 
@@ -199,7 +199,7 @@ bool provisions_prepare(struct machine *machine)
 {
     struct provisions *provisions = &machine->provisions;
     const struct disk *home = directories_home(machine);
-    SCOPED_BUF left = BUF_INIT;
+    SCOPED_BUF left = {};
 
     /* A script that runs mkdir at every start may have a bucket of this name. */
     (void)unlinkat(home->fd, PENDING_FILE, AT_REMOVEDIR);
@@ -232,7 +232,7 @@ void provisions_add_options(const struct machine *machine, struct child *child)
  * --unready-file. */
 static bool accepts_writes(struct machine *machine)
 {
-    SCOPED_STATUS status = {0};
+    SCOPED_STATUS status = {};
     return store_status_take(&status, master_client_get(machine, ROUTE_STATUS "?part")) &&
            status.ready;
 }
@@ -294,7 +294,7 @@ void provisions_apply(struct machine *machine)
     if (!provisions->is_pending || !accepts_writes(machine))
         return;
 
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool ok = true;
     if (machine->root_key.name)
         ok = root_key_store(machine, &why);

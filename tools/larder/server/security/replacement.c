@@ -19,7 +19,7 @@
 bool replacement_check_secret(const struct membership *members, const char *path,
                               const struct buf *secret)
 {
-    struct token last = {0};
+    struct token last = {};
     stored_token_read(members, &last);
     bool is_disguised = revocations_is_disguised(&members->revoked, secret, &last.secret);
     token_free(&last);
@@ -70,7 +70,7 @@ static bool delete_in(const struct machine *machine, const char *dir, const char
 {
     const struct revocations *revoked = &machine->members->revoked;
     char path[FILE_PATH_SIZE];
-    SCOPED_BUF secret = BUF_INIT, ca = BUF_INIT;
+    SCOPED_BUF secret = {}, ca = {};
     if (!*dir || !revoked->hex[0])
         return true;
 
@@ -122,7 +122,7 @@ bool replacement_delete_revoked(const struct machine *machine)
 static bool check_given_ca(const struct membership *members)
 {
     const char *path = members->settings[SETTING_TLS_CA];
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     if (!*path || durable_read(AT_FDCWD, path, &pem))
         return true;
 
@@ -142,7 +142,7 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     struct revocations *revoked = &machine->members->revoked;
     const struct disk *disk = directories_home(machine);
     bool issues = security_issues_certificates(machine->members);
-    SCOPED_BUF ca = BUF_INIT, key = BUF_INIT, stored = BUF_INIT, on_disk = BUF_INIT;
+    SCOPED_BUF ca = {}, key = {}, stored = {}, on_disk = {};
     char why[SECRET_WHY] = "OpenSSL could not create a CA";
 
     if (revocations_find_request(&token->secret) == CA_KEPT) {

@@ -14,7 +14,7 @@
 
 enum ca_request revocations_find_request(const struct buf *secret)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     size_t len = strlen(NEW_CA_PREFIX);
     if (!secret_normalize(&text, secret) || strncasecmp(buf_text(&text), NEW_CA_PREFIX, len) != 0)
         return CA_KEPT;
@@ -24,7 +24,7 @@ enum ca_request revocations_find_request(const struct buf *secret)
 bool revocations_is_disguised(const struct revocations *list, const struct buf *secret,
                               const struct buf *last)
 {
-    SCOPED_BUF text = BUF_INIT, rest = BUF_INIT;
+    SCOPED_BUF text = {}, rest = {};
     if (revocations_find_request(secret) == CA_KEPT || !secret_normalize(&text, secret))
         return false;
 
@@ -37,7 +37,7 @@ bool revocations_fingerprint(const struct buf *secret, char hex[FINGERPRINT_LENG
 {
     static const char purpose[] = "revoked";
     unsigned char digest[SHA256_SIZE];
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     bool ok = secret_normalize(&text, secret) && text.len &&
               crypto_hmac(CRYPTO_SHA256, purpose, strlen(purpose), text.data, text.len, digest);
     if (ok)
@@ -71,7 +71,7 @@ static void add_fingerprint(struct revocations *list, const char *hex)
 
 bool revocations_are_same(const struct buf *secret, const struct buf *other)
 {
-    SCOPED_BUF first = BUF_INIT, second = BUF_INIT;
+    SCOPED_BUF first = {}, second = {};
     return secret_normalize(&first, secret) && secret_normalize(&second, other) &&
            buf_equal(&first, &second);
 }
@@ -91,14 +91,14 @@ void revocations_add(struct revocations *list, const struct buf *former, const s
 
 bool revocations_have_ca(const struct revocations *list, const struct buf *ca)
 {
-    SCOPED_BUF key = BUF_INIT;
+    SCOPED_BUF key = {};
     return certificates_public_key(ca, &key) && revocations_have(list, &key);
 }
 
 void revocations_add_ca(struct revocations *list, const struct buf *former,
                         const struct buf *present)
 {
-    SCOPED_BUF former_key = BUF_INIT, key = BUF_INIT;
+    SCOPED_BUF former_key = {}, key = {};
     if (certificates_public_key(former, &former_key) && certificates_public_key(present, &key))
         revocations_add(list, &former_key, &key);
 }

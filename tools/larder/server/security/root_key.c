@@ -77,7 +77,7 @@ static const char *origin_of(char *const *values, struct part part)
  * mistaken for the one without _FILE. */
 static bool read_file(const char *path, const char *origin, const char *what, struct buf *out)
 {
-    SCOPED_BUF content = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF content = {}, text = {};
     enum status st = durable_read(AT_FDCWD, path, &content);
     const char *why = NULL;
     if (st)
@@ -142,7 +142,7 @@ static bool read_part(char *const *values, struct part part, const char *directo
         return true;
     }
 
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     if (directory && *file != '/')
         buf_addf(&path, "%s/%s", directory, file);
     bool is_there = path.len && buf_ok(&path) && access(path.data, F_OK) == 0;
@@ -157,7 +157,7 @@ static bool read_name(const struct server_options *options, const struct variabl
     if (key->name)
         return true;
 
-    SCOPED_BUF name = BUF_INIT;
+    SCOPED_BUF name = {};
     bool ok = read_part(options->variables, set->user, set->directory, "access key's name", &name);
     (void)snprintf(key->name_text, sizeof key->name_text, "%s", buf_text(&name));
     key->name = name.len ? key->name_text : NULL;
@@ -192,7 +192,7 @@ static bool check_own_file(const struct machine *machine)
 {
     const struct root_key *key = &machine->root_key;
     struct mirror own = {.path = machine->members->settings[SETTING_CREDENTIALS]};
-    struct account_table table = {0};
+    struct account_table table = {};
     bool has_name = *own.path && mirror_read(&own) &&
                     !account_merge(&table, &own.content, SOURCE_SEPARATE, &own.why) &&
                     account_table_line(&table, key->name);
@@ -301,7 +301,7 @@ static void survey_account(void *arg, const struct account_line *line)
  */
 static bool replace_line(struct buf *content, unsigned number, const char *line, struct buf *why)
 {
-    struct buf edited = BUF_INIT;
+    struct buf edited = {};
     bool ok = credentials_edit_line(&edited, content, number, line);
     if (!ok)
         buf_adds(why, status_text(ST_NO_MEMORY));
@@ -346,7 +346,7 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
     outcome->has_kept_similar |= survey.has_similar || survey.doubtful_line;
     outcome->has_added |= !survey.own_line && survey.has_accounts && !has_removed;
 
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     add_line(&line, key, mark);
     content->failed |= !buf_ok(&line);
     if (!buf_ok(content))
@@ -398,9 +398,9 @@ static void report_revoked(const struct root_key *key)
  * that. Writing the given key would undo it. */
 static bool has_waiting_revocation(const struct machine *machine, const struct buf *content)
 {
-    struct revision_line revision_line = {0};
-    struct account_table table = {0};
-    SCOPED_BUF given = BUF_INIT, why = BUF_INIT;
+    struct revision_line revision_line = {};
+    struct account_table table = {};
+    SCOPED_BUF given = {}, why = {};
     add_line(&given, &machine->root_key, "");
 
     /* --setup-only has no later chance to apply another secret key. */
@@ -420,7 +420,7 @@ static bool has_waiting_revocation(const struct machine *machine, const struct b
 
 static void add_digest(struct buf *out, const struct root_key *key)
 {
-    SCOPED_BUF line = BUF_INIT;
+    SCOPED_BUF line = {};
     add_line(&line, key, "");
     buf_addf(out, "%016" PRIx64 "\n", account_line_digest(buf_text(&line), ACCOUNT_SECRET));
     out->failed |= !buf_ok(&line);
@@ -429,7 +429,7 @@ static void add_digest(struct buf *out, const struct root_key *key)
 /* Returns whether this machine is known to have had another root key at its last start. */
 static bool has_operator_changed_key(const struct machine *machine)
 {
-    SCOPED_BUF last = BUF_INIT, now = BUF_INIT;
+    SCOPED_BUF last = {}, now = {};
     add_digest(&now, &machine->root_key);
     return files_read(secrets_home(machine), LAST_KEY_FILE, &last) && buf_ok(&now) &&
            !buf_equal(&last, &now);
@@ -440,7 +440,7 @@ static bool has_operator_changed_key(const struct machine *machine)
 static void remember_key(const struct machine *machine)
 {
     const struct disk *home = secrets_home(machine);
-    SCOPED_BUF digest = BUF_INIT;
+    SCOPED_BUF digest = {};
     add_digest(&digest, &machine->root_key);
     if (!buf_ok(&digest) || !files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))
         (void)unlinkat(home->fd, LAST_KEY_FILE, 0);
@@ -456,8 +456,8 @@ bool root_key_is_new(const struct machine *machine)
  * must not get that key, because it would apply while a restored index awaits its repair. */
 static bool is_superseded(const struct machine *machine, const struct buf *content)
 {
-    struct revision_line revision_line = {0};
-    SCOPED_BUF given = BUF_INIT;
+    struct revision_line revision_line = {};
+    SCOPED_BUF given = {};
     add_line(&given, &machine->root_key, "");
     bool superseded =
         files_exist(secrets_home(machine), LAST_KEY_FILE) && !has_operator_changed_key(machine) &&
@@ -483,7 +483,7 @@ bool root_key_write(struct machine *machine)
         return true;
 
     struct edited_file file;
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     bool ok = edited_file_open(&file, machine->paths.credentials, true, &why);
     bool waits = ok && (has_waiting_revocation(machine, &file.content) ||
                         is_superseded(machine, &file.content));
@@ -529,7 +529,7 @@ bool root_key_find(const struct buf *accounts, const char *name, struct buf *use
                    struct buf *secret)
 {
     struct search search = {name, user, secret, false};
-    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF why = {};
     (void)!credentials_scan_eager(accounts, MIRROR_NAME, search_account, &search, &why);
     return search.is_found;
 }
@@ -552,7 +552,7 @@ static bool send_edit(struct machine *machine, const char *mark, struct buf *acc
 static bool compare_with_store(struct machine *machine, struct buf *accounts, struct buf *why)
 {
     struct root_key *key = &machine->root_key;
-    struct root_key_outcome outcome = {0};
+    struct root_key_outcome outcome = {};
     if (!edit_accounts(key, ACCOUNT_ROOT_MARK, accounts, &outcome, why))
         return false;
 
@@ -579,8 +579,8 @@ bool root_key_store(struct machine *machine, struct buf *why)
     if (key->is_settled)
         return true;
 
-    SCOPED_BUF accounts = BUF_INIT;
-    struct root_key_outcome again = {0};
+    SCOPED_BUF accounts = {};
+    struct root_key_outcome again = {};
     bool ok = access_keys_merge(machine, &accounts, why);
     if (ok && machine->members->ignores_root_key)
         return compare_with_store(machine, &accounts, why);

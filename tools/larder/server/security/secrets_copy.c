@@ -22,7 +22,7 @@ enum { HEADING_LENGTH = sizeof MARK - 1 + FINGERPRINT_LENGTH + 1 };
 
 void secrets_copy_format(const struct secrets_copy *copy, struct buf *content)
 {
-    SCOPED_BUF token = BUF_INIT, previous = BUF_INIT;
+    SCOPED_BUF token = {}, previous = {};
     token_format(&copy->token, &token);
     base64_add(&previous, buf_text(&copy->previous_secret), copy->previous_secret.len);
 
@@ -101,7 +101,7 @@ bool secrets_copy_is_of(const struct buf *file, const struct buf *secret)
 
 bool secrets_copy_read(const struct disk *disk, const char *name, struct buf *file)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     buf_addf(&path, "%s/%s", disk->path, name);
     buf_clear(file);
     return !durable_read(AT_FDCWD, buf_text(&path), file) && has_heading(file);
@@ -158,9 +158,9 @@ bool secrets_copy_write(const struct disk *disk, const char *name, const struct 
  * cluster secret, with which the access keys cannot be read. */
 static bool read_latest(const struct membership *members, struct buf *latest)
 {
-    SCOPED_BUF latest_path = BUF_INIT;
+    SCOPED_BUF latest_path = {};
     for (size_t i = 0; i < members->disk_count; i++) {
-        SCOPED_BUF path = BUF_INIT, file = BUF_INIT;
+        SCOPED_BUF path = {}, file = {};
         buf_addf(&path, "%s/" COPY_FILE, members->disks[i].path);
         if (secrets_copy_read(&members->disks[i], COPY_FILE, &file) &&
             files_is_newer(buf_text(&path), buf_text(&latest_path))) {
@@ -183,13 +183,13 @@ bool secrets_copy_open(const struct membership *members, const char *password,
                        struct secrets_copy *copy)
 {
     static const char *const names[] = {COPY_FILE, FORMER_COPY_FILE};
-    SCOPED_BUF latest = BUF_INIT;
+    SCOPED_BUF latest = {};
     if (!read_latest(members, &latest))
         return false;
 
     for (size_t n = 0; n < sizeof names / sizeof *names; n++)
         for (size_t i = 0; i < members->disk_count; i++) {
-            SCOPED_BUF file = BUF_INIT, content = BUF_INIT;
+            SCOPED_BUF file = {}, content = {};
             if (!secrets_copy_read(&members->disks[i], names[n], &file) ||
                 !secrets_copy_decrypt(&file, password, &content))
                 continue;

@@ -89,7 +89,7 @@ static void find_existing(const char *dir, char path[DISK_PATH_SIZE], struct sta
 static dev_t device_of(const char *dir)
 {
     char path[DISK_PATH_SIZE];
-    struct stat info = {0};
+    struct stat info = {};
     find_existing(dir, path, &info);
     return info.st_dev;
 }
@@ -173,7 +173,7 @@ static bool is_in_memory(const char *path)
 static const char *find_conflict(const struct membership *members, const char *dir)
 {
     char path[FILE_PATH_SIZE];
-    struct token token = {0};
+    struct token token = {};
     const char *why = NULL;
     (void)snprintf(path, sizeof path, "%s/security/token", dir);
     bool has_token = token_try_read(&token, path);
@@ -194,7 +194,7 @@ static const char *find_conflict(const struct membership *members, const char *d
 static const char *find_obstacle(const struct membership *members, const char *dir)
 {
     char existing[DISK_PATH_SIZE], point[DISK_PATH_SIZE], record[FILE_PATH_SIZE];
-    struct stat info = {0};
+    struct stat info = {};
     find_existing(dir, existing, &info);
     (void)snprintf(record, sizeof record, "%s/" RECORD_FILE, dir);
 
@@ -251,7 +251,7 @@ struct source {
 static bool copy_file(struct source *source, int fd, const char *name)
 {
     const struct disk *home = secrets_home(source->machine);
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT, content = BUF_INIT;
+    SCOPED_BUF from = {}, to = {}, content = {};
     buf_addf(&from, "%s/%s/%s", source->dir->path, source->folder, name);
     buf_addf(&to, "%s/%s/%s", home->path,
              *source->folder == '.' ? "." : secrets_folder(source->machine), name);

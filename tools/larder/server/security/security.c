@@ -112,7 +112,7 @@ static bool restore(const struct machine *machine, enum file file)
     if (!source || exists(machine, file))
         return true;
 
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     if (files_read(source, files[file].copy, &content))
         return store(machine, file, &content);
     output_error("cannot restore a file from %s/%s: %s. Make that copy readable, or delete it "
@@ -127,7 +127,7 @@ static void copy_if_changed(struct machine *machine, enum file file)
 {
     const struct disk *home = secrets_home(machine);
     char path[FILE_PATH_SIZE];
-    struct buf content = BUF_INIT;
+    struct buf content = {};
     set_path(machine, path, "", file);
     if (!files_read(home, name_of(machine, file), &content) ||
         buf_equal(&content, &machine->copied[file]) || file_writers_exist(path)) {
@@ -154,7 +154,7 @@ static bool create_random(const struct machine *machine, enum file file, const c
 {
     unsigned char bytes[SECRET_BYTES];
     char hex[2 * SECRET_BYTES + 1];
-    SCOPED_BUF content = BUF_INIT;
+    SCOPED_BUF content = {};
     if (getrandom(bytes, size, 0) != (ssize_t)size) {
         output_error("the kernel provides no random numbers");
         return false;
@@ -179,7 +179,7 @@ static bool prepare_secret(struct machine *machine)
 
     /* Replace the token's secret with the file's. The former is kept for the comparison below. */
     SCOPED_BUF in_token = *secret;
-    *secret = (struct buf)BUF_INIT;
+    *secret = (struct buf){};
     bool ok = true;
     if (!*given && !exists(machine, SECRET))
         ok = create_random(machine, SECRET, "", SECRET_BYTES, "");
@@ -202,8 +202,8 @@ static bool prepare_secret(struct machine *machine)
 bool security_adopt_secret(const struct machine *machine)
 {
     char path[FILE_PATH_SIZE], own_path[FILE_PATH_SIZE];
-    struct token last = {0};
-    SCOPED_BUF own = BUF_INIT;
+    struct token last = {};
+    SCOPED_BUF own = {};
     set_path(machine, path, "", TOKEN);
     set_path(machine, own_path, "", SECRET);
     bool ok = token_read(&last, path);
@@ -304,7 +304,7 @@ static bool covers_all(const struct buf *pem, const char *hosts)
 static bool issue_certificate(const struct machine *machine)
 {
     const struct token *token = &machine->token;
-    SCOPED_BUF pem = BUF_INIT, hosts = BUF_INIT;
+    SCOPED_BUF pem = {}, hosts = {};
     buf_adds(&hosts, machine->members->host);
     add_shared_hosts(machine, &hosts);
 
@@ -381,7 +381,7 @@ char *security_given_ca(struct membership *members)
     if (*ca)
         return ca;
 
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     bool is_self_signed = !durable_read(AT_FDCWD, cert, &pem) && certificates_signed_by(&pem, &pem);
     return is_self_signed ? cert : NULL;
 }
@@ -398,7 +398,7 @@ static bool prepare_given_ca(struct machine *machine)
         return store(machine, CA, &token->ca);
     }
 
-    SCOPED_BUF pem = BUF_INIT;
+    SCOPED_BUF pem = {};
     const char *ca = security_given_ca(machine->members);
     /* Without a CA, the certificate is read only to report an error if it is unreadable. */
     bool ok = read_path(ca ? ca : paths->cert, &pem);
@@ -461,7 +461,7 @@ static bool write_token(struct machine *machine)
 
     /* This shallow copy borrows its buffers and lists, so it must not be freed. */
     struct token token = machine->token;
-    struct buf text = BUF_INIT;
+    struct buf text = {};
 
     memcpy(token.store, members->store, sizeof token.store);
     (void)snprintf(token.master, sizeof token.master, "%s", role_founder(machine));
@@ -505,7 +505,7 @@ bool security_check_files(const struct membership *members)
     const char *credentials = members->settings[SETTING_CREDENTIALS];
     const char *secret = members->settings[SETTING_SECRET];
     struct credentials *accounts = NULL;
-    SCOPED_BUF text = BUF_INIT, certificates = BUF_INIT;
+    SCOPED_BUF text = {}, certificates = {};
     char why[SECRET_WHY];
 
     bool ok = true;
@@ -664,7 +664,7 @@ static bool prepare_files(struct machine *machine, const struct token *last, boo
 
 bool security_prepare(struct machine *machine)
 {
-    struct token last = {0};
+    struct token last = {};
     bool is_first =
         !machine->members->joined && !machine->token.store[0] && !has_had_token(machine);
     stored_token_read(machine->members, &last);
@@ -690,7 +690,7 @@ bool security_prepare(struct machine *machine)
 static void follow_given_ca(struct machine *machine)
 {
     const struct membership *members = machine->members;
-    SCOPED_BUF pem = BUF_INIT, ca = BUF_INIT;
+    SCOPED_BUF pem = {}, ca = {};
     if (!members->settings[SETTING_TLS_CERT][0] || !machine->paths.ca[0])
         return;
     if (durable_read(AT_FDCWD, machine->paths.ca, &pem) || !certificates_extract(&pem, &ca))

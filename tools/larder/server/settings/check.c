@@ -93,7 +93,7 @@ static bool check_item(const struct form *form, const char *text)
 
 static bool check_list(const struct form *form, const char *value)
 {
-    struct option_list list = {0};
+    struct option_list list = {};
     bool ok = options_list_add(&list, value);
     if (!ok)
         output_error("out of memory");

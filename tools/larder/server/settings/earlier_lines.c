@@ -45,7 +45,7 @@ bool earlier_lines_recall(struct machine *machine, const char *const lines[SHARE
 {
     struct membership *members = machine->members;
     bool is_sole = role_of(members) == ROLE_SOLE, ok = true;
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     in_force_read_last(machine, &text);
     SCOPED_JSON *report = json_parse_names(buf_text(&text), text.len, NULL);
 

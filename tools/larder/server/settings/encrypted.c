@@ -22,7 +22,7 @@ bool encrypted_setting_read(const char *encrypted, struct buf *value)
 static bool read_with_previous_secret(const struct machine *machine, const char *encrypted,
                                       struct buf *value)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     struct cluster_secret previous;
     char why[SECRET_WHY];
     access_keys_find_previous_secret(machine, &path);
@@ -36,7 +36,7 @@ void encrypted_settings_follow_secret(struct machine *machine)
 {
     for (enum roster_option i = ROSTER_OPTIONS; i < ROSTER_VALUES; i++) {
         struct edit latest = shared_decide(machine->members, i).latest;
-        SCOPED_BUF value = BUF_INIT, encrypted = BUF_INIT;
+        SCOPED_BUF value = {}, encrypted = {};
         if (!latest.value || encrypted_setting_read(latest.value, &value))
             continue;
         if (!read_with_previous_secret(machine, latest.value, &value) ||

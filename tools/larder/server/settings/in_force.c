@@ -89,7 +89,7 @@ static void add_row(const struct machine *machine, const struct setting_spec *se
                     const char *name, const struct setting_value *value, const struct json *earlier,
                     struct buf *out)
 {
-    SCOPED_BUF shown = BUF_INIT, place = BUF_INIT, edit = BUF_INIT;
+    SCOPED_BUF shown = {}, place = {}, edit = {};
     struct setting_row row = {
         .name = name, .origin = value->origin, .place = "", .file = "", .obstacle = ""};
     row.value = row.standard = setting_default(setting);
@@ -117,7 +117,7 @@ static void add_row(const struct machine *machine, const struct setting_spec *se
 static void add_setting(const struct machine *machine, const struct setting_spec *setting,
                         enum recipient to, const struct json *earlier, struct buf *out)
 {
-    SCOPED_BUF scratch = BUF_INIT, name = BUF_INIT;
+    SCOPED_BUF scratch = {}, name = {};
     struct setting_value value = setting_resolve(machine, setting, to, &scratch);
     if (!machine->report.len)
         given_warn_ignored(value.ignored, value.why_ignored);
@@ -184,8 +184,8 @@ void in_force_report(struct machine *machine)
     const struct membership *members = machine->members;
     const struct disk *home = directories_home(machine),
                       *end = members->disks + members->disk_count;
-    SCOPED_BUF stored = BUF_INIT;
-    struct buf text = BUF_INIT;
+    SCOPED_BUF stored = {};
+    struct buf text = {};
     if (machine->report.len && machine->reported_revision == members->revision)
         return;
     machine->reported_revision = members->revision;

@@ -83,7 +83,7 @@ void setting_follow(struct setting_row *row, const struct setting_row *before)
 
 void setting_warn(const struct setting_row *row)
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     if (row->origin == FROM_STORE && *row->place)
         output_error("warning: this machine's value for '%s' (%s) is ignored, because the store "
                      "has '%s'%s%s. Remove it there, or apply it with 'larder config set'",
@@ -106,7 +106,7 @@ void setting_warn(const struct setting_row *row)
 
 int settings_report_reload(struct settings_report *report)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     int fd = openat(report->dir, REPORT_FILE, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0)
         return errno;

@@ -22,7 +22,7 @@ static bool has_file(int dir, const char *name)
 
 static struct json *read_file(int dir, const char *name)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     return job_request_read_file(dir, name, &text) ? json_parse(text.data, text.len, NULL) : NULL;
 }
 

@@ -18,7 +18,7 @@
 
 bool unset_read_request(int dir, char name[SETTING_NAME_SIZE])
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     bool exists = job_request_read_file(dir, UNSET_REQUEST, &text);
     (void)snprintf(name, SETTING_NAME_SIZE, "%s", buf_text(&text));
     return exists;

@@ -253,7 +253,7 @@ static void resolve_sso(struct query *query)
     } else if (given && !query->machine->sso.has_options) {
         value->is_omitted = true;
         if (given->value.len) {
-            *value = (struct setting_value){0};
+            *value = (struct setting_value){};
             ignore(value, given, "single sign-on is off. To turn it on, set oidc-issuer");
         }
     }
@@ -303,7 +303,7 @@ static void resolve_all_users(struct query *query)
 
     bool is_declined = machine->options->all_users == OPTION_OFF;
     if (is_declined || !given)
-        *value = (struct setting_value){0};
+        *value = (struct setting_value){};
     value->text = "true";
 
     if (is_declined && machine->members->secured)
@@ -451,7 +451,7 @@ struct setting_value setting_resolve(const struct machine *machine,
 
 bool setting_is_on(const struct machine *machine, const char *name)
 {
-    SCOPED_BUF scratch = BUF_INIT;
+    SCOPED_BUF scratch = {};
     const struct setting_spec *setting = settings_find(name);
     const char *text = setting_resolve(machine, setting, setting->to, &scratch).text;
     return text && strcmp(text, "true") == 0;

@@ -69,7 +69,7 @@ static int run(struct job_options *options, char *const *args, int count)
 
 int disk_run(int argc, char **argv)
 {
-    struct job_options o = {0};
+    struct job_options o = {};
     const struct option_spec options[] = {
         JOB_OPTIONS(o),
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,

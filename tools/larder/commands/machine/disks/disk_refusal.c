@@ -40,7 +40,7 @@ static enum disk_refusal try_to_register(const struct job *job, const struct dis
         return REFUSAL_UNKNOWN;
     }
 
-    SCOPED_BUF header = BUF_INIT;
+    SCOPED_BUF header = {};
     char address[VOLUME_NAME_MAX + 1];
     buf_addf(&header, HEADER_IDENTITY ": %s", id);
     (void)address_format(address, sizeof address, host, port);
@@ -68,7 +68,7 @@ static enum disk_refusal judge(const struct job *job, const struct disk *disk, s
         disk_survey_condition(&job->survey, disk) != DISK_WORKS)
         return NOT_REFUSED;
 
-    SCOPED_BUF path = BUF_INIT, id = BUF_INIT;
+    SCOPED_BUF path = {}, id = {};
     buf_addf(&path, "%s/" VOLUME_EVIDENCE, disk->path);
     if (durable_read(AT_FDCWD, buf_text(&path), &id) || id.len < IDENTITY_SIZE)
         return NOT_REFUSED;
@@ -94,7 +94,7 @@ static enum disk_refusal judge(const struct job *job, const struct disk *disk, s
 
 enum disk_refusal disk_refusal_of(const struct job *job, const struct disk *disk, struct buf *why)
 {
-    SCOPED_BUF reason = BUF_INIT;
+    SCOPED_BUF reason = {};
     enum disk_refusal refusal = judge(job, disk, &reason);
     if (refusal != NOT_REFUSED && why)
         buf_addf(why, "\n  %s%s", disk->path, buf_text(&reason));
@@ -106,7 +106,7 @@ enum disk_refusal disk_refusal_await(const struct job *job, const struct disk *d
 {
     uint64_t until_ms = job->service.is_active ? loop_now_ms() + RETRY_MS : 0;
     for (bool has_said = false;; has_said = true) {
-        SCOPED_BUF line = BUF_INIT;
+        SCOPED_BUF line = {};
         enum disk_refusal refusal = disk_refusal_of(job, disk, &line);
         if (refusal != REFUSAL_UNKNOWN) {
             if (why)

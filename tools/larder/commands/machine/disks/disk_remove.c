@@ -194,7 +194,7 @@ static bool check_space(const struct job *job, const struct removal *removal)
     if (needed <= available || lowers_replicas)
         return true;
 
-    SCOPED_BUF sizes = BUF_INIT;
+    SCOPED_BUF sizes = {};
     progress_bytes(&sizes, needed);
     buf_adds(&sizes, " must move, but the other disks have only ");
     progress_bytes(&sizes, available);
@@ -239,7 +239,7 @@ static bool plan(struct job *job, struct removal *removal)
 static bool request_replicas(const struct job *job)
 {
     char name[] = "replicas", number[16];
-    struct new_settings settings = {0};
+    struct new_settings settings = {};
     struct settings_report report;
     (void)snprintf(number, sizeof number, "%u", job->options.replicas);
     config_set_open_report(job, &report);
@@ -264,7 +264,7 @@ static bool has_new_replicas(const struct job *job)
 
 static bool run_drains(const struct job *job, const struct removal *removal, const char *option)
 {
-    SCOPED_BUF advice = BUF_INIT; /* This is discarded, because it is about a removal by hand. */
+    SCOPED_BUF advice = {}; /* This is discarded, because it is about a removal by hand. */
     bool ok = true;
     for (size_t i = 0; i < job->count && ok; i++)
         if (removal->drained[i][0])
@@ -277,7 +277,7 @@ static bool run_drains(const struct job *job, const struct removal *removal, con
  * left of a lost object, nor a file that the index does not list, which may be an only copy. */
 static bool has_moved_all(const struct job *job, const struct removal *removal)
 {
-    SCOPED_BUF losses = BUF_INIT, findings = BUF_INIT;
+    SCOPED_BUF losses = {}, findings = {};
     if (!job_run_command(job, (const char *[]){"lost", NULL}, &losses) || losses.len)
         return false;
 
@@ -349,7 +349,7 @@ static void add_replicas_advice(const struct job *job, struct buf *advice)
 /* An interrupted job leaves its drains running, so its last message says how to stop them. */
 static bool drain_with_advice(struct job *job, struct removal *removal)
 {
-    SCOPED_BUF advice = BUF_INIT;
+    SCOPED_BUF advice = {};
     for (size_t i = 0; i < job->count; i++)
         if (removal->drained[i][0])
             buf_addf(&advice, "To keep %s instead, run 'larder drain --stop %s'.\n", job->paths[i],
@@ -460,7 +460,7 @@ static bool is_forgotten(const struct job *job)
 
 bool disk_remove(struct job *job)
 {
-    struct removal removal = {0};
+    struct removal removal = {};
     if (!job_require_store(job) || !check_directories(job) || !job_start_if_stopped(job))
         return false;
 

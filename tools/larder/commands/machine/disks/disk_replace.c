@@ -43,7 +43,7 @@ static bool refuse_working(struct job *job, const struct disk *disk)
 {
     struct chosen_volume items[DISKS_MAX];
     struct volume_choice choice = {.items = items};
-    struct last_keys last = {0};
+    struct last_keys last = {};
 
     output_error("nothing was changed, because %s holds a working disk of the store", disk->path);
     (void)job_say_set_aside(disk->path);

@@ -37,8 +37,8 @@ static int64_t poll_refill(void *arg, const struct wait_state *state,
                            struct progress *progress UNUSED)
 {
     struct refill_watch *watch = arg;
-    SCOPED_STATUS status = {0};
-    SCOPED_VOLUME_LIST volumes = {0};
+    SCOPED_STATUS status = {};
+    SCOPED_VOLUME_LIST volumes = {};
     if (wait_fetch_status(watch->client, &status) || wait_fetch_volumes(watch->client, &volumes))
         return -1;
 
@@ -82,7 +82,7 @@ static unsigned count_reachable(const struct job *job)
 
 static bool await_reachable(struct job *job)
 {
-    SCOPED_BUF summary = BUF_INIT;
+    SCOPED_BUF summary = {};
     output_note("Waiting until every object has the replicas that the machines can hold now. The "
                 "store continues if you press Ctrl-C.");
     if (!job_run_command(job, (const char *[]){"repair", "--no-wait", NULL}, &summary))
@@ -127,7 +127,7 @@ void refill_say_rest(const struct job *job)
     if (!count_reachable(job) || (census->whole && !census->below && !census->own_below))
         return;
 
-    SCOPED_BUF absent = BUF_INIT;
+    SCOPED_BUF absent = {};
     for (size_t i = 0; i < job->store.volumes.count; i++) {
         const struct listed_volume *volume = &job->store.volumes.items[i];
         if (!volume_readable(volume->now.state))

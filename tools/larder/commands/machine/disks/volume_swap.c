@@ -52,7 +52,7 @@ static bool check_space(const struct job *job, const char *path)
     if (needed <= available)
         return true;
 
-    SCOPED_BUF sizes = BUF_INIT;
+    SCOPED_BUF sizes = {};
     progress_bytes(&sizes, needed);
     buf_adds(&sizes, " beside the old one, but only ");
     progress_bytes(&sizes, available);
@@ -130,8 +130,8 @@ bool volume_swap_set_aside(struct job *job)
     (void)job_examine_store(job, NULL);
 
     const struct membership *members = job->survey.members;
-    struct refused refused = {0};
-    SCOPED_BUF why = BUF_INIT;
+    struct refused refused = {};
+    SCOPED_BUF why = {};
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         bool is_left_out = inspection_is_listed(&job->conf.options.without, disk->path);
@@ -315,7 +315,7 @@ static bool is_in_roster(const struct job *job)
  * machine first, or the old machine's departure could end failover. */
 static bool give_up_old_volumes(struct job *job)
 {
-    SCOPED_BUF responses = BUF_INIT;
+    SCOPED_BUF responses = {};
     if (!replaces_machine(job))
         return true;
 
@@ -352,7 +352,7 @@ struct recovery {
 /* Returns whether the check is complete, even if it has found that the old files must be kept. */
 static bool run_recover(const struct job *job, struct recovery *recovery)
 {
-    SCOPED_BUF scratch = BUF_INIT;
+    SCOPED_BUF scratch = {};
     buf_addf(&scratch, "--scratch=%s", buf_text(&job->service.state_dir));
     const char *words[DISKS_MAX + 3] = {"recover", buf_text(&scratch)};
     for (size_t i = 0; i < recovery->disk_count; i++)
@@ -386,7 +386,7 @@ static bool fill_disks(struct job *job, struct recovery *recovery)
 
 static void say_keep_set_aside(const struct recovery *recovery)
 {
-    SCOPED_BUF command = BUF_INIT;
+    SCOPED_BUF command = {};
     for (size_t i = 0; i < recovery->disk_count; i++)
         buf_addf(&command, strchr(recovery->disks[i], ' ') ? " \"%s\"" : " %s", recovery->disks[i]);
     say("Keep the directories volume.old-TIME. To follow the advice of the check above, or to "
@@ -396,7 +396,7 @@ static void say_keep_set_aside(const struct recovery *recovery)
 
 bool volume_swap_finish(struct job *job)
 {
-    struct recovery recovery = {0};
+    struct recovery recovery = {};
     for (size_t i = 0; i < job->count; i++)
         if (volume_swap_has_set_aside(job, job->paths[i]))
             recovery.disks[recovery.disk_count++] = job->paths[i];

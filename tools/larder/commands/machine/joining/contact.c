@@ -135,7 +135,7 @@ static bool read_token(const struct job *job, struct buf *text)
 {
     const char *dir = job->conf.options.settings[SETTING_SECRETS_DIR];
     char path[FILE_PATH_SIZE];
-    struct token token = {0};
+    struct token token = {};
     (void)snprintf(path, sizeof path, "%s/security/token", dir ? dir : SERVICE_SECRETS_DIR);
     if (token_try_read(&token, path))
         token_format(&token, text);
@@ -170,7 +170,7 @@ enum resolution { RESOLVES_HERE, RESOLVES_ELSEWHERE, RESOLUTION_UNKNOWN };
  * RESOLUTION_UNKNOWN if a master does not respond. */
 static enum resolution ask_masters(struct contact *contact, const char *name)
 {
-    SCOPED_BUF path = BUF_INIT;
+    SCOPED_BUF path = {};
     enum resolution result = RESOLVES_HERE;
     buf_adds(&path, ROUTE_MACHINES);
     url_put_text(&path, RESOLVE_PARAMETER, name);

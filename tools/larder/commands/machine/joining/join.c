@@ -93,7 +93,7 @@ static bool join_with(struct job *job, const struct buf *token)
 
 bool join_again(struct job *job)
 {
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     job->options.yes = true; /* The operator has asked for a replacement. */
     if (!join_check_directories(job))
         return false;
@@ -177,7 +177,7 @@ int join_run(int argc, char **argv)
     if (!token_check_arguments(argc, argv))
         return EXIT_TROUBLE;
 
-    SCOPED_BUF token = BUF_INIT;
+    SCOPED_BUF token = {};
     struct job_options o = {.token = &token};
     char *path = NULL;
     const struct option_spec options[] = {

@@ -106,7 +106,7 @@ static bool check_token(const struct job *job, const struct token *token)
 /* Points out an old disk that is still mounted here, and need not be given up. */
 static void warn_if_mounted(const struct listed_volume *volume)
 {
-    SCOPED_BUF path = BUF_INIT, id = BUF_INIT;
+    SCOPED_BUF path = {}, id = {};
     buf_addf(&path, "%s/.larder/id", volume->dir);
     if (!durable_read(AT_FDCWD, buf_text(&path), &id) &&
         strncmp(buf_text(&id), volume->id, IDENTITY_SIZE) == 0)
@@ -173,7 +173,7 @@ static void warn_without_etcd(const struct job *job, struct contact *contact)
 
 bool join_plan(struct job *job, struct contact *contact)
 {
-    SCOPED_BUF ports = BUF_INIT;
+    SCOPED_BUF ports = {};
     if (!check_token(job, &contact->machine.token) || !contact_identify(contact, job) ||
         !job_check_encryption(job))
         return false;

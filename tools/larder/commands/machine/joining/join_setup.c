@@ -22,7 +22,7 @@
 static bool has_same_secret(const struct job *job, const struct token *token)
 {
     const char *path = job->conf.options.settings[SETTING_SECRET];
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     if (!job->conf.machines.count || !path || durable_read(AT_FDCWD, path, &secret))
         return false;
     return buf_equal(&secret, &token->secret);
@@ -41,7 +41,7 @@ static const char *find_setting(const struct job *job, enum setting setting)
 static bool needs_secret(const struct job *job, const struct token *token)
 {
     const char *path = find_setting(job, SETTING_SECRET);
-    SCOPED_BUF secret = BUF_INIT;
+    SCOPED_BUF secret = {};
     if (!job->survey.members || !*path || token_is_revoked(token, &job->survey.members->revoked))
         return false;
 
@@ -159,8 +159,8 @@ static void edit_conf(struct job *job, const struct contact *contact)
 
 static bool run_setup(struct job *job, const struct buf *token)
 {
-    SCOPED_BUF banner = BUF_INIT;
-    struct child setup = {0};
+    SCOPED_BUF banner = {};
+    struct child setup = {};
     service_begin_setup(&job->service, &setup);
     child_add(&setup, "--token=/dev/stdin");
     for (size_t i = 0; i < job->count; i++) {
@@ -193,7 +193,7 @@ static bool install_secret(struct job *job, const struct token *token)
 
 bool join_set_up(struct job *job, const struct contact *contact, const struct buf *token)
 {
-    SCOPED_BUF old_token = BUF_INIT;
+    SCOPED_BUF old_token = {};
     bool is_member = job->survey.members != NULL;
     job_prepare_undo(job);
     edit_conf(job, contact);

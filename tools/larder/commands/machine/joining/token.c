@@ -26,7 +26,7 @@ static void explain_change(const struct job *job)
 {
     const struct membership *members = job->survey.members;
     const char *home = disk_survey_find_file(&job->survey, "security");
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
 
     buf_adds(&text, "To serve other machines, the service must restart and listen on the network.\n"
                     "The store is unavailable during that restart.");
@@ -84,8 +84,8 @@ static bool print_token(const struct job *job)
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         const char *dir = members->secrets_at[0] ? members->secrets_at
                                                  : disk_survey_find_file(&job->survey, names[i]);
-        SCOPED_BUF path = BUF_INIT, text = BUF_INIT;
-        struct token token = {0};
+        SCOPED_BUF path = {}, text = {};
+        struct token token = {};
         if (!dir)
             continue;
 
@@ -107,7 +107,7 @@ static bool print_token(const struct job *job)
 
 static void name_locked_out_copies(const struct job *job)
 {
-    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF text = {};
     service_become_root(); /* Only root can read the name of this machine's own copy. */
     offsite_advise_new_tokens(&text, &job->store.status.offsite);
     service_become_user(&job->service);
@@ -159,7 +159,7 @@ static const char summary[] =
 
 int token_run(int argc, char **argv)
 {
-    struct job_options o = {0};
+    struct job_options o = {};
     const struct option_spec options[] = {
         {"listen", 0, OPTION_TEXT, (void *)&o.listen, 0, 0, NULL, "ADDRESS",
          "if the store listens only on loopback, restart it on this address first"},
