@@ -106,8 +106,7 @@ static void rebalance_key(struct worker *worker, struct http_request *req, const
     edit_request_start(worker, req, key, &rebalance_flow);
 }
 
-static void refuse_method(struct worker *worker UNUSED, struct http_request *req,
-                          const struct key *key UNUSED)
+static void refuse_method(struct worker *, struct http_request *req, const struct key *)
 {
     http_reply_header(req, "Allow", "GET, HEAD, PUT, DELETE, UNLINK, REBALANCE");
     http_reply_status(req, ST_METHOD,
@@ -116,7 +115,7 @@ static void refuse_method(struct worker *worker UNUSED, struct http_request *req
 }
 
 /* Responds to an unknown path under /admin/. Unlike that of a missing key, this 404 has a body. */
-static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
+static void refuse_path(struct worker *, struct http_request *req)
 {
     static const char text[] =
         "there is no such route, and no key can begin with /admin/. Routes are written in lower "

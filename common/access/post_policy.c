@@ -238,7 +238,7 @@ static void check_coverage(struct check *c)
                    field.name);
 }
 
-static void check_member(void *arg, const char *name, const struct json *value UNUSED)
+static void check_member(void *arg, const char *name, const struct json *)
 {
     if (strcmp(name, "expiration") != 0 && strcmp(name, "conditions") != 0)
         refuse(arg, ST_BAD_REQUEST,

@@ -7,6 +7,3 @@
 /* Makes the compiler check the arguments as for printf(). `f` is the position of the format, and
  * `a` is that of the first argument to be formatted. */
 #define PRINTF_LIKE(f, a) __attribute__((format(printf, f, a)))
-
-/* Marks a parameter that a callback's type requires but the function does not use. */
-#define UNUSED __attribute__((unused))

@@ -264,7 +264,7 @@ static unsigned write_lines(const char *text, size_t len)
 }
 
 /* The main function of the log thread, which runs until the process exits. */
-static void *write_log(UNUSED void *arg)
+static void *write_log(void *)
 {
     unsigned unreported = 0; /* Lost lines that the log does not mention yet. */
     for (;;) {

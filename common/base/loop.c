@@ -70,7 +70,7 @@ static void deliver(struct loop *loop)
 /* Handles a wakeup. The eventfd must be read before the list is taken. In the opposite order, a
  * message that is posted in between would stay in the list without waking the loop. A stop takes
  * effect only once the list is empty. */
-static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
+static void on_wake(evutil_socket_t fd, short, void *arg)
 {
     struct loop *loop = arg;
     uint64_t count;
@@ -93,7 +93,7 @@ static void on_wake(evutil_socket_t fd, short what UNUSED, void *arg)
  * leaked. */
 static thread_local jmp_buf *fatal_jump;
 
-static void on_fatal(int err UNUSED)
+static void on_fatal(int)
 {
     if (fatal_jump)
         longjmp(*fatal_jump, 1);
@@ -356,7 +356,7 @@ void loop_later_clear(struct loop *loop, struct loop_later *later)
 }
 
 /* The callback may free the timer. */
-static void on_timer(evutil_socket_t fd UNUSED, short what UNUSED, void *arg)
+static void on_timer(evutil_socket_t, short, void *arg)
 {
     struct loop_timer *timer = arg;
     timer->fn(timer->arg);
@@ -412,7 +412,7 @@ void loop_timer_free(struct loop_timer *timer)
 }
 
 /* The callback may free the watch. */
-static void on_watch(evutil_socket_t fd UNUSED, short what, void *arg)
+static void on_watch(evutil_socket_t, short what, void *arg)
 {
     struct loop_watch *watch = arg;
     watch->fn(watch->arg, (what & EV_READ) != 0, (what & EV_WRITE) != 0);

@@ -99,8 +99,7 @@ static void element_ended(void *arg, const char *name)
 }
 
 /* Rejects any DOCTYPE, so that a document cannot define entities. */
-static void doctype_started(void *arg, const char *name UNUSED, const char *system UNUSED,
-                            const char *public UNUSED, int subset UNUSED)
+static void doctype_started(void *arg, const char *, const char *, const char *, int)
 {
     reject(arg);
 }
@@ -199,7 +198,7 @@ static bool open_node(void *arg, const char *name, const char *type)
     return true;
 }
 
-static bool close_node(void *arg, const char *name UNUSED, const char *text)
+static bool close_node(void *arg, const char *, const char *text)
 {
     struct builder *b = arg;
     struct node *node = b->path[--b->depth];

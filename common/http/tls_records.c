@@ -111,7 +111,7 @@ static int supplier_read(BIO *bio, char *to, int max)
     return (int)len;
 }
 
-static long supplier_control(BIO *bio UNUSED, int command UNUSED, long n UNUSED, void *data UNUSED)
+static long supplier_control(BIO *, int, long, void *)
 {
     return 0;
 }

@@ -201,7 +201,7 @@ void *wire_open_list(struct wire *wire, const char *name, void *items, size_t *c
 }
 
 /* Counts a member of a map, and records its name if there is space for the names already. */
-static void note_name(void *arg, const char *name, const struct json *value UNUSED)
+static void note_name(void *arg, const char *name, const struct json *)
 {
     struct wire_level *level = arg;
     if (level->names)

@@ -260,7 +260,7 @@ static void flush(struct stream *stream)
 }
 
 /* Runs until the process exits. */
-static void *write_lines(void *arg UNUSED)
+static void *write_lines(void *)
 {
     if (!log_directory_open(&directory))
         report_failure("", errno);

@@ -480,7 +480,7 @@ struct catch_up {
 };
 
 /* If the index cannot catch up, the accounts that it has decide. */
-static void caught_up(void *arg, enum status st UNUSED)
+static void caught_up(void *arg, enum status)
 {
     struct catch_up *catch_up = arg;
     accounts_refresh(catch_up->master);

@@ -272,7 +272,7 @@ static enum status decide_new(void *arg, bool known, struct volume_facts *facts)
 }
 
 /* Accepts a replacement volume. The operator asked for it, so it never conflicts. */
-static enum status decide_replaced(void *arg, bool known UNUSED, struct volume_facts *facts)
+static enum status decide_replaced(void *arg, bool, struct volume_facts *facts)
 {
     const struct join *join = arg;
     facts->removed = false;
@@ -298,7 +298,7 @@ static enum status decide_moved(void *arg, bool known, struct volume_facts *fact
 }
 
 /* Removes an entry for which no identity was ever recorded. */
-static enum status decide_unlisted(void *arg UNUSED, bool known, struct volume_facts *facts)
+static enum status decide_unlisted(void *, bool known, struct volume_facts *facts)
 {
     if (!known || facts->removed || facts->id[0])
         return ST_CONFLICT;
@@ -429,8 +429,7 @@ static bool brings_new_disks(const struct join *join, bool known)
                       !volumes_at(join->worker->master->volumes, join->address, name));
 }
 
-static void join_probed(struct join *join, const struct volume_report *report,
-                        enum status st UNUSED)
+static void join_probed(struct join *join, const struct volume_report *report, enum status)
 {
     struct volumes *volumes = join->worker->master->volumes;
     struct volume_facts facts;
@@ -567,8 +566,7 @@ static void retry_or_refuse(struct join *join)
  * A second process on a copy of the directory reports the same during its first second, which is
  * why the first check waits CONTACT_DELAY_MS.
  */
-static void join_probed_again(struct join *join, const struct volume_report *report,
-                              enum status st UNUSED)
+static void join_probed_again(struct join *join, const struct volume_report *report, enum status)
 {
     struct epoch epoch;
     bool same = false;
@@ -588,8 +586,7 @@ static void join_probed_again(struct join *join, const struct volume_report *rep
  * Moves the volume if both addresses report the same first stamp. The check in join_probed_again()
  * is not enough, because a second process that has stalled may still be in its first second.
  */
-static void join_compare_stamps(struct join *join, const struct volume_report *report,
-                                enum status st UNUSED)
+static void join_compare_stamps(struct join *join, const struct volume_report *report, enum status)
 {
     if (report->responded && first_stamp(report) == join->stamp)
         move(join);

@@ -284,7 +284,7 @@ static bool damage_parse(struct damage *damage, const struct buf *text)
 }
 
 static void damage_read(struct worker *worker, struct http_request *req, enum status st,
-                        const struct buf *text, int context UNUSED)
+                        const struct buf *text, int)
 {
     struct damage *damage = malloc(sizeof *damage);
     if (!damage)

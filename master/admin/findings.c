@@ -73,7 +73,7 @@ static enum status lock_if_unneeded(struct locked_record *entry)
     return !st && entry->rec.has_tombstone ? ST_CONFLICT : st;
 }
 
-static void dropped(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void dropped(void *arg, const struct fanout_response *response, size_t)
 {
     struct drop *drop = arg;
     enum status st = response->st;

@@ -217,7 +217,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
 
 /* Adds a key to the page. If the page is full, saves the key as the start of the next page, and
  * returns false to end the scan. */
-static bool collect_key(void *arg, const char *bytes, size_t len, const struct record *rec UNUSED)
+static bool collect_key(void *arg, const char *bytes, size_t len, const struct record *)
 {
     struct keys *keys = arg;
     struct key key;
@@ -454,7 +454,7 @@ struct record_request {
 };
 
 /* The record is sent even without its MD5, because it is needed to find out what is wrong. */
-static void md5_awaited(void *arg, enum status st UNUSED)
+static void md5_awaited(void *arg, enum status)
 {
     struct record_request *request = arg;
     send_record(request->worker, request->req, &request->key);

@@ -119,7 +119,7 @@ static uint64_t files_on_removed(struct volumes *volumes, const struct record *r
  * and no file can still appear from an offline volume or the garbage list. Otherwise, it sets
  * `refusal`.
  */
-static void repair_ended(void *arg, enum status st, size_t copied UNUSED, uint64_t bytes UNUSED)
+static void repair_ended(void *arg, enum status st, size_t, uint64_t)
 {
     struct loss *loss = arg;
     struct record *rec = &loss->entry.rec;

@@ -170,7 +170,7 @@ static void compare(void *arg)
 }
 
 static void body_read(struct worker *worker, struct http_request *req, enum status st,
-                      const struct buf *text, int context UNUSED)
+                      const struct buf *text, int)
 {
     if (st) {
         http_reply_status(req, st, NULL);

@@ -107,7 +107,7 @@ static void exchanged(void *arg, enum exchange_result result)
 /* Decrypts the code and starts the exchange. Both bodies are encrypted with the cluster secret, so
  * that only the console can get an admin's key. */
 static void code_read(struct worker *worker, struct http_request *req, enum status st,
-                      const struct buf *body, int context UNUSED)
+                      const struct buf *body, int)
 {
     if (st) {
         http_reply_status(req, st, NULL);
@@ -155,8 +155,7 @@ struct ending {
     struct http_request *req;
 };
 
-static void ended(void *arg, enum status st, const char *why,
-                  const struct account_table *table UNUSED)
+static void ended(void *arg, enum status st, const char *why, const struct account_table *)
 {
     struct ending *ending = arg;
     if (st) {

@@ -174,7 +174,7 @@ static void change_state(struct reconcile *reconcile, bool restored)
     index_commit(reconcile->worker->master->index, &reconcile->change);
 }
 
-static void note_busy(void *arg, const char *volume, const struct epoch *owner UNUSED, bool active)
+static void note_busy(void *arg, const char *volume, const struct epoch *, bool active)
 {
     struct reconcile *reconcile = arg;
     if (active)
@@ -185,8 +185,7 @@ static void note_busy(void *arg, const char *volume, const struct epoch *owner U
  * all changes that the disk's owner made. So ?begin records in the index that it has all changes of
  * the collected epochs. The repair makes that statement true by the time it ends, because it reads
  * the volumes' files after the epochs were collected. */
-static void note_owner(void *arg, const char *volume UNUSED, const struct epoch *owner,
-                       bool active UNUSED)
+static void note_owner(void *arg, const char *, const struct epoch *owner, bool)
 {
     struct reconcile *reconcile = arg;
     size_t i = 0;
@@ -269,7 +268,7 @@ static void reconcile_end(void *arg, enum status st)
 
 /* --- Disks that were given up --- */
 
-static enum status decide_given_up(void *arg, bool known UNUSED, struct volume_facts *facts)
+static enum status decide_given_up(void *arg, bool, struct volume_facts *facts)
 {
     const struct reconcile *reconcile = arg;
     memcpy(facts->given_up, reconcile->given_up, sizeof facts->given_up);
@@ -435,7 +434,7 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
 }
 
 static void reconcile_read(struct worker *worker, struct http_request *req, enum status st,
-                           const struct buf *text, int what UNUSED)
+                           const struct buf *text, int)
 {
     struct reconcile *reconcile = reconcile_new(worker, req);
     if (!reconcile)

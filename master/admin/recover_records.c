@@ -103,7 +103,7 @@ static bool name_slots(struct job *job, struct worker *worker, const struct key 
 }
 
 static void body_read(struct worker *worker, struct http_request *req, enum status st,
-                      const struct buf *text, int context UNUSED)
+                      const struct buf *text, int)
 {
     struct key key;
     if (!findings_accept_key(worker, req, &key))
@@ -134,8 +134,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
         try_locks(job);
 }
 
-void recover_records_start(struct worker *worker, struct http_request *req,
-                           const struct key *key UNUSED)
+void recover_records_start(struct worker *worker, struct http_request *req, const struct key *)
 {
     input_body(worker, req, REVIVAL_BODY_MAX, body_read, 0, "send a revival as the body");
 }

@@ -147,7 +147,7 @@ static enum status parse(struct replica *replica, struct volumes *volumes, const
 }
 
 static void body_read(struct worker *worker, struct http_request *req, enum status st,
-                      const struct buf *text, int what UNUSED)
+                      const struct buf *text, int)
 {
     struct replica *replica = malloc(sizeof *replica);
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);

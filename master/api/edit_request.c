@@ -59,7 +59,7 @@ void edit_request_reply(struct worker *worker, struct http_request *req, const s
         http_reply(req, success, NULL, 0);
 }
 
-static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void edited(void *arg, enum status st, const char *why, const char *)
 {
     struct edit_request *request = arg;
     if (request->rebalance.committed) {

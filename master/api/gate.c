@@ -235,8 +235,7 @@ static void pass_read(const struct gate *gate)
         wait_for(gate, min_sequence, stale);
 }
 
-static void send_head(struct worker *worker, struct http_request *req,
-                      const struct route *route UNUSED)
+static void send_head(struct worker *worker, struct http_request *req, const struct route *)
 {
     char text[HEAD_TEXT];
     http_reply_header(req, HEADER_LOG_HEAD, read_index_describe(worker->master->cluster, text));

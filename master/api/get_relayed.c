@@ -83,8 +83,7 @@ static enum status refuse_encrypted(struct http_request *req, const struct store
 }
 
 /* Ends the relaying of an object that is not to be relayed, or cannot be. */
-static enum status check_object(void *arg, const struct stored *object,
-                                struct conditions *conditions UNUSED)
+static enum status check_object(void *arg, const struct stored *object, struct conditions *)
 {
     struct relayed_get *get = arg;
     bool relays_only_media = relaying_of(get->worker->master->config, get->req) == RELAY_MEDIA;
@@ -94,7 +93,7 @@ static enum status check_object(void *arg, const struct stored *object,
 }
 
 /* The native API accepts no encryption key. */
-static const struct client_key *no_key(void *arg UNUSED)
+static const struct client_key *no_key(void *)
 {
     return NULL;
 }

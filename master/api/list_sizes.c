@@ -141,7 +141,7 @@ static void acl_found(void *arg, size_t i, const struct stored *object)
 }
 
 /* A failed lookup only leaves versions unmarked, and the client then requests their ACLs. */
-static void acls_examined(void *arg, enum status st UNUSED)
+static void acls_examined(void *arg, enum status)
 {
     send_page(arg, ST_OK);
 }

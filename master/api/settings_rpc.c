@@ -59,7 +59,7 @@ static void read_member(void *arg, const char *name, const struct json *value)
 
 /* Applies the change in a request's body. The bucket's name follows ROUTE_SETTINGS in the path. */
 static void change_read(struct worker *worker, struct http_request *req, enum status st,
-                        const struct buf *text, int context UNUSED)
+                        const struct buf *text, int)
 {
     const struct http_head *head = http_request_head(req);
     size_t skip = strlen(ROUTE_SETTINGS);
@@ -91,7 +91,7 @@ void settings_rpc_change(struct worker *worker, struct http_request *req)
 }
 
 static void copies_read(struct worker *worker, struct http_request *req, enum status st,
-                        const struct buf *text, int context UNUSED)
+                        const struct buf *text, int)
 {
     if (!st)
         st = settings_adopt(worker, buf_text(text), http_reply_outcome, req);

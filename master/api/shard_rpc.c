@@ -50,7 +50,7 @@ static void reply(struct http_request *req, enum status st, const char *text)
 }
 
 /* Responds, or redirects the request if the key has moved to another shard, and frees `rpc`. */
-static void rpc_end(void *arg, enum status st, const char *text, const char *md5 UNUSED)
+static void rpc_end(void *arg, enum status st, const char *text, const char *)
 {
     struct rpc *rpc = arg;
     bool rerouted = false;
@@ -119,7 +119,7 @@ static void read_fresh(struct rpc *rpc)
 
 /* Responds to a PUT or a DELETE. If the edit has created or destroyed a version, the body describes
  * that version (shard_client.h). */
-static void edited(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void edited(void *arg, enum status st, const char *why, const char *)
 {
     const struct rpc *rpc = arg;
     char text[sizeof SHARD_RPC_ABSENT + sizeof SHARD_RPC_MARKER + VERSION_ID_TEXT];

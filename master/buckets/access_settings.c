@@ -71,7 +71,7 @@ struct acl bucket_acl(const struct bucket_settings *settings)
     return bucket_acl_use(settings) == ACLS_OFF ? (struct acl){} : stored_acl(settings);
 }
 
-static bool parse_acl(const char *bucket UNUSED, const char *text, size_t len, void **parsed UNUSED,
+static bool parse_acl(const char *, const char *text, size_t len, void **,
                       struct setting_error *error)
 {
     if (!acl_is_valid((struct acl){text, len}))
@@ -129,7 +129,7 @@ enum acl_use bucket_acl_use(const struct bucket_settings *settings)
     return acl_is_private(stored_acl(settings)) ? ACLS_UNDECIDED : ACLS_ON;
 }
 
-static bool parse_ownership(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse_ownership(const char *, const char *text, size_t len, void **parsed,
                             struct setting_error *error)
 {
     SCOPED_XML *root = NULL;
@@ -160,8 +160,8 @@ bool public_access_has(const struct bucket_settings *settings, enum public_acces
     return switches && switches[which];
 }
 
-static bool parse_public_access(const char *bucket UNUSED, const char *text, size_t len,
-                                void **parsed, struct setting_error *error)
+static bool parse_public_access(const char *, const char *text, size_t len, void **parsed,
+                                struct setting_error *error)
 {
     bool switches[PUBLIC_ACCESS_SWITCHES] = {};
     SCOPED_XML *root = NULL;

@@ -35,8 +35,7 @@ static bool check_tags(const struct xml *root, struct setting_error *error)
     return true;
 }
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed UNUSED,
-                  struct setting_error *error)
+static bool parse(const char *, const char *text, size_t len, void **, struct setting_error *error)
 {
     SCOPED_XML *root = setting_parse_xml("Tagging", text, len, error);
     return root && check_tags(root, error);

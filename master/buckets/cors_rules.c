@@ -97,7 +97,7 @@ static bool check_rule(const struct xml *rule, struct setting_error *error)
     return true;
 }
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     struct xml *root = setting_parse_xml("CORSConfiguration", text, len, error);

@@ -1,8 +1,7 @@
 /* Parses a bucket's deletion mark, and decides when it is stale. */
 #include "master/buckets/deletion_mark.h"
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len UNUSED,
-                  void **parsed UNUSED, struct setting_error *error)
+static bool parse(const char *, const char *text, size_t, void **, struct setting_error *error)
 {
     uint64_t mark;
     if (!decimal_parse(text, &mark) || mark == DELETION_MARK_NONE)

@@ -6,7 +6,7 @@
 
 #include "common/base/text.h"
 
-static bool parse(const char *bucket, const char *text, size_t len UNUSED, void **parsed UNUSED,
+static bool parse(const char *bucket, const char *text, size_t, void **,
                   struct setting_error *error)
 {
     uint64_t base;

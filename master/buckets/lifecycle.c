@@ -1,7 +1,7 @@
 /* Parses the setting that holds a bucket's lifecycle rules. */
 #include "master/buckets/lifecycle.h"
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     struct lifecycle_error refusal;

@@ -165,7 +165,7 @@ static bool read_rules(struct notification_rules *rules, struct setting_error *e
     return true;
 }
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     struct xml *root = setting_parse_xml("NotificationConfiguration", text, len, error);

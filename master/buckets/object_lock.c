@@ -60,7 +60,7 @@ static bool read_configuration(const struct xml *root, struct default_retention 
     return read_period(years, YEARS_MAX, &to->years, error);
 }
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     *parsed = calloc(1, sizeof(struct default_retention));

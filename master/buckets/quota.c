@@ -25,7 +25,7 @@ static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_e
                           "remove the quota, send a DELETE");
 }
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     *parsed = malloc(sizeof(uint64_t));

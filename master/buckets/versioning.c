@@ -40,7 +40,7 @@ static bool read_state(const struct xml *root, void **parsed, struct setting_err
     return true;
 }
 
-static bool parse(const char *bucket UNUSED, const char *text, size_t len, void **parsed,
+static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
     SCOPED_XML *root = setting_parse_xml("VersioningConfiguration", text, len, error);

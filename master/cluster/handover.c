@@ -52,7 +52,7 @@ void handover_await(struct cluster *cluster, struct read_index_wait *wait)
         thread_wake(&cluster->threads[HANDOVER]);
 }
 
-static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+static bool discard(void *, const char *, size_t)
 {
     return true;
 }

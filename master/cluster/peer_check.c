@@ -199,7 +199,7 @@ static void timed_out(void *arg)
 
 /* Ends a knock when the server has closed its side or sent something. A reset counts as a
  * failure. */
-static void closed(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void closed(void *arg, bool, bool)
 {
     struct knock *knock = arg;
     char byte;
@@ -208,7 +208,7 @@ static void closed(void *arg, bool readable UNUSED, bool writable UNUSED)
 
 /* Closes the sending side once connect() has ended. This also detects a refused connection, because
  * shutdown() then fails. */
-static void connected(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void connected(void *arg, bool, bool)
 {
     struct knock *knock = arg;
     loop_watch_free(knock->watch);

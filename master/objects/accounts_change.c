@@ -194,8 +194,7 @@ struct reencryption {
     struct accounts_change change;
 };
 
-static void reencrypted(void *arg, enum status st, const char *why UNUSED,
-                        const struct account_table *table UNUSED)
+static void reencrypted(void *arg, enum status st, const char *, const struct account_table *)
 {
     struct reencryption *reencryption = arg;
     reencryption->timed.running = false;

@@ -143,7 +143,7 @@ static void delete_purged(struct edit *edit)
 }
 
 /* Ignores a failure of the second commit, because the deletion has been durable since the first. */
-static void delete_finished(void *arg, enum status st UNUSED)
+static void delete_finished(void *arg, enum status)
 {
     struct edit *edit = arg;
     const struct record *rec = first_unrecorded(edit);

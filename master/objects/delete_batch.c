@@ -44,7 +44,7 @@ static void submit_eager(struct delete_batch *batch, struct batch_item *item, ed
 
 /* --- One after the other --- */
 
-static void ended_alone(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void ended_alone(void *arg, enum status st, const char *why, const char *)
 {
     struct batch_item *item = arg;
     struct delete_batch *batch = item->batch;
@@ -91,8 +91,7 @@ static void continue_round(void *arg)
 
 /* --- Together --- */
 
-static void unlocked(void *arg, enum status st UNUSED, const char *why UNUSED,
-                     const char *md5 UNUSED)
+static void unlocked(void *arg, enum status, const char *, const char *)
 {
     struct delete_batch *batch = arg;
     batch->holder = NULL;
@@ -109,7 +108,7 @@ static void stop_sharing(struct delete_batch *batch)
 
 /* ST_CONFLICT means that the edit has declined to share the lock, so continue_round() runs it
  * again. */
-static void ended_together(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void ended_together(void *arg, enum status st, const char *why, const char *)
 {
     struct batch_item *item = arg;
     if (st != ST_CONFLICT)
@@ -130,7 +129,7 @@ static void share_lock(void *arg)
     stop_sharing(batch);
 }
 
-static enum status check_nothing(void *holder UNUSED)
+static enum status check_nothing(void *)
 {
     return ST_OK;
 }

@@ -626,7 +626,7 @@ struct removal {
 };
 
 /* Ignores a failure, because the janitor finds the work entry and removes it. */
-static void removal_committed(void *arg, enum status st UNUSED)
+static void removal_committed(void *arg, enum status)
 {
     struct removal *removal = arg;
     keylock_release(removal->locks, &removal->key);

@@ -60,8 +60,7 @@ static enum status find_ended_link(const struct master *master)
 }
 
 /* accounts_change() has removed the ended links already, but stores only a changed table. */
-static enum status mark_changed(void *arg UNUSED, struct account_table *table,
-                                struct buf *why UNUSED)
+static enum status mark_changed(void *, struct account_table *table, struct buf *)
 {
     table->changed = true;
     return ST_OK;
@@ -74,8 +73,7 @@ static void set_timer(struct ended_links_job *job, enum status st)
         loop_timer_set(job->timed.timer, idle_delay_ms(st ? RETRY_MS : CHECK_MS));
 }
 
-static void removed(void *arg, enum status st, const char *why UNUSED,
-                    const struct account_table *table UNUSED)
+static void removed(void *arg, enum status st, const char *, const struct account_table *)
 {
     if (!st)
         log_event(LOG_INFO, "master", "event=links-ended");

@@ -82,7 +82,7 @@ static void finish(struct settling *settling, enum status st, const char *why)
 static void next_version(struct settling *settling);
 
 /* Ignores a failure of the commit, because the volumes already have what matters. */
-static void purge_recorded(void *edit, enum status st UNUSED)
+static void purge_recorded(void *edit, enum status)
 {
     struct settling *settling = settling_of(edit);
     bool at_risk = failed_write_lacks_tombstone(edit, settling->rec);

@@ -304,7 +304,7 @@ static void spread(struct changing *changing)
         finish(changing, st);
 }
 
-static void stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void stored(void *arg, enum status st, const char *why, const char *)
 {
     struct changing *changing = arg;
 

@@ -167,7 +167,7 @@ enum status shard_client_request(struct worker *worker, const char *method, cons
     return ST_OK;
 }
 
-static void ignore(void *arg UNUSED, struct http_call *call UNUSED, enum status st UNUSED)
+static void ignore(void *, struct http_call *, enum status)
 {
 }
 
@@ -246,7 +246,7 @@ static enum status send_edit(struct shard_edit *edit)
                                 buf_text(&lines), remote_edit_done, edit);
 }
 
-static void local_edit_done(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void local_edit_done(void *arg, enum status st, const char *why, const char *)
 {
     if (st != ST_WRONG_SHARD)
         shard_edit_end(arg, st, why);

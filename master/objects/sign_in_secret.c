@@ -59,8 +59,7 @@ static void set_timer(struct sign_in_secret_job *job)
         loop_timer_set(job->timed.timer, idle_delay_ms(CHECK_MS));
 }
 
-static void created(void *arg, enum status st, const char *why,
-                    const struct account_table *table UNUSED)
+static void created(void *arg, enum status st, const char *why, const struct account_table *)
 {
     struct sign_in_secret_job *job = arg;
     if (st && st != job->logged)

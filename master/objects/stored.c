@@ -368,7 +368,7 @@ static void query_shard(struct lookup *lookup, const struct key *key)
 
 /* --- Querying the volumes --- */
 
-static void meta_saved(void *arg, enum status st UNUSED)
+static void meta_saved(void *arg, enum status)
 {
     struct lookup *lookup = arg;
     locked_record_close(&lookup->entry);
@@ -582,7 +582,7 @@ static void head_next_replica(struct lookup *lookup)
         finish(lookup, st == ST_NO_METADATA ? ST_UNAVAILABLE : st);
 }
 
-static void confirmed(void *arg, enum status st, uint64_t replicas UNUSED)
+static void confirmed(void *arg, enum status st, uint64_t)
 {
     struct lookup *lookup = arg;
     if (!st && lookup->lacks_meta)

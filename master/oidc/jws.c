@@ -36,8 +36,7 @@ enum { ALGORITHMS = sizeof algorithms / sizeof *algorithms };
 static typeof(&jose_jws_ver) verify;
 static jose_cfg_t *quiet; /* Without this configuration, libjose prints its errors. */
 
-static void ignore_error(void *arg UNUSED, const char *file UNUSED, int line UNUSED,
-                         uint64_t error UNUSED, const char *format UNUSED, va_list list UNUSED)
+static void ignore_error(void *, const char *, int, uint64_t, const char *, va_list)
 {
 }
 

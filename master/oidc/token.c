@@ -253,7 +253,7 @@ static void add_shortened(struct buf *out, const struct buf *text, int max)
     buf_addf(out, "%.*s%s", max, buf_text(text), text->len > (size_t)max ? "..." : "");
 }
 
-static void add_name(void *arg, const char *name, const struct json *value UNUSED)
+static void add_name(void *arg, const char *name, const struct json *)
 {
     struct buf *names = arg;
     buf_addf(names, "%s%s", names->len ? ", " : "", name);

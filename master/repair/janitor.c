@@ -367,7 +367,7 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
 
 /* --- rounds --- */
 
-static void probed(void *arg, enum status st UNUSED)
+static void probed(void *arg, enum status)
 {
     struct janitor *janitor = arg;
     janitor->probing = false;
@@ -552,7 +552,7 @@ static void replace_round(struct janitor *janitor)
 }
 
 /* Starts the next pass, or ends the round if this pass was the last. */
-static void end_pass(void *arg, enum status st UNUSED)
+static void end_pass(void *arg, enum status)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;

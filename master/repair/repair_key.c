@@ -289,7 +289,7 @@ static void copy(struct repair *repair)
 
 /* Copies again if the files differ from those that the last copy read in vain, and otherwise gives
  * up on them. */
-static void surveyed(void *arg, const struct fanout_response *responses, size_t count UNUSED)
+static void surveyed(void *arg, const struct fanout_response *responses, size_t)
 {
     struct repair *repair = arg;
     uint32_t files = retry_fingerprint_of_files(&repair->entry.rec, repair->asked, responses);

@@ -448,7 +448,7 @@ static struct form_state choose_form(const struct place_fragments *job, uint64_t
 
 /* Chooses the form and its layout from the responses. A file that could not be checked is assumed
  * to exist if volumes_keeps() is true for its location, and it is not marked as bad. */
-static void files_checked(void *arg, const struct fanout_response *responses, size_t count UNUSED)
+static void files_checked(void *arg, const struct fanout_response *responses, size_t)
 {
     struct place_fragments *job = arg;
     struct record *rec = job->rec;

@@ -491,8 +491,7 @@ static void start_over(struct place_replicas *job)
 /* Decides on the next step after the HEADs. If no good replica was found, the remaining replicas
  * are checked too. Otherwise the intent is saved if there are targets, or the record is updated if
  * there are none. */
-static void place_replicas_checked(void *arg, const struct fanout_response *responses,
-                                   size_t count UNUSED)
+static void place_replicas_checked(void *arg, const struct fanout_response *responses, size_t)
 {
     struct place_replicas *job = arg;
     bool found = apply_responses(job, responses);
@@ -699,8 +698,7 @@ static void place_replicas_copied(void *arg, enum status st, const bool *stored,
 
 /* Finishes the job even if an UNLINK failed. `larder rebuild` treats a key as unlinked if any one
  * of its replicas is marked. */
-static void place_replicas_unlinked(void *arg, const struct fanout_response *responses UNUSED,
-                                    size_t count UNUSED)
+static void place_replicas_unlinked(void *arg, const struct fanout_response *, size_t)
 {
     struct place_replicas *job = arg;
     place_replicas_finish(job, update_record(job));

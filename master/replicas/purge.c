@@ -302,7 +302,7 @@ static enum status check_surplus(struct purge *purge)
                          purge->count, surplus_checked, purge);
 }
 
-static enum spread_fit accepts_tombstone(const void *arg UNUSED, const struct ranked *location)
+static enum spread_fit accepts_tombstone(const void *, const struct ranked *location)
 {
     return location->kind == VOLUME_LARDER && volume_erasable(location->state) ? SPREAD_FIT
                                                                                : SPREAD_UNFIT;

@@ -262,7 +262,7 @@ static void choose_removable(struct surplus *job)
     }
 }
 
-static void recorded_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void recorded_checked(void *arg, const struct fanout_response *response, size_t)
 {
     struct surplus *job = arg;
     struct record *rec = job->rec;

@@ -438,7 +438,7 @@ static void change_object_acl(struct s3 *s3, const struct stored *object)
 }
 
 /* The document is parsed again from s3->document once the object's present owner is known. */
-static void find_object(struct s3 *s3, const struct xml *document UNUSED)
+static void find_object(struct s3 *s3, const struct xml *)
 {
     s3_find_properties_eager(s3, change_object_acl);
 }

@@ -28,7 +28,7 @@ struct document {
 };
 
 /* Extends the path. Returns false if the element is not allowed there. */
-static bool element_started(void *arg, const char *name, const char *type UNUSED)
+static bool element_started(void *arg, const char *name, const char *)
 {
     struct document *doc = arg;
     const char *const *allowed = doc->kind->elements;

@@ -89,7 +89,7 @@ static size_t count_entries(const struct removal *removal, const char *key)
  * Starts a batch for the next key's entries, and returns false if it starts none. parallel.h counts
  * entries, so this may be called after the runs have taken all of them.
  */
-static bool start_run(void *arg, size_t i UNUSED)
+static bool start_run(void *arg, size_t)
 {
     struct removal *removal = arg;
     struct entry entry;

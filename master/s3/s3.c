@@ -214,7 +214,7 @@ void s3_xml_account(struct s3 *s3, const char *name)
 
 /* --- Sending the response --- */
 
-static void blank_sent(void *arg, bool alive UNUSED)
+static void blank_sent(void *arg, bool)
 {
     struct s3 *s3 = arg;
     s3->sending = false;
@@ -253,7 +253,7 @@ void s3_may_take_long(struct s3 *s3)
         loop_timer_set(s3->timer, SILENCE_MS);
 }
 
-static void text_sent(void *text, int err UNUSED)
+static void text_sent(void *text, int)
 {
     free(text);
 }

@@ -194,7 +194,7 @@ static void volume_list_adopted(void *exchange)
 }
 
 /* A failure needs no handling, because the digests will still differ. */
-static void settings_sent(void *exchange, enum status st UNUSED)
+static void settings_sent(void *exchange, enum status)
 {
     finish(exchange, false);
 }
@@ -403,14 +403,14 @@ static void announce_changes(struct heartbeat *heartbeat)
     shards_release(shards);
 }
 
-static enum status decide(void *arg, struct shard_map *map, struct index_change *change UNUSED)
+static enum status decide(void *arg, struct shard_map *map, struct index_change *)
 {
     const struct heartbeat *heartbeat = arg;
     return members_advance(heartbeat->shards, map);
 }
 
 /* A later tick retries after a failure. */
-static void decided(void *arg, enum status st UNUSED)
+static void decided(void *arg, enum status)
 {
     struct heartbeat *heartbeat = arg;
     heartbeat->changing = false;

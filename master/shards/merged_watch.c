@@ -336,7 +336,7 @@ static bool feed_received(void *arg, const char *data, size_t len)
     return buf_ok(&feed->rows) && feed->rows.len <= FEED_MAX;
 }
 
-static void feed_ended(void *arg, struct http_call *call UNUSED, enum status st UNUSED)
+static void feed_ended(void *arg, struct http_call *, enum status)
 {
     struct feed *feed = arg;
     feed->call = NULL;

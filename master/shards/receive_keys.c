@@ -139,7 +139,7 @@ static void respond(void *arg, enum status st)
 }
 
 void shards_receive_batch(struct worker *worker, struct http_request *req, enum status st,
-                          const struct buf *body, int what UNUSED)
+                          const struct buf *body, int)
 {
     struct batch *batch = malloc(sizeof *batch);
     if (!batch) {

@@ -370,7 +370,7 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
 
 /* Updates the peer's state. This also runs if the map could not be changed, for example on a
  * follower. */
-static void report_merged(void *arg, enum status st UNUSED)
+static void report_merged(void *arg, enum status)
 {
     struct incoming_report *incoming = arg;
     const struct shard_report *report = &incoming->report;

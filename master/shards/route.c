@@ -161,8 +161,7 @@ void route_by_key(struct worker *worker, struct http_request *req, const struct 
 
 /* Handles a key that turns out to be on this shard after all. The redirect makes the client repeat
  * its request here. */
-static void redirect_to_self(struct worker *worker, struct http_request *req,
-                             const struct key *key UNUSED)
+static void redirect_to_self(struct worker *worker, struct http_request *req, const struct key *)
 {
     route_to_master(worker, req, worker->master->shards->address);
 }

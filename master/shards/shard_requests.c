@@ -60,7 +60,7 @@ static void respond(void *arg, enum status st)
     free(request);
 }
 
-static void on_report(void *request, bool trusted UNUSED)
+static void on_report(void *request, bool)
 {
     respond(request, ST_OK);
 }
@@ -134,7 +134,7 @@ static enum status begin_move(struct shards_request *request, struct shard_map *
 
 /* Adds the requester to the map as a new shard. A refusal with ST_CONFLICT is final, and stops the
  * joining master. After ST_SHARD_UNAVAILABLE, that master tries again. */
-static enum status decide_join(void *arg, struct shard_map *map, struct index_change *change UNUSED)
+static enum status decide_join(void *arg, struct shard_map *map, struct index_change *)
 {
     struct shards_request *request = arg;
     const struct shard_report *report = &request->incoming.report;
@@ -246,8 +246,7 @@ static bool may_cancel_join(struct shards *shards, const struct shard_map *map)
 
 /* Starts to remove the shard that the request names. If that shard is still joining and has
  * received no keys, the join is cancelled instead. */
-static enum status decide_removal(void *arg, struct shard_map *map,
-                                  struct index_change *change UNUSED)
+static enum status decide_removal(void *arg, struct shard_map *map, struct index_change *)
 {
     struct shards_request *request = arg;
     for (const struct shard *shard = map->shards; shard < map->shards + map->count; shard++) {
@@ -301,7 +300,7 @@ static enum status read_report(struct shards_request *request, const struct buf 
 }
 
 void shards_posted(struct worker *worker, struct http_request *req, enum status st,
-                   const struct buf *body, int what UNUSED)
+                   const struct buf *body, int)
 {
     bool removes = http_request_has(req, "remove");
     if (st) {
@@ -391,8 +390,7 @@ struct seeking {
     void *arg;
 };
 
-static enum status decide_seeking(void *arg UNUSED, struct shard_map *map,
-                                  struct index_change *change UNUSED)
+static enum status decide_seeking(void *, struct shard_map *map, struct index_change *)
 {
     struct shard *self = shard_map_find(map, map->self);
     uint64_t now = loop_wall_ms();

@@ -414,7 +414,7 @@ enum status volumes_rank(struct volumes *volumes, const struct key *key, struct 
     return st;
 }
 
-static enum spread_fit fits_if_kept(const void *arg UNUSED, const struct ranked *location)
+static enum spread_fit fits_if_kept(const void *, const struct ranked *location)
 {
     return location->keeps ? SPREAD_FIT : SPREAD_UNFIT;
 }

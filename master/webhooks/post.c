@@ -12,7 +12,7 @@ enum { CONNECT_MS = 5000 };
 
 /* Ignores the response's body, because only the status matters. The timeout ends an endless
  * body. */
-static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+static bool discard(void *, const char *, size_t)
 {
     return true;
 }

@@ -99,7 +99,7 @@ static enum status encode_record(const struct filling *filling, const struct key
 }
 
 /* Writes the metadata that rclone would store: a type and a modification time. */
-static enum status encode_metadata(const struct filling *filling, const struct key *key UNUSED,
+static enum status encode_metadata(const struct filling *filling, const struct key *,
                                    uint64_t number, struct buf *value)
 {
     char md5[MD5_HEX + 1];

@@ -53,7 +53,7 @@ static void finish(struct account_table *table, bool accepted)
     buf_free(&after);
 }
 
-static void *parse_policy(const char *document, const char *dialect UNUSED)
+static void *parse_policy(const char *document, const char *)
 {
     return strdup(document);
 }

@@ -7,7 +7,7 @@
 #include "common/http/http_batch_format.h"
 #include "tests/fuzz/fuzz.h"
 
-static void check_header(void *response, const char *name, const char *value UNUSED)
+static void check_header(void *response, const char *name, const char *)
 {
     check(*name && http_response_header(response, name), "every header can be looked up");
 }

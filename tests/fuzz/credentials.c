@@ -46,7 +46,7 @@ static bool scan_changed(const char *name, const struct account_text *old, struc
     return scan(&changed, summary);
 }
 
-static void check_comment(void *arg UNUSED, const struct account_line *line)
+static void check_comment(void *, const struct account_line *line)
 {
     const char *name = account_name(line->account);
     SCOPED_ACCOUNT_TEXT old = {};

@@ -14,7 +14,7 @@
 #include "common/base/text.h"
 #include "tests/fuzz/fuzz.h"
 
-static inline void *keep_document(const char *document, const char *dialect UNUSED)
+static inline void *keep_document(const char *document, const char *)
 {
     return strdup(document);
 }

@@ -230,13 +230,13 @@ const struct disk disk_real = {
     .places_parts = real_places_parts,
 };
 
-static int unsynced_start_writeback(UNUSED int fd, UNUSED uint64_t offset, UNUSED uint64_t len)
+static int unsynced_start_writeback(int, uint64_t, uint64_t)
 {
     return 0;
 }
 
 /* Reports success without syncing. */
-static int unsynced_sync(UNUSED int fd)
+static int unsynced_sync(int)
 {
     return 0;
 }

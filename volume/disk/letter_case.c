@@ -116,7 +116,7 @@ static int exact_open(int dir, const char *path, int flags, mode_t mode)
 }
 
 /* Always fails with EAGAIN, because comparing names lists directories, which may need the disk. */
-static int exact_open_cached(int dir UNUSED, const char *path UNUSED, int flags UNUSED)
+static int exact_open_cached(int, const char *, int)
 {
     errno = EAGAIN;
     return -1;

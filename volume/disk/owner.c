@@ -294,7 +294,7 @@ void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int ro
     (void)pthread_rwlock_unlock(&owners->changes);
 }
 
-static void save_one(void *arg UNUSED, struct subvolume *sub)
+static void save_one(void *, struct subvolume *sub)
 {
     enum status st;
     if (subvolume_state(sub) >= SUBVOLUME_READ_ONLY)

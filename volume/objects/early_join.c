@@ -107,12 +107,12 @@ static enum status progress(void *arg, size_t added)
 }
 
 /* The real join reads a corrupt part again, and reports it. */
-static void ignore_corruption(UNUSED void *arg, UNUSED const struct store_op *part)
+static void ignore_corruption(void *, const struct store_op *)
 {
 }
 
 /* An early join ends when it finds that it can share blocks, so it does not look for reports. */
-static bool is_reported(UNUSED void *arg, UNUSED const struct store_op *part)
+static bool is_reported(void *, const struct store_op *)
 {
     return false;
 }

@@ -116,7 +116,7 @@ struct writing *join_adopt(struct join *join, struct early_joins *early)
 
 /* --- Parts in place --- */
 
-static enum status supersede_attempts(UNUSED struct join *join, const struct store_op *op,
+static enum status supersede_attempts(struct join *, const struct store_op *op,
                                       const struct store_object *part)
 {
     if (!part->is_stub)

@@ -321,7 +321,7 @@ static void add_disks(struct volume_health *report, struct subvolumes *disks)
     }
 }
 
-static void wake_disk(void *arg UNUSED, struct subvolume *sub)
+static void wake_disk(void *, struct subvolume *sub)
 {
     subvolume_note_use(sub);
 }

@@ -269,7 +269,7 @@ static int compare(const void *a, const void *b, void *level)
     return strcmp(name_of(level, x), name_of(level, y));
 }
 
-static int compare_inodes(const void *a, const void *b, void *level UNUSED)
+static int compare_inodes(const void *a, const void *b, void *)
 {
     const struct entry *x = a, *y = b;
     return (x->inode > y->inode) - (x->inode < y->inode);
@@ -502,7 +502,7 @@ static void note_mark(struct listing *l, enum format_mark mark)
     if (l->found_marks & mark)
         return;
     l->found_marks |= mark;
-    enum status ignored UNUSED = store_mark_volume(l->op, mark);
+    (void)!store_mark_volume(l->op, mark);
 }
 
 /* Returns true if the volume, the disk or a listed file has a mark that the client has not

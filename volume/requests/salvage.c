@@ -138,7 +138,7 @@ static void salvage_work(void *arg)
     salvage->flow.result = st;
 }
 
-static void salvage_free(void *arg, int err UNUSED)
+static void salvage_free(void *arg, int)
 {
     struct salvage *salvage = arg;
     if (salvage->held)

@@ -458,7 +458,7 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
 
 /* Returns false if the scrub is stopping. This is the pause callback for suspects, which are read
  * at full speed because a client needs them. */
-static bool is_running(void *arg, uint64_t bytes UNUSED)
+static bool is_running(void *arg, uint64_t)
 {
     struct scrub *scrub = ((struct lane *)arg)->scrub;
     (void)pthread_mutex_lock(&scrub->lock);

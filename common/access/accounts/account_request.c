@@ -21,7 +21,7 @@
 
 /* Clears the flag at `arg` if the member is unknown. A mistyped member, such as "prefix", must not
  * give access to all keys. The second test refuses upper case, which text_choice() would accept. */
-static void check_member(void *arg, const char *name, const struct json *value UNUSED)
+static void check_member(void *arg, const char *name, const struct json *)
 {
     bool *all_known = arg;
     *all_known &= text_choice(MEMBERS, name, strlen(name)) >= 0 &&

@@ -43,7 +43,7 @@ static bool has_secret_key(const struct account_entry *entry)
     return entry->line && !policy_entry_name(entry->name) && strcmp(entry->name, ANONYMOUS) != 0;
 }
 
-static void count_member(void *count, const char *name UNUSED, const struct json *value UNUSED)
+static void count_member(void *count, const char *, const struct json *)
 {
     ++*(size_t *)count;
 }

@@ -388,8 +388,7 @@ void ldb_batch_delete(struct ldb_batch *batch, const void *key, size_t key_len)
     leveldb_writebatch_delete(unwrap_batch(batch), key, key_len);
 }
 
-static void note_put(void *gaps, const char *key, size_t key_len, const char *value UNUSED,
-                     size_t value_len UNUSED)
+static void note_put(void *gaps, const char *key, size_t key_len, const char *, size_t)
 {
     ldb_gaps_put(gaps, key, key_len);
 }
@@ -399,7 +398,7 @@ static void note_deleted(void *gaps, const char *key, size_t key_len)
     ldb_gaps_deleted(gaps, key, key_len);
 }
 
-static void ignore_delete(void *gaps UNUSED, const char *key UNUSED, size_t key_len UNUSED)
+static void ignore_delete(void *, const char *, size_t)
 {
 }
 

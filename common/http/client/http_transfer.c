@@ -555,7 +555,7 @@ static bool may_send(struct http_transfer *transfer)
     return !transfer->now.failure;
 }
 
-static curl_socket_t on_open_socket(void *arg, curlsocktype kind UNUSED, struct curl_sockaddr *to)
+static curl_socket_t on_open_socket(void *arg, curlsocktype, struct curl_sockaddr *to)
 {
     struct http_transfer *transfer = arg;
     struct progress *now = &transfer->now;
@@ -593,7 +593,7 @@ static int on_close_socket(void *sockets, curl_socket_t fd)
 
 /* The first handshake of a process may have to read the system's CA certificates. That time does
  * not count against the server. */
-static CURLcode on_tls_setup(CURL *easy UNUSED, void *context, void *arg)
+static CURLcode on_tls_setup(CURL *, void *context, void *arg)
 {
     struct http_transfer *transfer = arg;
     uint64_t began_ms = loop_now_ms();
@@ -633,8 +633,7 @@ static bool is_stale(struct http_transfer *transfer, int local_port)
 }
 
 /* libcurl calls this just before it sends the request, on a new or a reused connection. */
-static int on_connected(void *arg, char *address, char *local_address UNUSED, int port UNUSED,
-                        int local_port)
+static int on_connected(void *arg, char *address, char *, int, int local_port)
 {
     struct http_transfer *transfer = arg;
     struct progress *now = &transfer->now;
@@ -856,7 +855,7 @@ static void run_timeouts(void *all)
     run(all, CURL_SOCKET_TIMEOUT, 0);
 }
 
-static int on_set_timer(CURLM *multi UNUSED, long ms, void *arg)
+static int on_set_timer(CURLM *, long ms, void *arg)
 {
     struct http_transfers *all = arg;
     if (ms < 0)
@@ -869,7 +868,7 @@ static int on_set_timer(CURLM *multi UNUSED, long ms, void *arg)
 }
 
 /* An error must not be returned to libcurl, which would then refuse all further transfers. */
-static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *data UNUSED)
+static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *)
 {
     struct http_transfers *all = arg;
     int events = what == CURL_POLL_REMOVE ? 0 : what;

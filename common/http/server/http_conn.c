@@ -282,7 +282,7 @@ static void run(struct http_conn *conn);
 /* Reads from the socket. A head is saved, and is handled after the event loop has read from all
  * other ready sockets. A body goes straight from the server's buffer to the sink, and only the
  * bytes that the sink leaves are saved. */
-static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void on_readable(void *arg, bool, bool)
 {
     struct http_conn *conn = arg;
     if (!wants_input(conn)) {
@@ -323,7 +323,7 @@ static void on_readable(void *arg, bool readable UNUSED, bool writable UNUSED)
     }
 }
 
-static void on_writable(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void on_writable(void *arg, bool, bool)
 {
     struct http_conn *conn = arg;
     conn->blocked = false;

@@ -98,7 +98,7 @@ static void check_timeouts(struct http_conn *conn)
     }
 }
 
-static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED);
+static void accept_some(void *arg, bool, bool);
 
 /* Watches every listening socket that is not watched yet. Returns false if memory runs out. */
 static bool resume_accepting(struct http_server *server)
@@ -261,7 +261,7 @@ static bool accept_one(struct http_listener *listener)
     return false;
 }
 
-static void accept_some(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void accept_some(void *arg, bool, bool)
 {
     for (int i = 0; i < ACCEPT_BATCH; i++)
         if (!accept_one(arg))

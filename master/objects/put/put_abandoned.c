@@ -45,7 +45,7 @@ enum status put_entomb_abandoned(struct put *put)
 }
 
 /* The object is stored even if this commit fails. The janitor then repeats the purge. */
-static void put_purge_recorded(void *arg, enum status st UNUSED)
+static void put_purge_recorded(void *arg, enum status)
 {
     put_purge_abandoned(arg);
 }

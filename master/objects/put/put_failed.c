@@ -21,7 +21,7 @@ struct key_release {
     struct loop_message message;
 };
 
-static void release_ended(void *arg, enum status st UNUSED)
+static void release_ended(void *arg, enum status)
 {
     struct key_release *job = arg;
     locked_record_close(&job->entry);

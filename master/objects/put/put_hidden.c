@@ -31,7 +31,7 @@
 #include "master/replicas/purge.h"
 
 /* The object is stored even if this commit fails. The janitor then repeats the purge. */
-static void put_purge_recorded(void *arg, enum status st UNUSED)
+static void put_purge_recorded(void *arg, enum status)
 {
     put_succeeded(arg);
 }

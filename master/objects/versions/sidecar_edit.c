@@ -65,7 +65,7 @@ static void storing_free(struct storing *storing)
     free(storing);
 }
 
-static void sidecar_stored(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void sidecar_stored(void *arg, enum status st, const char *why, const char *)
 {
     struct storing *storing = arg;
     edit_end(storing->edit, st, why);

@@ -216,7 +216,7 @@ static void key_check_free(struct key_check *check)
     free(check);
 }
 
-static void key_flagged(void *arg, enum status st UNUSED)
+static void key_flagged(void *arg, enum status)
 {
     key_done(arg); /* If the flag was not written, the next pass finds the key again. */
 }
@@ -230,7 +230,7 @@ static bool is_acknowledged_loss(const struct key_check *check)
 
 /* Flags the key as suspect if a response shows that one of its files is bad. There is one response
  * for each file in `asked`. An error or a timeout proves nothing, and is ignored. */
-static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void replicas_checked(void *arg, const struct fanout_response *response, size_t)
 {
     struct key_check *check = arg;
     struct audit *audit = check->audit;
@@ -264,7 +264,7 @@ static bool is_known_readable(enum volume_state state)
 
 /* Sends a HEAD request for each of the key's files that is on a readable volume. Returns false, and
  * skips the key, if its record cannot be read or the requests cannot be started. */
-static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
+static bool begin_key(void *arg, const struct key *key, unsigned)
 {
     struct audit *audit = arg;
     struct master *master = audit->worker->master;

@@ -194,8 +194,7 @@ static void unlock_file(struct orphans *orphans)
 
 /* Continues with the next file after a request. The response to a DELETE is ignored, because the
  * next scan finds the file again if it still exists. */
-static void file_done(void *arg, const struct fanout_response *responses UNUSED,
-                      size_t count UNUSED)
+static void file_done(void *arg, const struct fanout_response *, size_t)
 {
     struct orphans *orphans = arg;
     unlock_file(orphans);
@@ -243,7 +242,7 @@ static bool start_set_aside(struct orphans *orphans)
 }
 
 /* Sets the orphan aside if the volumes have confirmed the current version of its key. */
-static void current_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void current_checked(void *arg, const struct fanout_response *response, size_t)
 {
     struct orphans *orphans = arg;
     bool has_started = false;

@@ -133,7 +133,7 @@ static void ask_volume(struct returned *job, const char *method, const char *hea
 }
 
 /* Logs the key, because this is the last trace of a change that a client may have seen succeed. */
-static void corrected(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void corrected(void *arg, const struct fanout_response *response, size_t)
 {
     struct returned *job = arg;
     bool is_done = !response->st && response->http == 204;
@@ -177,7 +177,7 @@ static void correct_file(struct returned *job, enum returned_verdict verdict)
     }
 }
 
-static void content_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void content_checked(void *arg, const struct fanout_response *response, size_t)
 {
     struct returned *job = arg;
     if (response->st || response->http != 200) {
@@ -296,7 +296,7 @@ static void scan_ended(void *arg)
 
 /* --- The end of a check --- */
 
-static enum status decide_verified(void *arg UNUSED, bool known, struct volume_facts *facts)
+static enum status decide_verified(void *, bool known, struct volume_facts *facts)
 {
     facts->local.unverified = false;
     return known ? ST_OK : ST_NOT_FOUND;

@@ -39,7 +39,7 @@ static void finish(struct removal *job, enum status st)
     free(job);
 }
 
-static void deleted(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void deleted(void *arg, const struct fanout_response *response, size_t)
 {
     struct removal *job = arg;
     enum status st = response->st;
@@ -63,7 +63,7 @@ bool superseded_confirms_current(const struct record *rec, uint64_t asked,
     return form_is_readable(rec->labels, rec->location_count, confirmed);
 }
 
-static void replicas_checked(void *arg, const struct fanout_response *response, size_t count UNUSED)
+static void replicas_checked(void *arg, const struct fanout_response *response, size_t)
 {
     struct removal *job = arg;
     const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,

@@ -184,7 +184,7 @@ static void key_ended(void *arg, const struct conversion_result *result)
     key_walk_done(&job->walk);
 }
 
-static bool begin_key(void *arg, const struct key *key, unsigned reason UNUSED)
+static bool begin_key(void *arg, const struct key *key, unsigned)
 {
     struct conversion_job *job = arg;
     charge(job, loop_now_ms());

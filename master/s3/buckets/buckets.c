@@ -278,8 +278,7 @@ void s3_fail_reading(struct s3 *s3, const struct key *key, enum status st)
 
 /* Sends the response. A failure to write the marker is ignored, so that deletes still work on a
  * full store. */
-static void marker_written(void *arg, enum status st UNUSED, const char *why UNUSED,
-                           const char *md5 UNUSED)
+static void marker_written(void *arg, enum status, const char *, const char *)
 {
     struct s3 *s3 = arg;
     s3_respond(s3, s3->status);
@@ -342,7 +341,7 @@ static void creation_clear(void *state)
 }
 
 /* Responds to CreateBucket. A marker that exists already (ST_EXISTS) counts as a success. */
-static void created(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void created(void *arg, enum status st, const char *why, const char *)
 {
     struct s3 *s3 = arg;
     if (st != ST_EXISTS && !s3_check(s3, st, why))

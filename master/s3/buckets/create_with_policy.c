@@ -33,7 +33,7 @@ static void opening_clear(void *state)
     free(((struct opening *)state)->policy);
 }
 
-static void opening_marked(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void opening_marked(void *arg, enum status st, const char *why, const char *)
 {
     struct s3 *s3 = arg;
     const struct opening *opening = s3->state;
@@ -58,7 +58,7 @@ static void mark_if_missing(struct s3 *s3, enum status st)
  * Runs when the leftovers are gone and the settings have a number. The bucket is looked up again,
  * because a native PUT creates it without a marker.
  */
-static void prepared(struct s3 *s3, enum status st UNUSED)
+static void prepared(struct s3 *s3, enum status)
 {
     struct opening *opening = s3->state;
     opening->number = s3_settings(s3)->number;

@@ -71,7 +71,7 @@ static enum status replace_mark(struct deletion *deletion, uint64_t from, uint64
 /* --- Giving up --- */
 
 /* Sends the error that give_up() has saved, or BucketNotEmpty if that is ST_OK. */
-static void refuse(void *arg, enum status st UNUSED, const struct setting_error *error UNUSED)
+static void refuse(void *arg, enum status, const struct setting_error *)
 {
     const struct deletion *deletion = arg;
     struct s3 *s3 = deletion->s3;
@@ -130,7 +130,7 @@ static void settings_cleared(void *arg, enum status st, const struct setting_err
         deletion_ended(deletion->s3, ST_OK);
 }
 
-static void marker_deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void marker_deleted(void *arg, enum status st, const char *why, const char *)
 {
     struct s3 *s3 = arg;
     struct deletion *deletion = s3->state;
@@ -184,7 +184,7 @@ static void delete_marker(struct s3 *s3, enum status searched)
 
 /* --- Step 2 --- */
 
-static void upload_aborted(void *arg, const char *key, enum status st, const char *why UNUSED)
+static void upload_aborted(void *arg, const char *key, enum status st, const char *)
 {
     struct deletion *deletion = arg;
     struct key upload;
@@ -315,7 +315,7 @@ static void absence_confirmed(struct s3 *s3, enum status st)
  * Removes the bucket's leftovers, because an earlier deletion may have failed before that last
  * step.
  */
-static void absence_recorded(void *s3, enum status st, const char *why, const char *md5 UNUSED)
+static void absence_recorded(void *s3, enum status st, const char *why, const char *)
 {
     if (st == ST_NOT_FOUND || st == ST_CONDITION || s3_check(s3, st, why))
         s3_end_without_leftovers(s3, absence_confirmed);

@@ -33,7 +33,7 @@ struct deletion_undo {
     uint64_t unmarked; /* The value of buckets->changes when a pass last found no mark. */
 };
 
-static void step_ended(void *arg, enum status st UNUSED, const struct setting_error *error UNUSED)
+static void step_ended(void *arg, enum status, const struct setting_error *)
 {
     struct deletion_undo *undo = arg;
     undo->timed.running = false;
@@ -59,8 +59,7 @@ static enum status remove_mark(struct deletion_undo *undo)
  * Removes the mark once the marker exists. A lack of space is ignored, because a full store may be
  * unable to write the marker, and must still be able to delete the bucket.
  */
-static void marker_written(void *arg, enum status st, const char *why UNUSED,
-                           const char *md5 UNUSED)
+static void marker_written(void *arg, enum status st, const char *, const char *)
 {
     struct deletion_undo *undo = arg;
     if (!st || st == ST_EXISTS || st == ST_NO_SPACE)

@@ -93,7 +93,7 @@ static bool read_policies(struct buf *list, const struct json *value)
     return buf_ok(list);
 }
 
-static void note_content(void *arg, const char *name UNUSED, const struct json *value)
+static void note_content(void *arg, const char *, const struct json *value)
 {
     bool *has_content = arg;
     *has_content |= !is_blank(value);

@@ -161,8 +161,7 @@ static void warn_of_policy(const struct account_request *change)
         log_event(LOG_WARN, "master", "account=%s warning=\"%s\"", change->name.data, warning);
 }
 
-static void stored(void *arg, enum status st, const char *why,
-                   const struct account_table *table UNUSED)
+static void stored(void *arg, enum status st, const char *why, const struct account_table *)
 {
     struct run *run = arg;
     const struct s3 *s3 = run->call.s3;

@@ -139,7 +139,7 @@ static void add_statements(struct mc_call *call, const char *name, struct buf *o
     }
 }
 
-static void append_name(struct mc_call *call UNUSED, const char *name, struct buf *list)
+static void append_name(struct mc_call *, const char *name, struct buf *list)
 {
     buf_addf(list, "%s%s", list->len ? "," : "", name);
 }

@@ -153,7 +153,7 @@ static void begin_next_upload(struct expiry *expiry)
  * Lists the next page. If `page.start` is empty, the scan has ended, and the next ended upload
  * follows, if there is one.
  */
-static void read_next_page(void *arg, enum status st UNUSED)
+static void read_next_page(void *arg, enum status)
 {
     struct expiry *expiry = arg;
     while (!expiry->page.start.len && expiry->taken_at < expiry->taken.len)

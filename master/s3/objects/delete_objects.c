@@ -29,7 +29,7 @@ enum {
     NAME_MAX_ECHOED = 2 * KEY_MAX
 };
 
-void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSED)
+void s3_deleted(void *s3, enum status st, const char *why, const char *)
 {
     if (st && st != ST_NOT_FOUND)
         s3_fail(s3, st, why);
@@ -37,7 +37,7 @@ void s3_deleted(void *s3, enum status st, const char *why, const char *md5 UNUSE
         s3_respond(s3, 204);
 }
 
-static void object_deleted(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void object_deleted(void *arg, enum status st, const char *why, const char *)
 {
     struct s3 *s3 = arg;
     if (st == ST_NOT_FOUND && s3_minio_purges(s3)) {
@@ -54,8 +54,7 @@ static void object_deleted(void *arg, enum status st, const char *why, const cha
     s3_respond_to_change(s3, 204);
 }
 
-static void delete_object(void *arg, enum status st UNUSED, const char *why UNUSED,
-                          const char *md5 UNUSED)
+static void delete_object(void *arg, enum status, const char *, const char *)
 {
     struct s3 *s3 = arg;
     s3->changed.id = s3_version(s3); /* The response names the version even if it is missing. */
@@ -237,8 +236,7 @@ static void all_deleted(void *arg, enum status st)
         s3_respond(deleting->s3, 200);
 }
 
-static void start_removal(void *s3, enum status st UNUSED, const char *why UNUSED,
-                          const char *md5 UNUSED)
+static void start_removal(void *s3, enum status, const char *, const char *)
 {
     struct deleting *deleting = ((struct s3 *)s3)->state;
     removal_start(&deleting->removal);

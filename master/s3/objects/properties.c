@@ -55,7 +55,7 @@ void s3_find_properties_eager(struct s3 *s3,
     s3_find_version_eager(s3, &request->object, looked_up, request);
 }
 
-static void send_no_annotations(struct s3 *s3, const struct stored *object UNUSED)
+static void send_no_annotations(struct s3 *s3, const struct stored *)
 {
     s3_xml_begin(s3, "ListObjectAnnotationsOutput");
     s3_xml(s3, "Annotations", "");
@@ -71,7 +71,7 @@ void s3_list_annotations(struct s3 *s3)
 
 /* --- Changing a property --- */
 
-static void changed(void *arg, enum status st, const char *why, const char *md5 UNUSED)
+static void changed(void *arg, enum status st, const char *why, const char *)
 {
     struct property_request *request = arg;
     struct s3 *s3 = request->s3;
@@ -163,7 +163,7 @@ struct property_document {
     void (*parsed)(struct s3 *s3, const struct xml *root);
 };
 
-static bool any_element(void *state UNUSED, const char *name UNUSED, const char *text UNUSED)
+static bool any_element(void *, const char *, const char *)
 {
     return true;
 }

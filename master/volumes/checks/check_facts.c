@@ -24,7 +24,7 @@ static void change_saved(void *arg, enum status st)
 
 /* Approves saving the ID, which the volume table already has. If the table has a different ID by
  * now, an operator has changed the volume in the meantime. */
-static enum status decide_identity(void *arg, bool known UNUSED, struct volume_facts *facts)
+static enum status decide_identity(void *arg, bool, struct volume_facts *facts)
 {
     const struct check *check = arg;
     if (strcmp(facts->id, check->id) != 0 || facts->removed)
@@ -35,7 +35,7 @@ static enum status decide_identity(void *arg, bool known UNUSED, struct volume_f
 
 /* This and the next two functions apply a change to the volume's current facts, when the registry
  * gets to it. They return ST_CONFLICT if the change no longer applies. */
-static enum status decide_disks(void *arg, bool known UNUSED, struct volume_facts *facts)
+static enum status decide_disks(void *arg, bool, struct volume_facts *facts)
 {
     const struct check *check = arg;
     struct master *master = check_master(check);
@@ -43,7 +43,7 @@ static enum status decide_disks(void *arg, bool known UNUSED, struct volume_fact
     return changed && !facts->removed ? ST_OK : ST_CONFLICT;
 }
 
-static enum status decide_zoning(void *arg, bool known UNUSED, struct volume_facts *facts)
+static enum status decide_zoning(void *arg, bool, struct volume_facts *facts)
 {
     const struct check *check = arg;
     bool applies = strcmp(facts->id, check->id) == 0 && !facts->removed;
@@ -72,7 +72,7 @@ static enum status decide_successor(void *arg, bool known, struct volume_facts *
     return ST_OK;
 }
 
-static enum status decide_unverified(void *arg UNUSED, bool known, struct volume_facts *facts)
+static enum status decide_unverified(void *, bool known, struct volume_facts *facts)
 {
     facts->local.unverified = facts->local.left_behind = true;
     return known && !facts->removed ? ST_OK : ST_CONFLICT;

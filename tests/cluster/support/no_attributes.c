@@ -4,14 +4,13 @@
 
 #include "common/base/attr.h"
 
-int fsetxattr(int fd UNUSED, const char *name UNUSED, const void *value UNUSED, size_t size UNUSED,
-              int flags UNUSED)
+int fsetxattr(int, const char *, const void *, size_t, int)
 {
     errno = EOPNOTSUPP;
     return -1;
 }
 
-ssize_t fgetxattr(int fd UNUSED, const char *name UNUSED, void *value UNUSED, size_t size UNUSED)
+ssize_t fgetxattr(int, const char *, void *, size_t)
 {
     errno = EOPNOTSUPP;
     return -1;

@@ -28,8 +28,7 @@ static struct {
     bool fail_all;
 } calls;
 
-struct http_call *http_call_start(struct http_client *client UNUSED,
-                                  const struct http_call_spec *spec)
+struct http_call *http_call_start(struct http_client *, const struct http_call_spec *spec)
 {
     calls.count++;
     if (calls.fail_all || calls.count == calls.fail_at || memory_is_short())
@@ -82,12 +81,12 @@ bool http_call_check_congestion(struct http_call *call)
     return call->congested;
 }
 
-const char *http_call_why(const struct http_call *call UNUSED)
+const char *http_call_why(const struct http_call *)
 {
     return "";
 }
 
-enum http_fault http_call_fault(const struct http_call *call UNUSED)
+enum http_fault http_call_fault(const struct http_call *)
 {
     return HTTP_FAULT_UNREACHABLE;
 }

@@ -25,7 +25,7 @@ static inline void keys_are(size_t count, const char *value)
     fake_cursor.value = value;
 }
 
-void index_cursor_begin(struct index_cursor *cursor, struct index *index UNUSED, const char *prefix,
+void index_cursor_begin(struct index_cursor *cursor, struct index *, const char *prefix,
                         size_t prefix_len, const struct buf *start)
 {
     *cursor = (struct index_cursor){.at = 0};

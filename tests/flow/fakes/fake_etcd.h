@@ -200,11 +200,11 @@ const struct etcd_response *etcd_last(const struct etcd *etcd)
 }
 
 /* The fake has only one member. */
-void etcd_return_to_own(struct etcd *etcd UNUSED)
+void etcd_return_to_own(struct etcd *)
 {
 }
 
-enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms UNUSED)
+enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned)
 {
     struct etcd_response lost = {};
     etcd_response_free(&etcd->answer);
@@ -239,7 +239,7 @@ enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms 
     return ST_OK;
 }
 
-enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned ms UNUSED)
+enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned)
 {
     struct etcd_response *answer = &etcd->answer;
     etcd_response_free(answer);

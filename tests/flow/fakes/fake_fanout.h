@@ -18,8 +18,7 @@ static struct {
 } questions;
 
 /* Traces "ask:METHOD(location@generation,…)". An item's header follows it in brackets. */
-enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
-                         const char *method, const struct key *key UNUSED,
+enum status fanout_start(struct worker *, const char *, const char *method, const struct key *,
                          const struct fanout_item *items, size_t count, unsigned timeout_ms,
                          void (*done)(void *arg, const struct fanout_response *answers,
                                       size_t count),

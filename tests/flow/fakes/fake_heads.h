@@ -20,9 +20,8 @@ static struct {
     unsigned count, asked;
 } asks;
 
-enum status fanout_start(struct worker *worker UNUSED, const char *request UNUSED,
-                         const char *method, const struct key *key UNUSED,
-                         const struct fanout_item *items, size_t count, unsigned timeout_ms UNUSED,
+enum status fanout_start(struct worker *, const char *, const char *method, const struct key *,
+                         const struct fanout_item *items, size_t count, unsigned,
                          void (*done)(void *arg, const struct fanout_response *answers,
                                       size_t count),
                          void *arg)

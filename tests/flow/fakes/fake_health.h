@@ -4,22 +4,20 @@
 #include "common/base/attr.h"
 #include "master/health/health.h"
 
-const char *health_explain(struct master *master UNUSED, enum status st UNUSED,
-                           char text[HEALTH_TEXT] UNUSED)
+const char *health_explain(struct master *, enum status, char[HEALTH_TEXT])
 {
     return NULL;
 }
 
-void health_of_draining(const struct master *master UNUSED, struct health *health UNUSED)
+void health_of_draining(const struct master *, struct health *)
 {
 }
 
-code_set health_lasting_codes(const struct master *master UNUSED)
+code_set health_lasting_codes(const struct master *)
 {
     return 0;
 }
 
-void health_of_lasting_codes(const struct master *master UNUSED, const char *consequence UNUSED,
-                             struct health *health UNUSED)
+void health_of_lasting_codes(const struct master *, const char *, struct health *)
 {
 }

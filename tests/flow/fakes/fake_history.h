@@ -13,31 +13,29 @@ bool keylock_try_nested(struct keylock *locks, const struct key *key)
     return keylock_try(locks, key);
 }
 
-enum status history_mode(struct edit *edit UNUSED, struct history_mode *mode)
+enum status history_mode(struct edit *, struct history_mode *mode)
 {
     *mode = (struct history_mode){.versioning = VERSIONING_NEVER};
     return ST_OK;
 }
 
-const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
-                                                 const char *path UNUSED, size_t len UNUSED)
+const struct bucket_settings *bucket_settings_of(const struct master *, const char *, size_t)
 {
     static struct bucket_settings none;
     return &none;
 }
 
-enum status object_lock_add_default(const struct bucket_settings *settings UNUSED,
-                                    struct buf *lines UNUSED, uint64_t now_ms UNUSED)
+enum status object_lock_add_default(const struct bucket_settings *, struct buf *, uint64_t)
 {
     return ST_INTERNAL;
 }
 
-bool sidecar_occupies_generation_0(const struct master *master UNUSED, const struct key *key UNUSED)
+bool sidecar_occupies_generation_0(const struct master *, const struct key *)
 {
     return false;
 }
 
-void sidecar_add_and_end(struct edit *edit, const char *headers UNUSED, const char *tags UNUSED)
+void sidecar_add_and_end(struct edit *edit, const char *, const char *)
 {
     edit_end(edit, ST_INTERNAL, NULL);
 }
@@ -48,19 +46,17 @@ void sidecar_check_lock_eager(struct edit *edit,
     done(edit, ST_OK, NULL);
 }
 
-enum status history_prepare(struct edit *edit UNUSED, const struct edit_flow **flow UNUSED)
+enum status history_prepare(struct edit *, const struct edit_flow **)
 {
     return ST_OK;
 }
 
-enum status history_next_generation(const struct edit *edit UNUSED, enum naming naming UNUSED,
-                                    uint64_t now_ms UNUSED, uint64_t *generation UNUSED)
+enum status history_next_generation(const struct edit *, enum naming, uint64_t, uint64_t *)
 {
     return ST_INTERNAL;
 }
 
-void history_lock_for_put_eager(struct edit *edit, bool versioned UNUSED,
-                                uint64_t generation UNUSED, enum naming naming UNUSED,
+void history_lock_for_put_eager(struct edit *edit, bool, uint64_t, enum naming,
                                 history_locked *locked)
 {
     locked(edit, ST_OK);
@@ -71,17 +67,17 @@ void history_lock_for_delete_eager(struct edit *edit, history_locked *locked)
     locked(edit, ST_OK);
 }
 
-enum status history_displace(struct edit *edit UNUSED, enum naming naming UNUSED)
+enum status history_displace(struct edit *, enum naming)
 {
     return ST_INTERNAL;
 }
 
-enum status history_file_marker(struct edit *edit UNUSED, const struct meta *meta UNUSED)
+enum status history_file_marker(struct edit *, const struct meta *)
 {
     return ST_INTERNAL;
 }
 
-enum status history_want_abandoned(struct edit *edit UNUSED, struct version_id id UNUSED)
+enum status history_want_abandoned(struct edit *, struct version_id)
 {
     return ST_INTERNAL;
 }
@@ -92,27 +88,25 @@ enum status history_null_generation(const struct edit *edit, uint64_t *generatio
     return edit->rec.location_count ? ST_OK : ST_NOT_FOUND;
 }
 
-void history_lock_version_eager(struct edit *edit, struct version_id id UNUSED,
-                                history_locked *locked)
+void history_lock_version_eager(struct edit *edit, struct version_id, history_locked *locked)
 {
     locked(edit, ST_INTERNAL);
 }
 
-enum status history_entomb_abandoned(struct edit *edit UNUSED, struct version_id id UNUSED,
-                                     struct edit_version **version UNUSED)
+enum status history_entomb_abandoned(struct edit *, struct version_id, struct edit_version **)
 {
     return ST_INTERNAL;
 }
 
-struct edit_version *history_record(const struct edit *edit UNUSED, size_t i UNUSED)
+struct edit_version *history_record(const struct edit *, size_t)
 {
     return NULL;
 }
 
-void history_add_changes(const struct edit *edit UNUSED, struct index_change *change UNUSED)
+void history_add_changes(const struct edit *, struct index_change *)
 {
 }
 
-void history_release(struct edit *edit UNUSED)
+void history_release(struct edit *)
 {
 }

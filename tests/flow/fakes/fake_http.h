@@ -232,13 +232,13 @@ void http_reply(struct http_request *req, int status, const void *body, size_t l
     answered(req, status);
 }
 
-struct http_trace *http_request_trace(struct http_request *req UNUSED)
+struct http_trace *http_request_trace(struct http_request *)
 {
     static struct http_trace request_trace;
     return &request_trace;
 }
 
-void http_reply_status(struct http_request *req, enum status st, const char *detail UNUSED)
+void http_reply_status(struct http_request *req, enum status st, const char *)
 {
     http_reply(req, status_http(st), NULL, 0);
 }

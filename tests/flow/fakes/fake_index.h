@@ -84,20 +84,19 @@ static inline enum status read_key(const struct key *key, struct record *rec, bo
 }
 
 /* The fake is a single master. */
-uint64_t index_reading_term(struct index *index UNUSED)
+uint64_t index_reading_term(struct index *)
 {
     return 0;
 }
 
-enum status index_get(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get(struct index *, const struct key *key, struct record *rec)
 {
     enum status st = read_key(key, rec, false);
     return !st && rec->state == KEY_ABSENT ? ST_NOT_FOUND : st;
 }
 
-enum status index_get_view(struct index *index UNUSED, const struct key *key UNUSED,
-                           struct buf *text, struct record_view *view,
-                           struct record_cache_ticket *ticket)
+enum status index_get_view(struct index *, const struct key *, struct buf *text,
+                           struct record_view *view, struct record_cache_ticket *ticket)
 {
     *ticket = (struct record_cache_ticket){
         .time = 1, .found = fake_index.knows, .memo = fake_index.knows ? fake_index.memo : 0};
@@ -108,8 +107,8 @@ enum status index_get_view(struct index *index UNUSED, const struct key *key UNU
     return buf_ok(text) ? record_view_decode(view, text->data, text->len) : ST_NO_MEMORY;
 }
 
-void index_cache_view(struct index *index UNUSED, const struct key *key UNUSED,
-                      const struct record_view *view, const struct record_cache_ticket *ticket)
+void index_cache_view(struct index *, const struct key *, const struct record_view *view,
+                      const struct record_cache_ticket *ticket)
 {
     ck_assert_uint_eq(ticket->time, 1);
     fake_index.memo = fake_index.knows ? ticket->memo : 0;
@@ -117,7 +116,7 @@ void index_cache_view(struct index *index UNUSED, const struct key *key UNUSED,
     fake_index.kept++;
 }
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get_all(struct index *, const struct key *key, struct record *rec)
 {
     enum status st = read_key(key, rec, true);
     rec->inherited = record_violations(rec, key);
@@ -125,7 +124,7 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key, str
     return st;
 }
 
-void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
+void index_change_begin(struct index_change *change, struct loop *,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     ck_assert_ptr_ne(change, fake_index.pending);
@@ -151,9 +150,8 @@ void index_change_record(struct index_change *change, const struct key *key,
 }
 
 /* Unless a test sets `meta`, the fake has none, like an index from minikeyvalue. */
-enum status index_get_meta(struct index *index UNUSED, const struct key *key,
-                           const struct record *rec UNUSED, struct buf *text UNUSED,
-                           struct meta *meta)
+enum status index_get_meta(struct index *, const struct key *key, const struct record *,
+                           struct buf *, struct meta *meta)
 {
     if (!fake_index.meta ||
         (fake_index.meta_is_of_version && !key_is_internal(key->bytes, key->len)))
@@ -164,16 +162,16 @@ enum status index_get_meta(struct index *index UNUSED, const struct key *key,
     return ST_OK;
 }
 
-void index_change_meta(struct index_change *change, const struct key *key UNUSED,
-                       const struct record *rec UNUSED, const struct meta *meta)
+void index_change_meta(struct index_change *change, const struct key *, const struct record *,
+                       const struct meta *meta)
 {
     if (meta && fake_index.meta_is_of_version)
         buf_adds(&change->ops, meta->headers);
 }
 
 /* Records the event at once, so that a test can see which commit it belongs to. */
-void index_change_event(struct index_change *change UNUSED, enum changes_event event,
-                        const struct key *key UNUSED, uint64_t size, const char *md5)
+void index_change_event(struct index_change *, enum changes_event event, const struct key *,
+                        uint64_t size, const char *md5)
 {
     static const char *const words[] = {"put",  "overwrite", "delete", "unlink",
                                         "mark", "hashed",    "reset"};
@@ -183,8 +181,8 @@ void index_change_event(struct index_change *change UNUSED, enum changes_event e
 }
 
 /* No bucket has notification rules. */
-enum status webhooks_enqueue(const struct master *master UNUSED, struct index_change *change UNUSED,
-                             const struct object_event *what UNUSED)
+enum status webhooks_enqueue(const struct master *, struct index_change *,
+                             const struct object_event *)
 {
     return ST_OK;
 }
@@ -195,46 +193,46 @@ void index_change_free(struct index_change *change)
     buf_free(&change->ops);
 }
 
-bool index_write_failed(struct index *index UNUSED)
+bool index_write_failed(struct index *)
 {
     return fake_index.health != ST_OK;
 }
 
-enum status index_health(struct index *index UNUSED)
+enum status index_health(struct index *)
 {
     return fake_index.health;
 }
 
-uint64_t index_restored_made_ms(const struct index *index UNUSED)
+uint64_t index_restored_made_ms(const struct index *)
 {
     return 0;
 }
 
-bool index_outdated(const struct index *index UNUSED)
+bool index_outdated(const struct index *)
 {
     return false;
 }
 
-bool index_restored(const struct index *index UNUSED)
+bool index_restored(const struct index *)
 {
     return fake_index.restored;
 }
 
-void index_commit(struct index *index UNUSED, struct index_change *change)
+void index_commit(struct index *, struct index_change *change)
 {
     ck_assert_ptr_null(fake_index.pending);
     fake_index.pending = change;
     note("%s", change->lazy ? "commit-lazy" : "commit");
 }
 
-void index_commit_later(struct index *index UNUSED, struct index_change *change)
+void index_commit_later(struct index *, struct index_change *change)
 {
     ck_assert_ptr_null(fake_index.pending);
     fake_index.pending = change;
     note("commit-later");
 }
 
-void index_hurry(struct index *index UNUSED)
+void index_hurry(struct index *)
 {
     note("hurry");
 }

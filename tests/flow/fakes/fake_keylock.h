@@ -15,7 +15,7 @@ static struct {
     bool version_taken, version_held;
 } fake_lock;
 
-bool keylock_try(struct keylock *locks UNUSED, const struct key *key UNUSED)
+bool keylock_try(struct keylock *, const struct key *)
 {
     if (fake_lock.taken || fake_lock.quiet || fake_lock.is_deleted)
         return false;
@@ -40,23 +40,23 @@ bool keylock_try_maintenance(struct keylock *locks, const struct key *key)
     return keylock_try(locks, key);
 }
 
-bool keylock_held_by_client(struct keylock *locks UNUSED, const struct key *key UNUSED)
+bool keylock_held_by_client(struct keylock *, const struct key *)
 {
     return fake_lock.taken;
 }
 
-void keylock_mark_deleted(struct keylock *locks UNUSED, const struct key *key UNUSED)
+void keylock_mark_deleted(struct keylock *, const struct key *)
 {
     ck_assert(fake_lock.held);
     fake_lock.is_deleted = true;
 }
 
-bool keylock_is_deleted(struct keylock *locks UNUSED, const struct key *key UNUSED)
+bool keylock_is_deleted(struct keylock *, const struct key *)
 {
     return fake_lock.is_deleted;
 }
 
-void keylock_release(struct keylock *locks UNUSED, const struct key *key)
+void keylock_release(struct keylock *, const struct key *key)
 {
     if (fake_lock.version_held && key_is_internal(key->bytes, key->len)) {
         fake_lock.version_held = false;

@@ -38,7 +38,7 @@ uint64_t loop_wall_ms(void)
     return WALL_MS + fake_now - 1000;
 }
 
-struct loop_timer *loop_timer_new(struct loop *loop UNUSED, void (*fn)(void *arg), void *arg)
+struct loop_timer *loop_timer_new(struct loop *, void (*fn)(void *arg), void *arg)
 {
     struct loop_timer *timer = calloc(1, sizeof *timer);
     if (!timer)
@@ -80,7 +80,7 @@ static struct {
     struct loop_message *first;
 } fake_posts;
 
-void loop_post(struct loop *loop UNUSED, struct loop_message *message)
+void loop_post(struct loop *, struct loop_message *message)
 {
     struct loop_message **at = &fake_posts.first;
     if (!fake_posts.wait) {

@@ -15,15 +15,14 @@ static struct worker fake_worker;
 static struct key fake_key;
 
 /* The index has no epoch, because these tests change no disk that has an owner. */
-bool index_epoch(struct index *index UNUSED, struct epoch *turn UNUSED)
+bool index_epoch(struct index *, struct epoch *)
 {
     return false;
 }
 
 /* Every volume is on another machine. */
-enum one_machine_verdict one_machine_judge(const struct master *master UNUSED,
-                                           struct one_machine_upload *upload UNUSED,
-                                           const char *const *locations UNUSED, size_t count UNUSED)
+enum one_machine_verdict one_machine_judge(const struct master *, struct one_machine_upload *,
+                                           const char *const *, size_t)
 {
     return ONE_MACHINE_PUBLISH;
 }
@@ -34,18 +33,17 @@ void one_machine_release(void)
 }
 
 /* No MD5 is pending in these tests. */
-bool late_md5_schedule(struct late_md5 *late UNUSED, const struct key *key UNUSED,
-                       bool urgent UNUSED)
+bool late_md5_schedule(struct late_md5 *, const struct key *, bool)
 {
     return false;
 }
 
-bool late_md5_demand(struct master *master UNUSED, const struct key *key UNUSED)
+bool late_md5_demand(struct master *, const struct key *)
 {
     return false;
 }
 
-void late_md5_wait_eager(struct worker *worker UNUSED, const struct key *key UNUSED,
+void late_md5_wait_eager(struct worker *, const struct key *,
                          void (*done)(void *arg, enum status st), void *arg)
 {
     done(arg, ST_OK);

@@ -70,6 +70,6 @@ static inline void members_end(void)
     volumes_free(members);
 }
 
-void janitor_wake(struct janitor *janitor UNUSED)
+void janitor_wake(struct janitor *)
 {
 }

@@ -7,19 +7,18 @@
 #include "master/shards/merged_watch.h"
 #include "tests/flow/fakes/fake_route.h"
 
-void merge_start(struct merge *merge UNUSED)
+void merge_start(struct merge *)
 {
     ck_abort();
 }
 
-void merged_watch_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                        const struct buf *prefix UNUSED, const struct watch_id *since UNUSED,
-                        bool begun UNUSED, watch_check *is_permitted UNUSED)
+void merged_watch_start(struct worker *, struct http_request *, const struct buf *,
+                        const struct watch_id *, bool, watch_check *)
 {
     ck_abort();
 }
 
-void merged_watch_range(struct worker *worker UNUSED, struct http_request *req UNUSED)
+void merged_watch_range(struct worker *, struct http_request *)
 {
     ck_abort();
 }

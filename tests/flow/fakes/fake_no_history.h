@@ -3,7 +3,7 @@
 
 #include "master/index/index.h"
 
-bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_have_history(const struct index *, const struct key *)
 {
     return false;
 }

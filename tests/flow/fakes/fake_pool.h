@@ -9,7 +9,7 @@ static struct {
     bool full;
 } fake_pool;
 
-bool pool_submit(struct pool *pool UNUSED, struct pool_job *job)
+bool pool_submit(struct pool *, struct pool_job *job)
 {
     ck_assert_ptr_null(fake_pool.job);
     if (fake_pool.full)
@@ -18,7 +18,7 @@ bool pool_submit(struct pool *pool UNUSED, struct pool_job *job)
     return true;
 }
 
-void pool_continue(struct pool *pool UNUSED, struct pool_job *job)
+void pool_continue(struct pool *, struct pool_job *job)
 {
     ck_assert_ptr_null(fake_pool.job);
     fake_pool.job = job;

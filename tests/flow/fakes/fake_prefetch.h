@@ -4,13 +4,13 @@
 #include "master/index/cache/index_prefetch.h"
 #include "tests/flow/fakes/fake_base.h"
 
-bool index_should_prefetch(struct index *index UNUSED, const struct index_lookup *lookup UNUSED)
+bool index_should_prefetch(struct index *, const struct index_lookup *)
 {
     return false;
 }
 
-bool index_prefetch(struct index *index UNUSED, const struct index_lookup *lookup UNUSED,
-                    struct loop *on UNUSED, void (*done)(void *arg) UNUSED, void *arg UNUSED)
+bool index_prefetch(struct index *, const struct index_lookup *, struct loop *, void (*)(void *arg),
+                    void *)
 {
     ck_abort_msg("a fast index needs no prefetch");
     return false;

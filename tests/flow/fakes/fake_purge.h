@@ -12,9 +12,8 @@ static struct {
     void *arg;
 } burial;
 
-enum status purge_start(struct worker *worker UNUSED, const char *request UNUSED,
-                        const struct key *key UNUSED, struct record *rec, bool careful,
-                        void (*done)(void *arg), void *arg)
+enum status purge_start(struct worker *, const char *, const struct key *, struct record *rec,
+                        bool careful, void (*done)(void *arg), void *arg)
 {
     ck_assert_ptr_null(burial.rec);
     if (burial.cannot_start || memory_is_short())

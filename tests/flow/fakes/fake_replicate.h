@@ -78,8 +78,7 @@ enum replica_end replicate_result(const struct replicate *rep, size_t i)
     return rep->results[i] == 'F' ? REPLICA_FAILED : REPLICA_UNUSED;
 }
 
-void replicate_explain(const struct replicate *rep UNUSED, enum status st UNUSED,
-                       struct buf *why UNUSED)
+void replicate_explain(const struct replicate *, enum status, struct buf *)
 {
 }
 
@@ -109,7 +108,7 @@ static inline void upload_has_room(size_t room)
     uploads.rep->spec.resume(uploads.rep->spec.arg);
 }
 
-bool conversion_frees_space(const struct master *master UNUSED)
+bool conversion_frees_space(const struct master *)
 {
     return false;
 }

@@ -6,14 +6,12 @@
 #include "master/api/pass_on.h"
 #include "master/shards/route.h"
 
-bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                   const struct key *key UNUSED)
+bool route_if_gone(struct worker *, struct http_request *, const struct key *)
 {
     return false;
 }
 
-void pass_on_to_shard(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                      unsigned shard UNUSED)
+void pass_on_to_shard(struct worker *, struct http_request *, unsigned)
 {
     ck_abort();
 }

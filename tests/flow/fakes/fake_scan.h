@@ -34,8 +34,7 @@ static inline void fill_record(struct record *rec, unsigned i)
     rec->generation = i;
 }
 
-enum status index_scan(struct index *index UNUSED, const struct buf *prefix,
-                       const struct buf *start,
+enum status index_scan(struct index *, const struct buf *prefix, const struct buf *start,
                        bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec),
                        void *arg)
 {
@@ -66,17 +65,15 @@ static struct {
     void *arg;
 } state_scan;
 
-static inline bool scan_state(void *arg UNUSED, const char *key, size_t len,
-                              const struct record *rec)
+static inline bool scan_state(void *, const char *key, size_t len, const struct record *rec)
 {
     return state_scan.fn(state_scan.arg, key, len, rec->state);
 }
 
-enum status index_scan_states(struct index *index, const struct buf *prefix,
-                              const struct buf *start, uint64_t expected UNUSED,
-                              bool (*fn)(void *arg, const char *key, size_t len,
-                                         enum key_state state),
-                              void *arg)
+enum status
+index_scan_states(struct index *index, const struct buf *prefix, const struct buf *start, uint64_t,
+                  bool (*fn)(void *arg, const char *key, size_t len, enum key_state state),
+                  void *arg)
 {
     state_scan.fn = fn;
     state_scan.arg = arg;
@@ -84,7 +81,7 @@ enum status index_scan_states(struct index *index, const struct buf *prefix,
 }
 
 /* Every fourth key has a work entry. */
-enum status index_scan_work(struct index *index UNUSED, const struct buf *start,
+enum status index_scan_work(struct index *, const struct buf *start,
                             bool (*fn)(void *arg, const char *key, size_t len,
                                        const struct record *rec),
                             void *arg)
@@ -100,7 +97,7 @@ enum status index_scan_work(struct index *index UNUSED, const struct buf *start,
     return ST_OK;
 }
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get_all(struct index *, const struct key *key, struct record *rec)
 {
     ck_assert(!fake_scan.in_scan);
     unsigned i = (unsigned)strtoul(key->bytes + 2, NULL, 10);
@@ -120,12 +117,12 @@ static inline void scan_is(unsigned count)
     fake_scan.gone = count;
 }
 
-bool index_restored(const struct index *index UNUSED)
+bool index_restored(const struct index *)
 {
     return false;
 }
 
-bool index_outdated(const struct index *index UNUSED)
+bool index_outdated(const struct index *)
 {
     return false;
 }

@@ -49,8 +49,7 @@ static inline struct fake_volume *volume_at(const char *location)
     return &fake_volumes[location[1] - '1'];
 }
 
-enum status volumes_rank(struct volumes *volumes UNUSED, const struct key *key UNUSED,
-                         struct ranked **list, size_t *count)
+enum status volumes_rank(struct volumes *, const struct key *, struct ranked **list, size_t *count)
 {
     *count = fake_volume_count;
     *list = calloc(fake_volume_count + 1, sizeof **list);
@@ -78,23 +77,23 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
     return st;
 }
 
-enum volume_state volumes_state(struct volumes *volumes UNUSED, const char *location)
+enum volume_state volumes_state(struct volumes *, const char *location)
 {
     return volume_at(location)->state;
 }
 
-bool volumes_support(struct volumes *volumes UNUSED, const char *location, enum feature feature)
+bool volumes_support(struct volumes *, const char *location, enum feature feature)
 {
     return volume_at(location)->features & feature;
 }
 
-enum volume_kind volumes_kind(struct volumes *volumes UNUSED, const char *location)
+enum volume_kind volumes_kind(struct volumes *, const char *location)
 {
     return volume_at(location)->kind;
 }
 
 /* If its volume has moved, the location "v1:1/sv00" has the address "a1:1/sv00". */
-void volumes_add_address(struct volumes *volumes UNUSED, const char *location, struct buf *out)
+void volumes_add_address(struct volumes *, const char *location, struct buf *out)
 {
     buf_addf(out, "%c%s", volume_at(location)->moved ? 'a' : 'v', location + 1);
 }
@@ -108,36 +107,33 @@ const char *volumes_reach(struct volumes *volumes, const char *location, struct 
     return header;
 }
 
-bool volumes_keeps(struct volumes *volumes UNUSED, const char *location)
+bool volumes_keeps(struct volumes *, const char *location)
 {
     return !volume_at(location)->discounted;
 }
 
 /* All volumes are in one zone. */
-enum spreading volumes_spreading(struct volumes *volumes UNUSED, const struct key *key UNUSED,
-                                 const char *const *locations UNUSED, size_t count UNUSED,
-                                 size_t wanted UNUSED)
+enum spreading volumes_spreading(struct volumes *, const struct key *, const char *const *, size_t,
+                                 size_t)
 {
     return SPREADING_DONE;
 }
 
-bool volumes_lack_zones(struct volumes *volumes UNUSED, const char *const *locations UNUSED,
-                        size_t count UNUSED, size_t wanted UNUSED)
+bool volumes_lack_zones(struct volumes *, const char *const *, size_t, size_t)
 {
     return false;
 }
 
 /* Every volume has a disk of its own. */
-struct redundancy redundancy_of_locations(struct volumes *volumes UNUSED,
-                                          const char *const *locations UNUSED, size_t count UNUSED,
+struct redundancy redundancy_of_locations(struct volumes *, const char *const *, size_t,
                                           uint64_t chosen)
 {
     unsigned replicas = (unsigned)__builtin_popcountll(chosen);
     return (struct redundancy){.volumes = replicas, .disks = replicas, .zones = replicas > 0};
 }
 
-void redundancy_find_domains(struct volumes *volumes UNUSED, const char *const *locations,
-                             size_t count, uint64_t chosen, struct domains *domains)
+void redundancy_find_domains(struct volumes *, const char *const *locations, size_t count,
+                             uint64_t chosen, struct domains *domains)
 {
     for (size_t i = 0; i < count; i++) {
         uint64_t zone = chosen >> i & 1, own = zone << (volume_at(locations[i]) - fake_volumes);
@@ -145,7 +141,7 @@ void redundancy_find_domains(struct volumes *volumes UNUSED, const char *const *
     }
 }
 
-struct zone_sizes code_fit_zones(struct volumes *volumes UNUSED, enum fragment_volumes which UNUSED)
+struct zone_sizes code_fit_zones(struct volumes *, enum fragment_volumes)
 {
     struct zone_sizes sizes = {};
     zone_sizes_add(&sizes, (unsigned)fake_volume_count);
@@ -157,12 +153,12 @@ struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
     return a.volumes < b.volumes ? a : b;
 }
 
-uint64_t redundancy_fingerprint(struct volumes *volumes UNUSED)
+uint64_t redundancy_fingerprint(struct volumes *)
 {
     return 0;
 }
 
-uint64_t volumes_reach_fingerprint(struct volumes *volumes UNUSED)
+uint64_t volumes_reach_fingerprint(struct volumes *)
 {
     uint64_t memo = 1;
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
@@ -170,18 +166,17 @@ uint64_t volumes_reach_fingerprint(struct volumes *volumes UNUSED)
     return memo;
 }
 
-bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
+bool volumes_is_removed(struct volumes *, const char *location)
 {
     return volume_at(location)->removed;
 }
 
-bool volumes_in_doubt(struct volumes *volumes UNUSED, const char *location,
-                      uint64_t suspect_ms UNUSED)
+bool volumes_in_doubt(struct volumes *, const char *location, uint64_t)
 {
     return volume_at(location)->replaced;
 }
 
-bool volumes_await_sweep(struct volumes *volumes UNUSED)
+bool volumes_await_sweep(struct volumes *)
 {
     bool awaits = false;
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
@@ -189,44 +184,43 @@ bool volumes_await_sweep(struct volumes *volumes UNUSED)
     return awaits;
 }
 
-void volumes_swept(struct volumes *volumes UNUSED, uint64_t loss_count UNUSED)
+void volumes_swept(struct volumes *, uint64_t)
 {
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
         fake_volumes[i].replaced = false;
 }
 
-bool volumes_stalled(struct volumes *volumes UNUSED, const char *location UNUSED)
+bool volumes_stalled(struct volumes *, const char *)
 {
     return false;
 }
 
-struct wake_hours volumes_wake_hours(struct volumes *volumes UNUSED)
+struct wake_hours volumes_wake_hours(struct volumes *)
 {
     return fake_wake_hours;
 }
 
-unsigned volumes_spin_up_ms(struct volumes *volumes UNUSED, const char *location UNUSED)
+unsigned volumes_spin_up_ms(struct volumes *, const char *)
 {
     return wake_hours_spin_up_ms(fake_wake_hours);
 }
 
-void volumes_failed(struct volumes *volumes UNUSED, const char *location)
+void volumes_failed(struct volumes *, const char *location)
 {
     volume_at(location)->failures++;
 }
 
-bool volumes_lack_space(struct volumes *volumes UNUSED, const char *location, uint64_t size)
+bool volumes_lack_space(struct volumes *, const char *location, uint64_t size)
 {
     return volume_at(location)->space && size > volume_at(location)->space;
 }
 
-void volumes_await_space(struct volumes *volumes UNUSED, const char *location UNUSED,
-                         uint64_t size UNUSED)
+void volumes_await_space(struct volumes *, const char *, uint64_t)
 {
     ck_abort();
 }
 
-bool volumes_unresponsive(struct volumes *volumes UNUSED, const char *location)
+bool volumes_unresponsive(struct volumes *, const char *location)
 {
     return volume_at(location)->lost;
 }
@@ -253,17 +247,17 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
     return same;
 }
 
-bool volumes_lagging(struct volumes *volumes UNUSED, const char *location)
+bool volumes_lagging(struct volumes *, const char *location)
 {
     return volume_at(location)->hesitates;
 }
 
-bool volumes_settling(struct volumes *volumes UNUSED, unsigned enough UNUSED)
+bool volumes_settling(struct volumes *, unsigned)
 {
     return fake_settling;
 }
 
-bool volumes_settled(struct volumes *volumes UNUSED, const char *location)
+bool volumes_settled(struct volumes *, const char *location)
 {
     return volume_at(location)->settled;
 }

@@ -123,74 +123,72 @@ static inline void conclude_status(enum status st, const char *why)
 
 /* --- The store --- */
 
-FAKE(const struct bucket_settings *, bucket_settings_of, const struct master *master UNUSED,
-     const char *path, size_t len)
+FAKE(const struct bucket_settings *, bucket_settings_of, const struct master *, const char *path,
+     size_t len)
 {
     static const struct bucket_settings none;
     return len >= 3 && !memcmp(path, "/b/", 3) ? &bucket : &none;
 }
 
-FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *master UNUSED,
-     const char *after)
+FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *, const char *after)
 {
     static const struct bucket_settings accounts = {.bucket = "admin", .unknown = true};
     return !*after ? &accounts : *after == 'a' ? &bucket : NULL;
 }
 
-FAKE(bool, bucket_settings_incomplete, const struct master *master UNUSED)
+FAKE(bool, bucket_settings_incomplete, const struct master *)
 {
     return current->is_incomplete;
 }
 
-FAKE(bool, bucket_settings_trusted, const struct master *master UNUSED)
+FAKE(bool, bucket_settings_trusted, const struct master *)
 {
     return !current->is_restored;
 }
 
-FAKE(bool, index_should_prefetch, struct index *index UNUSED,
-     const struct index_lookup *lookup UNUSED)
+FAKE(bool, index_should_prefetch, struct index *, const struct index_lookup *)
 {
     return false;
 }
 
-FAKE(enum status, stored_exists, struct worker *worker UNUSED, const struct key *key UNUSED)
+FAKE(enum status, stored_exists, struct worker *, const struct key *)
 {
     return strstr(current->request, "versionId") ? ST_OK : current->lookup;
 }
 
-FAKE(void, stored_find_eager, struct worker *worker UNUSED, struct stored *object,
+FAKE(void, stored_find_eager, struct worker *, struct stored *object,
      void (*found)(void *, enum status), void *arg)
 {
     object->meta.headers = object->version.kind == VERSION_NULL ? "" : or_else(current->object, "");
     found(arg, current->lookup);
 }
 
-FAKE(void, stored_check_eager, struct worker *worker UNUSED, const struct key *key,
+FAKE(void, stored_check_eager, struct worker *, const struct key *key,
      void (*found)(void *, enum status), void *arg)
 {
     found(arg, strcmp(key->bytes, "/admin/s3/b/b") ? ST_NOT_FOUND : current->lookup);
 }
 
-FAKE(void, catalog_start, struct catalog *page, struct worker *worker UNUSED,
-     void (*done)(void *, enum status), void *arg)
+FAKE(void, catalog_start, struct catalog *page, struct worker *, void (*done)(void *, enum status),
+     void *arg)
 {
     if (current->has_keys && !strcmp(page->prefix.data, "/b/"))
         buf_adds(&page->next, "/b/k");
     done(arg, ST_OK);
 }
 
-FAKE(bool, accounts_confirm, struct master *master UNUSED, const struct account *account)
+FAKE(bool, accounts_confirm, struct master *, const struct account *account)
 {
     return !current->is_revoked || account_is_anonymous(account);
 }
 
-FAKE(bool, accounts_are_stored, const struct master *master UNUSED)
+FAKE(bool, accounts_are_stored, const struct master *)
 {
     return true;
 }
 
-FAKE(void, gate_await_eager, struct worker *worker UNUSED, struct http_request *req UNUSED,
-     enum gate_scope scope UNUSED, void (*done)(void *, bool), void *arg)
+FAKE(void, gate_await_eager, struct worker *, struct http_request *, enum gate_scope,
+     void (*done)(void *, bool), void *arg)
 {
     has_caught_up = true;
     done(arg, true);
@@ -304,7 +302,7 @@ static inline struct account *find_sender(struct credentials *credentials)
 }
 
 FAKE(enum status, signature_check, struct credentials *credentials, const struct http_head *head,
-     const struct signature_context *context UNUSED, struct signer *signer)
+     const struct signature_context *, struct signer *signer)
 {
     *signer =
         (struct signer){.account = current->is_revoked && has_caught_up ? account_nobody()
@@ -320,24 +318,24 @@ FAKE(bool, secret_is_set, void)
     return true;
 }
 
-FAKE(bool, secret_is_claimed, const struct http_head *head UNUSED)
+FAKE(bool, secret_is_claimed, const struct http_head *)
 {
     return current->ticket;
 }
 
-FAKE(const char *, secret_refusal, const struct http_head *head UNUSED, enum ticket_for server)
+FAKE(const char *, secret_refusal, const struct http_head *, enum ticket_for server)
 {
     return server != TICKET_FOR_MASTER || !strcmp(current->ticket, "forger") ? "forged" : NULL;
 }
 
-FAKE(bool, secret_ticket_holder, const struct http_head *head UNUSED, char *name, size_t size)
+FAKE(bool, secret_ticket_holder, const struct http_head *, char *name, size_t size)
 {
     return snprintf(name, size, "%s", current->ticket) >= 0;
 }
 
 /* --- Responses --- */
 
-FAKE(void, http_reply_status, struct http_request *req UNUSED, enum status st, const char *why)
+FAKE(void, http_reply_status, struct http_request *, enum status st, const char *why)
 {
     conclude_status(st, why);
 }
@@ -354,27 +352,26 @@ FAKE(bool, s3_check, struct s3 *s3, enum status st, const char *why)
     return !st;
 }
 
-FAKE(void, s3_fail_reading, struct s3 *s3 UNUSED, const struct key *key UNUSED, enum status st)
+FAKE(void, s3_fail_reading, struct s3 *, const struct key *, enum status st)
 {
     conclude_status(st, NULL);
 }
 
-FAKE(void, s3_refuse, struct s3 *s3 UNUSED, enum s3_error error, const char *why)
+FAKE(void, s3_refuse, struct s3 *, enum s3_error error, const char *why)
 {
 #define CODE(code, http, text) #code,
     static const char *const codes[] = {"", S3_ERRORS(CODE)};
     conclude(codes[error], why);
 }
 
-FAKE(void, s3_respond, struct s3 *s3, int status UNUSED)
+FAKE(void, s3_respond, struct s3 *s3, int)
 {
     conclude(ALLOWED, buf_text(&s3->xml));
 }
 
 /* --- Requests --- */
 
-static inline void serve_native(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                                const struct route *route UNUSED)
+static inline void serve_native(struct worker *, struct http_request *, const struct route *)
 {
     conclude(ALLOWED, NULL);
 }
@@ -388,7 +385,7 @@ FAKE(void, permit_start_eager, struct worker *worker, struct http_request *req,
         &(struct permit_next){serve_native, serve_native, next->route, next->stays_here});
 }
 
-static inline void serve_s3(struct s3 *s3 UNUSED)
+static inline void serve_s3(struct s3 *)
 {
     conclude(ALLOWED, NULL);
 }
@@ -525,14 +522,12 @@ FAKE(void, s3_find_properties_eager, struct s3 *s3,
     found(s3, &object);
 }
 
-FAKE(void, s3_change_property, struct s3 *s3 UNUSED, const char *name UNUSED, const char *value,
-     int status UNUSED)
+FAKE(void, s3_change_property, struct s3 *, const char *, const char *value, int)
 {
     conclude(value, NULL);
 }
 
-FAKE(void, s3_change_settings, struct s3 *s3 UNUSED, const struct settings_change *change,
-     int status UNUSED)
+FAKE(void, s3_change_settings, struct s3 *, const struct settings_change *change, int)
 {
     conclude(or_else(change->text[SETTING_ACL], ""), change->text[SETTING_OWNERSHIP]);
 }

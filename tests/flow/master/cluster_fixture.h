@@ -101,22 +101,22 @@ bool index_follows_log(struct index *index)
     return !index->has_left_log;
 }
 
-bool index_epoch(struct index *index, struct epoch *epoch UNUSED)
+bool index_epoch(struct index *index, struct epoch *)
 {
     return !index->lacks_epoch;
 }
 
-bool index_has_spare(const struct index *index, uint64_t bytes UNUSED)
+bool index_has_spare(const struct index *index, uint64_t)
 {
     return !index->is_full;
 }
 
-const char *index_path(const struct index *index UNUSED)
+const char *index_path(const struct index *)
 {
     return "/dev/shm";
 }
 
-void index_counters(struct index *index UNUSED, uint64_t *changes, uint64_t *writes)
+void index_counters(struct index *, uint64_t *changes, uint64_t *writes)
 {
     *changes = *writes = 0;
 }
@@ -172,7 +172,7 @@ enum status index_replace(struct index *index, enum status (*swap)(void *arg, co
     return swap(arg, index_path(index));
 }
 
-enum status index_scan_volumes(struct index *index UNUSED,
+enum status index_scan_volumes(struct index *,
                                bool (*fn)(void *arg, const char *name, const char *value),
                                void *arg)
 {
@@ -190,33 +190,32 @@ struct entry_mark lineage_mark(const struct entry *entry)
     return (struct entry_mark){entry->first, entry->term};
 }
 
-enum trust_state trust_voted(const struct master *master UNUSED)
+enum trust_state trust_voted(const struct master *)
 {
     return db.lacks_quorum ? TRUST_NO_QUORUM : 0;
 }
 
-void volumes_will_be_claimed(struct volumes *volumes UNUSED)
+void volumes_will_be_claimed(struct volumes *)
 {
     db.claims++;
 }
 
-size_t volumes_members(struct volumes *volumes UNUSED)
+size_t volumes_members(struct volumes *)
 {
     return 3;
 }
 
-size_t volumes_responding(struct volumes *volumes UNUSED)
+size_t volumes_responding(struct volumes *)
 {
     return 3 - db.volumes_down;
 }
 
-void volumes_read(struct volume_facts *facts, const char *text UNUSED)
+void volumes_read(struct volume_facts *facts, const char *)
 {
     memset(facts, 0, sizeof *facts);
 }
 
-enum status volumes_set(struct volumes *volumes UNUSED, const char *name UNUSED,
-                        const struct volume_facts *facts)
+enum status volumes_set(struct volumes *, const char *, const struct volume_facts *facts)
 {
     db.volumes_set += facts->forgets_id;
     return ST_OK;
@@ -227,8 +226,7 @@ void config_settings(const struct config *config, char *text, size_t size)
     (void)snprintf(text, size, "--min-replicas=%u", config->min_replicas);
 }
 
-void webhooks_list_names(struct webhooks *webhooks UNUSED, const char *separator UNUSED,
-                         struct buf *out UNUSED)
+void webhooks_list_names(struct webhooks *, const char *, struct buf *)
 {
 }
 
@@ -238,14 +236,14 @@ uint64_t clock_boot_ms(void)
     return fake_now + 50000;
 }
 
-FAKE(int, fdatasync, int fd UNUSED)
+FAKE(int, fdatasync, int)
 {
     elapse(db.sync_ms);
     errno = db.sync_error;
     return db.sync_error ? -1 : 0;
 }
 
-FAKE(int, nanosleep, const struct timespec *time, struct timespec *left UNUSED)
+FAKE(int, nanosleep, const struct timespec *time, struct timespec *)
 {
     elapse((uint64_t)time->tv_nsec / 1000000);
     return 0;
@@ -265,15 +263,15 @@ struct http_fetcher *http_fetcher_new(void)
     return &others;
 }
 
-void http_fetcher_free(struct http_fetcher *fetcher UNUSED)
+void http_fetcher_free(struct http_fetcher *)
 {
 }
 
-void http_fetcher_interrupt(struct http_fetcher *fetcher UNUSED)
+void http_fetcher_interrupt(struct http_fetcher *)
 {
 }
 
-void http_fetcher_resume(struct http_fetcher *fetcher UNUSED)
+void http_fetcher_resume(struct http_fetcher *)
 {
 }
 
@@ -282,24 +280,23 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
     return fetcher->head && strstr(spec->url, "//b:1/") ? ST_OK : ST_UNAVAILABLE;
 }
 
-int http_fetch_status(const struct http_fetcher *fetcher UNUSED)
+int http_fetch_status(const struct http_fetcher *)
 {
     return 200;
 }
 
-const char *http_fetch_header(const struct http_fetcher *fetcher, const char *name UNUSED)
+const char *http_fetch_header(const struct http_fetcher *fetcher, const char *)
 {
     return fetcher->head;
 }
 
-bool http_host_is_congested(const char *host UNUSED)
+bool http_host_is_congested(const char *)
 {
     return others.is_congested;
 }
 
-enum status checkpoint_load_fetch(const char *const *masters, const char *dir UNUSED,
-                                  bool (*stopped)(void *arg) UNUSED, void *arg UNUSED,
-                                  struct checkpoint_header *head, struct buf *why UNUSED)
+enum status checkpoint_load_fetch(const char *const *masters, const char *, bool (*)(void *arg),
+                                  void *, struct checkpoint_header *head, struct buf *)
 {
     for (size_t len = 0; *masters; masters++)
         len += (size_t)snprintf(others.sources + len, sizeof others.sources - len, "%s ", *masters);
@@ -307,7 +304,7 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir UN
     return others.checkpoint ? ST_OK : ST_UNAVAILABLE;
 }
 
-enum status checkpoint_load_swap(const char *dir UNUSED, struct buf *why UNUSED)
+enum status checkpoint_load_swap(const char *, struct buf *)
 {
     db.sequence = others.checkpoint;
     db.is_blank = false;
@@ -329,15 +326,13 @@ uint64_t one_machine_failing_ms(void)
 }
 
 /* Only checks with TLS watch a socket. */
-struct loop_watch *loop_watch_new(struct loop *loop UNUSED, int fd UNUSED, bool readable UNUSED,
-                                  bool writable UNUSED,
-                                  void (*fn)(void *arg, bool readable, bool writable) UNUSED,
-                                  void *arg UNUSED)
+struct loop_watch *loop_watch_new(struct loop *, int, bool, bool,
+                                  void (*)(void *arg, bool readable, bool writable), void *)
 {
     return NULL;
 }
 
-void loop_watch_free(struct loop_watch *watch UNUSED)
+void loop_watch_free(struct loop_watch *)
 {
 }
 
@@ -375,9 +370,8 @@ static inline void delay_response(const struct etcd *etcd)
         elapse(server.delay_ms);
 }
 
-struct etcd *etcd_new(char *const *endpoints, size_t count UNUSED,
-                      const struct http_tls_files *tls UNUSED,
-                      const _Atomic uint64_t *unanswered_ms UNUSED)
+struct etcd *etcd_new(char *const *endpoints, size_t, const struct http_tls_files *,
+                      const _Atomic uint64_t *)
 {
     struct etcd *etcd = calloc(1, sizeof *etcd);
     ck_assert(etcd);
@@ -392,11 +386,11 @@ void etcd_free(struct etcd *etcd)
     free(etcd);
 }
 
-void etcd_interrupt(struct etcd *etcd UNUSED)
+void etcd_interrupt(struct etcd *)
 {
 }
 
-void etcd_resume(struct etcd *etcd UNUSED)
+void etcd_resume(struct etcd *)
 {
 }
 
@@ -409,7 +403,7 @@ void etcd_note_emptied(bool emptied)
     server.is_emptied = emptied;
 }
 
-void etcd_pin_cluster(const struct etcd *etcd UNUSED)
+void etcd_pin_cluster(const struct etcd *)
 {
     server.is_pinned = true;
 }
@@ -435,8 +429,7 @@ void etcd_select(struct etcd *etcd, size_t i)
     etcd->selected = i;
 }
 
-enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
-                         unsigned ms UNUSED)
+enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number, unsigned)
 {
     etcd_response_free(&etcd->answer);
     if (fake_etcd.writes == FAULT_AWAY || (command == ETCD_GRANT && etcd_is_full()))
@@ -457,8 +450,7 @@ enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t n
     return ST_OK;
 }
 
-enum status etcd_delete(struct etcd *etcd UNUSED, const char *key, const char *end,
-                        unsigned ms UNUSED)
+enum status etcd_delete(struct etcd *, const char *key, const char *end, unsigned)
 {
     if (end) {
         ck_assert_str_eq(key, "/log/");
@@ -471,8 +463,7 @@ enum status etcd_delete(struct etcd *etcd UNUSED, const char *key, const char *e
 
 /* One response serves for the status, the list of alarms and a read. Member `i` has the ID i + 1.
  */
-struct json *etcd_call(struct etcd *etcd, const char *path, const char *request UNUSED,
-                       unsigned ms UNUSED)
+struct json *etcd_call(struct etcd *etcd, const char *path, const char *, unsigned)
 {
     SCOPED_BUF text = {};
     if (server.lacks_quorum[etcd->selected] && !strcmp(path, "kv/range"))
@@ -485,7 +476,7 @@ struct json *etcd_call(struct etcd *etcd, const char *path, const char *request 
     return json_parse(text.data, text.len, NULL);
 }
 
-bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned ms UNUSED)
+bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned)
 {
     note("%s@%zu%s", strchr(path, '/') + 1, etcd->selected,
          strstr(request, "targetID") ? request : "");

@@ -37,7 +37,7 @@
 enum { MINUTE_MS = 60 * 1000, DAY_MS = 24 * 60 * MINUTE_MS, SESSION_SECONDS = 900 };
 
 /* web_credentials() does not parse its policies. */
-FAKE(unsigned, policy_claims, const struct policy *policy UNUSED)
+FAKE(unsigned, policy_claims, const struct policy *)
 {
     return 0;
 }
@@ -103,18 +103,17 @@ uint64_t clock_boot_ms(void)
     return fake_now;
 }
 
-uint64_t clock_latest_ms(const struct master *master UNUSED)
+uint64_t clock_latest_ms(const struct master *)
 {
     return WALL_MS;
 }
 
-uint64_t clock_earliest_ms(const struct master *master UNUSED)
+uint64_t clock_earliest_ms(const struct master *)
 {
     return WALL_MS - MINUTE_MS;
 }
 
-bool accounts_catch_up(struct worker *worker UNUSED, enum status st, void (*retry)(void *arg),
-                       void *arg)
+bool accounts_catch_up(struct worker *, enum status st, void (*retry)(void *arg), void *arg)
 {
     ck_assert_int_eq(st, ST_NO_ACCOUNT);
     note("catch-up");
@@ -132,21 +131,20 @@ FAKE(enum jws_result, jws_verify, const struct jws *jws, const struct json *key_
     return strcmp(wanted, string_member(key_set, "name")) != 0 ? JWS_NO_KEY : JWS_VALID;
 }
 
-bool issuer_client_open(struct issuer_client *client UNUSED,
-                        const struct oidc_options *options UNUSED, size_t max_queued UNUSED)
+bool issuer_client_open(struct issuer_client *, const struct oidc_options *, size_t)
 {
     return true;
 }
 
-void issuer_client_interrupt(struct issuer_client *client UNUSED)
+void issuer_client_interrupt(struct issuer_client *)
 {
 }
 
-void issuer_client_close(struct issuer_client *client UNUSED)
+void issuer_client_close(struct issuer_client *)
 {
 }
 
-struct json *issuer_client_call(struct issuer_client *client UNUSED, struct issuer_request *request,
+struct json *issuer_client_call(struct issuer_client *, struct issuer_request *request,
                                 struct buf *why)
 {
     SCOPED_BUF body = {};

@@ -57,50 +57,48 @@ static struct {
 
 /* --- The fakes --- */
 
-const struct bucket_settings *buckets_find(const struct buckets *buckets UNUSED,
-                                           const char *name UNUSED, size_t len UNUSED)
+const struct bucket_settings *buckets_find(const struct buckets *, const char *, size_t)
 {
     settings.unknown = flaw == UNREAD;
     return settings.number ? &settings : NULL;
 }
 
-bool bucket_settings_incomplete(const struct master *master UNUSED)
+bool bucket_settings_incomplete(const struct master *)
 {
     return flaw == INCOMPLETE;
 }
 
-bool bucket_settings_trusted(const struct master *master UNUSED)
+bool bucket_settings_trusted(const struct master *)
 {
     return flaw != RESTORED;
 }
 
-enum status trust_miss(const struct master *master UNUSED)
+enum status trust_miss(const struct master *)
 {
     return flaw == RESTORED ? ST_LAGGING : ST_NOT_FOUND;
 }
 
-const char *trust_why(const struct master *master UNUSED, char text[TRUST_WHY] UNUSED)
+const char *trust_why(const struct master *, char[TRUST_WHY])
 {
     return NULL;
 }
 
-const char *health_explain(struct master *master UNUSED, enum status st UNUSED,
-                           char text[HEALTH_TEXT] UNUSED)
+const char *health_explain(struct master *, enum status, char[HEALTH_TEXT])
 {
     return NULL;
 }
 
-uint64_t clock_latest_ms(const struct master *master UNUSED)
+uint64_t clock_latest_ms(const struct master *)
 {
     return WALL_MS;
 }
 
-uint64_t clock_earliest_ms(const struct master *master UNUSED)
+uint64_t clock_earliest_ms(const struct master *)
 {
     return 0;
 }
 
-const char *cluster_why_no_index(struct cluster *cluster UNUSED)
+const char *cluster_why_no_index(struct cluster *)
 {
     return NULL;
 }
@@ -112,15 +110,13 @@ enum status cluster_ready(struct cluster *cluster)
     return cluster ? readiness : ST_OK;
 }
 
-void read_index_pass(struct cluster *cluster UNUSED, struct read_index_wait *wait,
-                     uint64_t sequence UNUSED)
+void read_index_pass(struct cluster *, struct read_index_wait *wait, uint64_t)
 {
     wait->done(wait->arg, ST_OK);
 }
 
-enum status settings_change(struct worker *worker UNUSED, const char *request_id UNUSED,
-                            const char *bucket UNUSED, const struct settings_change *change,
-                            settings_changed *done, void *arg)
+enum status settings_change(struct worker *, const char *, const char *,
+                            const struct settings_change *change, settings_changed *done, void *arg)
 {
     pending.done = done;
     pending.arg = arg;
@@ -129,8 +125,8 @@ enum status settings_change(struct worker *worker UNUSED, const char *request_id
 }
 
 /* A parsed policy is only its text. */
-FAKE(struct policy *, policy_parse_stored, const char *text, const char *dialect UNUSED,
-     struct buf *ignored UNUSED, char why[POLICY_WHY] UNUSED)
+FAKE(struct policy *, policy_parse_stored, const char *text, const char *, struct buf *,
+     char[POLICY_WHY])
 {
     return (struct policy *)strdup(text);
 }
@@ -440,15 +436,13 @@ TEST(after_a_new_cluster_secret_a_master_catches_up_first)
 }
 
 /* This edit revokes the account "a". */
-static enum status revoke_account_a(void *arg UNUSED, struct account_table *table,
-                                    struct buf *why UNUSED)
+static enum status revoke_account_a(void *, struct account_table *table, struct buf *)
 {
     account_table_set(table, "a", NULL);
     return ST_OK;
 }
 
-static void record_result(void *arg, enum status st, const char *why UNUSED,
-                          const struct account_table *table UNUSED)
+static void record_result(void *arg, enum status st, const char *, const struct account_table *)
 {
     *(enum status *)arg = st;
     note("done");
@@ -540,7 +534,7 @@ TEST(a_revocation_succeeds_only_if_it_is_stored)
 }
 
 /* Gives every account a secret key of 32 characters, which makes the table grow. */
-static enum status rotate_all(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
+static enum status rotate_all(void *, struct account_table *table, struct buf *)
 {
     for (struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_BUF line = {};

@@ -19,8 +19,7 @@
 
 enum { FIRST_MS = 60000, PACE_MS = 200, ROUND_MS = 3600000, PAGE = 256, AT_ONCE = QUESTIONS_MAX };
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key UNUSED,
-                          struct record *rec UNUSED)
+enum status index_get_all(struct index *, const struct key *, struct record *)
 {
     return ST_CORRUPT;
 }
@@ -33,7 +32,7 @@ static struct {
     bool full;
 } pool;
 
-bool pool_submit(struct pool *unused UNUSED, struct pool_job *job)
+bool pool_submit(struct pool *, struct pool_job *job)
 {
     ck_assert_uint_lt(pool.count, 2);
     if (!pool.full)
@@ -53,12 +52,12 @@ static void pool_runs(void)
 static struct audit_position saved;
 static unsigned saves;
 
-void audit_position_load(struct audit_position *position, struct index *index UNUSED)
+void audit_position_load(struct audit_position *position, struct index *)
 {
     *position = saved;
 }
 
-enum status audit_position_save(const struct audit_position *position, struct index *index UNUSED)
+enum status audit_position_save(const struct audit_position *position, struct index *)
 {
     saved = *position;
     saves++;
@@ -73,7 +72,7 @@ static struct {
     bool vanish; /* All keys except the first are deleted after they were listed. */
 } keys;
 
-enum status index_get(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get(struct index *, const struct key *key, struct record *rec)
 {
     static const char text[] = "HASH" MD5 "v1:1,v2:1,v3:1";
     record_init(rec);
@@ -85,7 +84,7 @@ enum status index_get(struct index *index UNUSED, const struct key *key, struct 
     return st;
 }
 
-void census_get_report(struct census *census UNUSED, struct census_report *report)
+void census_get_report(struct census *, struct census_report *report)
 {
     *report = (struct census_report){.keys = keys.counted / 2, .internal.keys = keys.counted / 2};
 }
@@ -99,7 +98,7 @@ static struct {
     void *arg;
 } flags;
 
-bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum flag_reason reason,
+bool flag_start(struct worker *, const struct key *, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
     ck_assert_int_eq(reason, FLAG_SUSPECT);
@@ -126,8 +125,7 @@ static struct {
     void *arg;
 } walk;
 
-struct orphans *orphans_start(struct worker *worker UNUSED, uint64_t slice,
-                              void (*ended)(void *arg), void *arg)
+struct orphans *orphans_start(struct worker *, uint64_t slice, void (*ended)(void *arg), void *arg)
 {
     if (walk.cannot_start || memory_is_short())
         return NULL;
@@ -139,17 +137,17 @@ struct orphans *orphans_start(struct worker *worker UNUSED, uint64_t slice,
     return (struct orphans *)(void *)&walk;
 }
 
-void orphans_allow(struct orphans *orphans UNUSED, uint64_t listings)
+void orphans_allow(struct orphans *, uint64_t listings)
 {
     walk.allowed = listings;
 }
 
-struct orphans_progress orphans_progress(const struct orphans *orphans UNUSED)
+struct orphans_progress orphans_progress(const struct orphans *)
 {
     return walk.progress;
 }
 
-void orphans_stop(struct orphans *orphans UNUSED)
+void orphans_stop(struct orphans *)
 {
     walk.stopped = true;
 }
@@ -435,7 +433,7 @@ TEST(a_requested_pass_resumes_at_full_speed)
 
 static bool is_leader;
 
-static bool may_write(struct cluster *cluster UNUSED)
+static bool may_write(struct cluster *)
 {
     return is_leader;
 }

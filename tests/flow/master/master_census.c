@@ -41,19 +41,18 @@ enum {
 static uint64_t index_changes; /* A test raises this to tell the census that the index changed. */
 
 /* The census calls this so that the index notes a corrupt record. */
-enum status index_get_all(struct index *index UNUSED, const struct key *key,
-                          struct record *rec UNUSED)
+enum status index_get_all(struct index *, const struct key *key, struct record *)
 {
     note("get%s", key->bytes);
     return ST_CORRUPT;
 }
 
-uint64_t index_version(const struct index *index UNUSED)
+uint64_t index_version(const struct index *)
 {
     return index_changes;
 }
 
-bool index_warming(struct index *index UNUSED)
+bool index_warming(struct index *)
 {
     return false;
 }
@@ -72,9 +71,8 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
            strcmp(buf_text(&cursor->prefix), INDEX_META) == 0; /* No key has work. */
 }
 
-bool conversion_wants_view(const struct config *config UNUSED, const char *key UNUSED,
-                           size_t key_len UNUSED, const struct record_view *view UNUSED,
-                           const struct meta *meta UNUSED)
+bool conversion_wants_view(const struct config *, const char *, size_t, const struct record_view *,
+                           const struct meta *)
 {
     return false;
 }
@@ -82,12 +80,12 @@ bool conversion_wants_view(const struct config *config UNUSED, const char *key U
 /* A sweep is the check of the index after a disk was replaced. */
 static uint64_t sweeps_ended;
 
-uint64_t redundancy_sweep_fingerprint(struct volumes *volumes UNUSED)
+uint64_t redundancy_sweep_fingerprint(struct volumes *)
 {
     return sweeps_ended;
 }
 
-struct location_condition redundancy_condition(struct volumes *volumes UNUSED, const char *location)
+struct location_condition redundancy_condition(struct volumes *, const char *location)
 {
     /* The fingerprint differs between the volumes, and changes with a volume's state. */
     uint64_t volume_digit = (uint64_t)location[1];
@@ -98,7 +96,7 @@ struct location_condition redundancy_condition(struct volumes *volumes UNUSED, c
 /* The census can have a page and an update waiting at once. */
 static struct pool_job *jobs[2];
 
-bool pool_submit(struct pool *pool UNUSED, struct pool_job *job)
+bool pool_submit(struct pool *, struct pool_job *job)
 {
     ck_assert_ptr_null(jobs[1]);
     if (jobs[0])
@@ -121,7 +119,7 @@ static void run_oldest_job(void)
 
 static struct census *census;
 
-void index_recheck_suspects(struct index *index UNUSED)
+void index_recheck_suspects(struct index *)
 {
 }
 
@@ -273,7 +271,7 @@ TEST(a_small_index_that_has_changed_is_counted_again)
     assert_replicas_per_key(2);
 }
 
-static bool never_leads(struct cluster *cluster UNUSED)
+static bool never_leads(struct cluster *)
 {
     return false;
 }

@@ -26,8 +26,7 @@ static struct {
     unsigned fail_at; /* the key at which a scan fails */
 } fake;
 
-enum status index_snapshot_take(struct index *index UNUSED, struct index_snapshot **taken,
-                                uint64_t *sequence)
+enum status index_snapshot_take(struct index *, struct index_snapshot **taken, uint64_t *sequence)
 {
     if (fake.take_fails)
         return fake.take_fails;
@@ -40,7 +39,7 @@ enum status index_snapshot_take(struct index *index UNUSED, struct index_snapsho
     return ST_OK;
 }
 
-void index_await_later(struct index *index UNUSED)
+void index_await_later(struct index *)
 {
 }
 
@@ -68,12 +67,12 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct bu
     return ST_OK;
 }
 
-unsigned index_format_marks(const struct index *index UNUSED)
+unsigned index_format_marks(const struct index *)
 {
     return 0;
 }
 
-void index_id(struct index *index UNUSED, char id[IDENTITY_SIZE + 1])
+void index_id(struct index *, char id[IDENTITY_SIZE + 1])
 {
     memcpy(id, "0123456789abcdef0123456789abcdef", IDENTITY_SIZE + 1);
 }
@@ -82,8 +81,7 @@ void index_id(struct index *index UNUSED, char id[IDENTITY_SIZE + 1])
 
 static struct checkpoint_reader *reader;
 
-static enum status no_entry(void *arg UNUSED, const char *key UNUSED, size_t key_len UNUSED,
-                            const char *value UNUSED, size_t value_len UNUSED)
+static enum status no_entry(void *, const char *, size_t, const char *, size_t)
 {
     return ST_OK;
 }

@@ -55,8 +55,8 @@ FAKE(int, clock_gettime, clockid_t id, struct timespec *now)
     return 0;
 }
 
-void index_cursor_begin(struct index_cursor *cursor, struct index *index UNUSED, const char *prefix,
-                        size_t prefix_len UNUSED, const struct buf *start UNUSED)
+void index_cursor_begin(struct index_cursor *cursor, struct index *, const char *prefix, size_t,
+                        const struct buf *)
 {
     *cursor = (struct index_cursor){.value = !strcmp(prefix, INDEX_CLOCK) ? store.saved : NULL};
 }
@@ -70,13 +70,13 @@ bool index_cursor_next(struct index_cursor *cursor)
     return cursor->key != NULL;
 }
 
-enum status index_cursor_end(struct index_cursor *cursor UNUSED)
+enum status index_cursor_end(struct index_cursor *)
 {
     return store.read_error;
 }
 
-enum status index_save_local(struct index *index UNUSED, const char *prefix,
-                             const char *name UNUSED, const char *value, bool sync)
+enum status index_save_local(struct index *, const char *prefix, const char *, const char *value,
+                             bool sync)
 {
     ck_assert_str_eq(prefix, INDEX_CLOCK);
     (void)snprintf(store.saved, sizeof store.saved, "%s", value);
@@ -84,27 +84,27 @@ enum status index_save_local(struct index *index UNUSED, const char *prefix,
     return ST_OK;
 }
 
-bool index_has_spare(const struct index *index UNUSED, uint64_t bytes UNUSED)
+bool index_has_spare(const struct index *, uint64_t)
 {
     return !store.is_full;
 }
 
-uint64_t index_sequence(struct index *index UNUSED)
+uint64_t index_sequence(struct index *)
 {
     return store.sequence;
 }
 
-bool shards_active(struct shards *shards UNUSED)
+bool shards_active(struct shards *)
 {
     return store.has_shards;
 }
 
-const char *volumes_name(struct volumes *volumes UNUSED, size_t i)
+const char *volumes_name(struct volumes *, size_t i)
 {
     return i == REMOVED_VOLUME ? "removed" : "present";
 }
 
-bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
+bool volumes_is_removed(struct volumes *, const char *location)
 {
     return !strcmp(location, "removed");
 }

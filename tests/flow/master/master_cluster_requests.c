@@ -13,7 +13,7 @@
 static struct read_index_wait pending;
 static enum status outcome;
 
-static void record_outcome(void *arg UNUSED, enum status st)
+static void record_outcome(void *, enum status st)
 {
     outcome = st;
 }

@@ -49,48 +49,47 @@ static struct {
     enum conversion_outcome outcome;
 } progress;
 
-bool keylock_is_contended(struct keylock *locks UNUSED, const struct key *key UNUSED)
+bool keylock_is_contended(struct keylock *, const struct key *)
 {
     return progress.is_contended;
 }
 
-uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
+uint64_t volumes_loss_count(struct volumes *)
 {
     return progress.losses;
 }
 
-bool code_fit_is_nearly_full(struct volumes *volumes UNUSED, const char *location UNUSED)
+bool code_fit_is_nearly_full(struct volumes *, const char *)
 {
     return false;
 }
 
-bool code_fit_was_replaced(struct volumes *volumes UNUSED, const char *location)
+bool code_fit_was_replaced(struct volumes *, const char *location)
 {
     return volume_at(location)->replaced;
 }
 
-bool conversion_repairs_wait(const struct master *master UNUSED)
+bool conversion_repairs_wait(const struct master *)
 {
     return true;
 }
 
-bool conversion_is_possible(const struct master *master UNUSED, char why[CONVERSION_TEXT])
+bool conversion_is_possible(const struct master *, char why[CONVERSION_TEXT])
 {
     why[0] = 0;
     return true;
 }
 
-bool conversion_is_stopped(const struct conversion *conversion UNUSED)
+bool conversion_is_stopped(const struct conversion *)
 {
     return false;
 }
 
-void conversion_note(struct conversion *conversion UNUSED, const struct key *key UNUSED,
-                     const struct conversion_result *result UNUSED)
+void conversion_note(struct conversion *, const struct key *, const struct conversion_result *)
 {
 }
 
-bool fragment_headers_fit(const struct meta *meta UNUSED, struct code code UNUSED)
+bool fragment_headers_fit(const struct meta *, struct code)
 {
     return true;
 }
@@ -155,7 +154,7 @@ static void teardown(void)
     ck_assert_uint_eq(progress.ended, progress.started);
 }
 
-static void finished(void *arg UNUSED, const struct conversion_result *result)
+static void finished(void *, const struct conversion_result *result)
 {
     ck_assert(!progress.has_finished);
     ck_assert(!fake_lock.held);

@@ -290,7 +290,7 @@ LOOP_TEST(a_record_that_may_be_outdated_is_read_again, 2)
 
 /* --- In a cluster --- */
 
-static bool leads(struct cluster *cluster UNUSED)
+static bool leads(struct cluster *)
 {
     return true;
 }

@@ -67,28 +67,27 @@ static struct scene scene;
 static struct volumes volume_table = {.lock = PTHREAD_RWLOCK_INITIALIZER};
 static enum status repair_result;
 
-void recover_records_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                           const struct key *key UNUSED)
+void recover_records_start(struct worker *, struct http_request *, const struct key *)
 {
     ck_abort_msg("no case asks for a revival");
 }
 
-bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_have_history(const struct index *, const struct key *)
 {
     return scene.version != NULL;
 }
 
-bool index_may_be_suspect(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_be_suspect(const struct index *, const struct key *)
 {
     return scene.work != NULL;
 }
 
-bool trust_may_maintain(const struct master *master UNUSED)
+bool trust_may_maintain(const struct master *)
 {
     return !scene.is_restored;
 }
 
-uint64_t shards_since_ms(struct shards *shards UNUSED)
+uint64_t shards_since_ms(struct shards *)
 {
     return scene.keys_move ? UINT64_MAX : 0;
 }
@@ -99,26 +98,24 @@ void route_by_key(struct worker *worker, struct http_request *req, const struct 
     serve(worker, req, key);
 }
 
-bool volumes_find(struct volumes *volumes UNUSED, const char *text, char name[VOLUME_NAME_MAX + 1])
+bool volumes_find(struct volumes *, const char *text, char name[VOLUME_NAME_MAX + 1])
 {
     (void)snprintf(name, VOLUME_NAME_MAX + 1, "%s", text);
     return *text == 'v';
 }
 
-size_t disks_find(struct volumes *volumes UNUSED, const char *text UNUSED,
-                  char name[VOLUME_NAME_MAX + 1])
+size_t disks_find(struct volumes *, const char *, char name[VOLUME_NAME_MAX + 1])
 {
     *name = 0;
     return 0;
 }
 
-bool volumes_has_responded(struct volumes *volumes UNUSED, const char *location)
+bool volumes_has_responded(struct volumes *, const char *location)
 {
     return !scene.is_unchecked || location[1] != '2';
 }
 
-struct volume *volumes_by_location(const struct volumes *volumes UNUSED, const char *location,
-                                   const char **rest)
+struct volume *volumes_by_location(const struct volumes *, const char *location, const char **rest)
 {
     static struct volume volume;
     volume.facts.removed = volume_at(location)->removed;
@@ -126,40 +123,35 @@ struct volume *volumes_by_location(const struct volumes *volumes UNUSED, const c
     return &volume;
 }
 
-const struct subvolume_report *volumes_disk_report(const struct volume *volume UNUSED,
-                                                   const char *subvolume UNUSED)
+const struct subvolume_report *volumes_disk_report(const struct volume *, const char *)
 {
     static struct subvolume_report report;
     report.quarantined = scene.has_quarantine;
     return &report;
 }
 
-enum status place_replicas_start(struct worker *worker UNUSED, const char *request UNUSED,
-                                 const struct key *key UNUSED, struct record *rec UNUSED,
+enum status place_replicas_start(struct worker *, const char *, const struct key *, struct record *,
                                  place_replicas_done *done, void *arg)
 {
     done(arg, repair_result, 0, 0);
     return ST_OK;
 }
 
-void census_invalidate(struct census *census UNUSED)
+void census_invalidate(struct census *)
 {
 }
 
-void janitor_wake(struct janitor *janitor UNUSED)
+void janitor_wake(struct janitor *)
 {
 }
 
-void recover_files_start(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                         const struct key *key UNUSED)
+void recover_files_start(struct worker *, struct http_request *, const struct key *)
 {
     ck_abort_msg("no case reports an arrival");
 }
 
-bool flag_bad_replicas(struct worker *worker UNUSED, const struct key *key UNUSED,
-                       uint64_t generation UNUSED, const char *fingerprint UNUSED,
-                       const struct bad_replicas *bad UNUSED,
-                       void (*flagged)(void *arg, enum status st) UNUSED, void *arg UNUSED)
+bool flag_bad_replicas(struct worker *, const struct key *, uint64_t, const char *,
+                       const struct bad_replicas *, void (*)(void *arg, enum status st), void *)
 {
     ck_abort_msg("no case reports a bad replica");
 }

@@ -27,7 +27,7 @@
 /* How long a write waits for each obstacle, and how soon it notices that the obstacle is gone. */
 enum { JANITOR_WAIT_MS = 20000, CLAIM_WAIT_MS = 10000, RETRY_MS = 5 };
 
-static enum status check(void *arg UNUSED)
+static enum status check(void *)
 {
     return ST_OK;
 }

@@ -112,53 +112,53 @@ static size_t find_item(const char *key, struct version_id id)
 
 /* --- The master's state --- */
 
-uint64_t clock_earliest_ms(const struct master *master UNUSED)
+uint64_t clock_earliest_ms(const struct master *)
 {
     return NOW_MS;
 }
 
-uint64_t clock_latest_ms(const struct master *master UNUSED)
+uint64_t clock_latest_ms(const struct master *)
 {
     return loop_wall_ms();
 }
 
-static bool may_write(struct cluster *cluster UNUSED)
+static bool may_write(struct cluster *)
 {
     return obstacle != FOLLOWER;
 }
 
-bool bucket_settings_trusted(const struct master *master UNUSED)
+bool bucket_settings_trusted(const struct master *)
 {
     return obstacle != RESTORED;
 }
 
-bool trust_may_maintain(const struct master *master UNUSED)
+bool trust_may_maintain(const struct master *)
 {
     return obstacle != RESTORED;
 }
 
-bool shards_active(struct shards *shards UNUSED)
+bool shards_active(struct shards *)
 {
     return obstacle == UNACCEPTED_SHARD || obstacle == OTHER_SHARD;
 }
 
-bool trust_is_accepted(const struct master *master UNUSED)
+bool trust_is_accepted(const struct master *)
 {
     return obstacle == OTHER_SHARD;
 }
 
-bool shards_has_history(struct shards *shards UNUSED, const struct key *key UNUSED)
+bool shards_has_history(struct shards *, const struct key *)
 {
     return obstacle != OTHER_SHARD;
 }
 
-bool shards_is_here(struct shards *shards UNUSED, const struct key *key UNUSED)
+bool shards_is_here(struct shards *, const struct key *)
 {
     return obstacle != OTHER_SHARD;
 }
 
-const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
-                                                 const char *path, size_t len)
+const struct bucket_settings *bucket_settings_of(const struct master *, const char *path,
+                                                 size_t len)
 {
     ck_assert(len == 3);
     ck_assert(!memcmp(path, "/b/", len));
@@ -185,8 +185,8 @@ static struct catalog_entry entry_for(size_t i, bool names_only)
 }
 
 /* A position in a listing is a key, followed by a space and the number of its item. */
-void catalog_start(struct catalog *page, struct worker *worker UNUSED,
-                   void (*done)(void *arg, enum status st), void *arg)
+void catalog_start(struct catalog *page, struct worker *, void (*done)(void *arg, enum status st),
+                   void *arg)
 {
     static struct catalog_entry entries[ITEMS_MAX];
     page->entries = entries;
@@ -234,7 +234,7 @@ void parallel_finish(struct parallel *parallel)
     parallel->pending--;
 }
 
-void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
+void stored_find_eager(struct worker *, struct stored *object,
                        void (*found)(void *arg, enum status st), void *arg)
 {
     size_t i = find_item(object->key.bytes, object->version);
@@ -246,7 +246,7 @@ void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
     found(arg, item->lookup_error);
 }
 
-void stored_check_eager(struct worker *worker UNUSED, const struct key *key,
+void stored_check_eager(struct worker *, const struct key *key,
                         void (*found)(void *arg, enum status st), void *arg)
 {
     size_t i = find_item(key->bytes, (struct version_id){});
@@ -255,12 +255,12 @@ void stored_check_eager(struct worker *worker UNUSED, const struct key *key,
     found(arg, i < ITEMS_MAX ? row->items[i].lookup_error : ST_NOT_FOUND);
 }
 
-void stored_free(struct stored *object UNUSED)
+void stored_free(struct stored *)
 {
 }
 
-enum status history_properties_revision(struct index *index UNUSED, const struct key *key UNUSED,
-                                        uint64_t generation, uint64_t *revision)
+enum status history_properties_revision(struct index *, const struct key *, uint64_t generation,
+                                        uint64_t *revision)
 {
     *revision = PROPERTIES_REVISION + generation;
     return ST_OK;
@@ -298,8 +298,8 @@ static const char *check_role(const struct edit_operation *op, size_t i)
     return seen->alone ? "marker" : "current";
 }
 
-enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *key,
-                              const struct edit_flow *flow, const struct edit_operation *op)
+enum status edit_submit_eager(struct worker *, const struct key *key, const struct edit_flow *flow,
+                              const struct edit_operation *op)
 {
     size_t i = find_item(key->bytes, op->version);
     ck_assert(flow == &delete_flow);
@@ -323,12 +323,12 @@ enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *ke
     return ST_OK;
 }
 
-void access_log_add(const struct access_entry *entry UNUSED)
+void access_log_add(const struct access_entry *)
 {
     logged++;
 }
 
-void removal_add(struct removal *removal UNUSED, const char *key, const char *match UNUSED)
+void removal_add(struct removal *, const char *key, const char *)
 {
     size_t i = find_item(key, (struct version_id){});
     note("%s:%zu", row->items[i].kind == PART ? "part" : "upload", i);

@@ -23,17 +23,17 @@ static void has_flagged(void *arg, enum status st)
 
 static unsigned rings;
 
-void janitor_wake(struct janitor *janitor UNUSED)
+void janitor_wake(struct janitor *)
 {
     rings++;
 }
 
-void janitor_retry(struct janitor *janitor UNUSED, const struct key *key UNUSED)
+void janitor_retry(struct janitor *, const struct key *)
 {
     ck_assert(fake_lock.held);
 }
 
-void census_invalidate(struct census *census UNUSED)
+void census_invalidate(struct census *)
 {
 }
 

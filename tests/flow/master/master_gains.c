@@ -32,7 +32,7 @@ static const struct bucket_settings no_settings;
 static const struct reach without_deadline = {
     .fallback = &no_settings, .now_ms = 5000, .deadline_ms = UINT64_MAX};
 
-FAKE(bool, bucket_settings_trusted, const struct master *master UNUSED)
+FAKE(bool, bucket_settings_trusted, const struct master *)
 {
     return true;
 }

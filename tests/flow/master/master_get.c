@@ -14,8 +14,8 @@
 
 static unsigned flags; /* How often the key was flagged as suspect. */
 
-bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum flag_reason reason,
-                void (*flagged)(void *arg, enum status st), void *arg UNUSED)
+bool flag_start(struct worker *, const struct key *, enum flag_reason reason,
+                void (*flagged)(void *arg, enum status st), void *)
 {
     ck_assert_int_eq(reason, FLAG_SUSPECT);
     ck_assert_ptr_null(flagged);
@@ -23,19 +23,18 @@ bool flag_start(struct worker *worker UNUSED, const struct key *key UNUSED, enum
     return true;
 }
 
-uint64_t http_request_started_ms(const struct http_request *req UNUSED)
+uint64_t http_request_started_ms(const struct http_request *)
 {
     return loop_now_ms();
 }
 
-bool index_may_be_suspect(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_be_suspect(const struct index *, const struct key *)
 {
     return false;
 }
 
 /* Only a restored index or a replica in doubt needs it. */
-enum status confirm_start(struct worker *worker UNUSED, const struct key *key UNUSED,
-                          confirm_done *done UNUSED, void *arg UNUSED)
+enum status confirm_start(struct worker *, const struct key *, confirm_done *, void *)
 {
     ck_abort();
     return ST_OK;

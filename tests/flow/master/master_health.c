@@ -16,144 +16,139 @@
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
 /* These stubs report that everything other than the volumes is healthy. */
-bool shards_view(struct shards *shards UNUSED, struct shard_view *view UNUSED)
+bool shards_view(struct shards *, struct shard_view *)
 {
     return false;
 }
 
-bool index_outdated(const struct index *index UNUSED)
+bool index_outdated(const struct index *)
 {
     return false;
 }
 
-bool index_restored(const struct index *index UNUSED)
+bool index_restored(const struct index *)
 {
     return false;
 }
 
-bool index_is_takeover(const struct index *index UNUSED)
+bool index_is_takeover(const struct index *)
 {
     return false;
 }
 
-enum status index_health(struct index *index UNUSED)
+enum status index_health(struct index *)
 {
     return ST_OK;
 }
 
-const char *index_path(const struct index *index UNUSED)
+const char *index_path(const struct index *)
 {
     return ".";
 }
 
-uint64_t index_corrupt_count(struct index *index UNUSED)
+uint64_t index_corrupt_count(struct index *)
 {
     return 0;
 }
 
-void health_of_webhooks(struct master *master UNUSED, const struct shard_view *view UNUSED,
-                        struct health *health UNUSED)
+void health_of_webhooks(struct master *, const struct shard_view *, struct health *)
 {
 }
 
-void health_of_issuer(const struct master *master UNUSED, struct health *health UNUSED)
+void health_of_issuer(const struct master *, struct health *)
 {
 }
 
-void health_of_certificates(struct master *master UNUSED, struct health *health UNUSED)
+void health_of_certificates(struct master *, struct health *)
 {
 }
 
-void health_of_encryption(const struct master *master UNUSED, struct health *health UNUSED)
+void health_of_encryption(const struct master *, struct health *)
 {
 }
 
-void health_of_wake_hours(struct master *master UNUSED, struct health *health UNUSED)
+void health_of_wake_hours(struct master *, struct health *)
 {
 }
 
-void health_of_sickness(struct master *master UNUSED, struct health *health UNUSED)
+void health_of_sickness(struct master *, struct health *)
 {
 }
 
-void health_of_erasure(const struct master *master UNUSED, struct health *health UNUSED)
+void health_of_erasure(const struct master *, struct health *)
 {
 }
 
-void health_of_lasting_codes(const struct master *master UNUSED, const char *consequence UNUSED,
-                             struct health *health UNUSED)
+void health_of_lasting_codes(const struct master *, const char *, struct health *)
 {
 }
 
 static bool is_starting;
 
-unsigned accounts_percent_full(const struct master *master UNUSED)
+unsigned accounts_percent_full(const struct master *)
 {
     return 0;
 }
-void accounts_name_slips(const struct master *master UNUSED, enum account_slip kind UNUSED,
-                         struct buf *names UNUSED)
+void accounts_name_slips(const struct master *, enum account_slip, struct buf *)
 {
 }
-bool accounts_need_rotation(const struct master *master UNUSED)
-{
-    return false;
-}
-bool accounts_have_oversized_file(const struct master *master UNUSED)
+bool accounts_need_rotation(const struct master *)
 {
     return false;
 }
-bool accounts_have_unstored_edits(const struct master *master UNUSED)
+bool accounts_have_oversized_file(const struct master *)
 {
     return false;
 }
-bool cluster_is_starting(struct cluster *cluster UNUSED)
+bool accounts_have_unstored_edits(const struct master *)
+{
+    return false;
+}
+bool cluster_is_starting(struct cluster *)
 {
     return is_starting;
 }
 
-enum status cluster_ready(struct cluster *cluster UNUSED)
+enum status cluster_ready(struct cluster *)
 {
     return is_starting ? ST_LAGGING : ST_OK;
 }
 
-bool cluster_awaits_index(struct cluster *cluster UNUSED)
+bool cluster_awaits_index(struct cluster *)
 {
     return false;
 }
 
-const char *cluster_why_no_index(struct cluster *cluster UNUSED)
+const char *cluster_why_no_index(struct cluster *)
 {
     return NULL;
 }
 
-bool cluster_reaches_etcd(struct cluster *cluster UNUSED)
+bool cluster_reaches_etcd(struct cluster *)
 {
     return !is_starting;
 }
 
 static enum release worst_release = RELEASE_CURRENT; /* that of the master "m:1" */
 
-enum release cluster_worst_release(struct cluster *cluster UNUSED,
-                                   char address[CLUSTER_ADDRESS_MAX])
+enum release cluster_worst_release(struct cluster *, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)stpcpy(address, "m:1");
     return worst_release;
 }
 
-bool cluster_is_attaching(struct cluster *cluster UNUSED)
+bool cluster_is_attaching(struct cluster *)
 {
     return false;
 }
 
-bool cluster_options_differ(struct cluster *cluster UNUSED, char text[CLUSTER_DIFFERENCE_MAX])
+bool cluster_options_differ(struct cluster *, char text[CLUSTER_DIFFERENCE_MAX])
 {
     *text = 0;
     return false;
 }
 
-bool cluster_etcd_member(struct cluster *cluster UNUSED, size_t i UNUSED,
-                         struct cluster_etcd *member UNUSED)
+bool cluster_etcd_member(struct cluster *, size_t, struct cluster_etcd *)
 {
     return false;
 }
@@ -163,17 +158,17 @@ bool etcd_is_emptied(void)
     return false;
 }
 
-bool etcd_problem(char text[ETCD_PROBLEM_MAX] UNUSED)
+bool etcd_problem(char[ETCD_PROBLEM_MAX])
 {
     return false;
 }
 
-void census_get_report(struct census *census UNUSED, struct census_report *report)
+void census_get_report(struct census *, struct census_report *report)
 {
     memset(report, 0, sizeof *report);
 }
 
-uint64_t census_below(const struct census_count *count UNUSED, unsigned wanted UNUSED)
+uint64_t census_below(const struct census_count *, unsigned)
 {
     return 0;
 }

@@ -28,7 +28,7 @@ static struct {
     char last[KEY_MAX + 1];
 } repairs;
 
-bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts UNUSED,
+bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *,
                       const struct key *key, bool copies,
                       void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
@@ -72,82 +72,82 @@ static struct {
     bool stopped, busy;
 } fake_sweep, fake_audit;
 
-struct sweep *sweep_new(struct worker *worker UNUSED)
+struct sweep *sweep_new(struct worker *)
 {
     return (struct sweep *)(void *)&fake_sweep;
 }
 
-void sweep_invalidate(struct sweep *sweep UNUSED)
+void sweep_invalidate(struct sweep *)
 {
 }
 
-void sweep_tick(struct sweep *sweep UNUSED)
+void sweep_tick(struct sweep *)
 {
     fake_sweep.ticks++;
 }
 
-void sweep_request(struct sweep *sweep UNUSED)
+void sweep_request(struct sweep *)
 {
     fake_sweep.demands++;
 }
 
-uint64_t sweep_loss_count_done(const struct sweep *sweep UNUSED)
+uint64_t sweep_loss_count_done(const struct sweep *)
 {
     return fake_sweep.loss_count_done;
 }
 
-void sweep_stop(struct sweep *sweep UNUSED)
+void sweep_stop(struct sweep *)
 {
     fake_sweep.stopped = true;
 }
 
-bool sweep_idle(const struct sweep *sweep UNUSED)
+bool sweep_idle(const struct sweep *)
 {
     return !fake_sweep.busy;
 }
 
-void sweep_free(struct sweep *sweep UNUSED)
+void sweep_free(struct sweep *)
 {
 }
 
-void sweep_fill_status(struct sweep *sweep UNUSED, struct status_sweep *status UNUSED)
+void sweep_fill_status(struct sweep *, struct status_sweep *)
 {
 }
 
-struct audit *audit_new(struct worker *worker UNUSED)
+struct audit *audit_new(struct worker *)
 {
     return (struct audit *)(void *)&fake_audit;
 }
 
-void audit_tick(struct audit *audit UNUSED)
+void audit_tick(struct audit *)
 {
     fake_audit.ticks++;
 }
 
-void audit_request(struct audit *audit UNUSED)
+void audit_request(struct audit *)
 {
     fake_audit.demands++;
 }
 
-void audit_stop(struct audit *audit UNUSED)
+void audit_stop(struct audit *)
 {
     fake_audit.stopped = true;
 }
 
-bool audit_idle(const struct audit *audit UNUSED)
+bool audit_idle(const struct audit *)
 {
     return !fake_audit.busy;
 }
 
-void audit_free(struct audit *audit UNUSED)
+void audit_free(struct audit *)
 {
 }
 
-void audit_fill_status(struct audit *audit UNUSED, struct status_audit *status UNUSED)
+void audit_fill_status(struct audit *, struct status_audit *)
 {
 }
 
-void audit_metrics(struct audit *audit UNUSED, struct buf *out UNUSED)
+void audit_metrics(struct audit *, struct buf *)
 {
 }
 
@@ -158,43 +158,41 @@ static struct index_change *fake_probe;
 static uint64_t loss_count;
 static size_t writable;
 
-bool index_outdated(const struct index *index UNUSED)
+bool index_outdated(const struct index *)
 {
     return false;
 }
 
-bool index_restored(const struct index *index UNUSED)
+bool index_restored(const struct index *)
 {
     return false;
 }
 
-bool index_write_failed(struct index *index UNUSED)
+bool index_write_failed(struct index *)
 {
     return fake_health != ST_OK;
 }
 
-enum status index_health(struct index *index UNUSED)
+enum status index_health(struct index *)
 {
     return fake_health;
 }
 
 static uint64_t object_size; /* The size of every object, or 0 if the records are corrupt. */
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key UNUSED,
-                          struct record *rec UNUSED)
+enum status index_get_all(struct index *, const struct key *, struct record *)
 {
     return object_size ? ST_OK : ST_CORRUPT;
 }
 
-enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
-                           const struct record *rec UNUSED, struct buf *text UNUSED,
+enum status index_get_meta(struct index *, const struct key *, const struct record *, struct buf *,
                            struct meta *meta)
 {
     meta->stored_size = object_size;
     return ST_OK;
 }
 
-void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
+void index_change_begin(struct index_change *change, struct loop *,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     change->committed = committed;
@@ -206,24 +204,23 @@ void index_change_free(struct index_change *change)
     ck_assert_ptr_ne(change, fake_probe);
 }
 
-void index_commit(struct index *index UNUSED, struct index_change *change)
+void index_commit(struct index *, struct index_change *change)
 {
     ck_assert_ptr_null(fake_probe);
     fake_probe = change;
 }
 
-bool volumes_take_rollback(struct volumes *volumes UNUSED)
+bool volumes_take_rollback(struct volumes *)
 {
     return false;
 }
 
-uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
+uint64_t volumes_loss_count(struct volumes *)
 {
     return loss_count;
 }
 
-void volumes_count_states(struct volumes *volumes UNUSED, size_t *is_writable, size_t *checked,
-                          size_t *full)
+void volumes_count_states(struct volumes *, size_t *is_writable, size_t *checked, size_t *full)
 {
     *is_writable = *checked = writable;
     *full = 0;

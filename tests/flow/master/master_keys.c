@@ -11,20 +11,18 @@
 #include "tests/flow/fakes/fake_scan.h"
 #include "tests/flow/fakes/fake_volumes.h"
 
-bool conversion_wants(const struct master *owner UNUSED, const struct key *wanted UNUSED,
-                      const struct record *rec UNUSED)
+bool conversion_wants(const struct master *, const struct key *, const struct record *)
 {
     return false;
 }
 
-bool index_has_encrypted(const struct index *index UNUSED)
+bool index_has_encrypted(const struct index *)
 {
     return false;
 }
 
-enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
-                           const struct record *rec UNUSED, struct buf *text UNUSED,
-                           struct meta *meta UNUSED)
+enum status index_get_meta(struct index *, const struct key *, const struct record *, struct buf *,
+                           struct meta *)
 {
     ck_abort_msg("an index without encrypted objects needs no lookup of labels");
     return ST_INTERNAL;

@@ -31,12 +31,12 @@ static struct job {
 
 /* --- Other modules --- */
 
-bool bucket_settings_trusted(const struct master *master UNUSED)
+bool bucket_settings_trusted(const struct master *)
 {
     return true;
 }
 
-void expiry_upload_ended(struct expiry *expiry UNUSED, const struct key *upload UNUSED)
+void expiry_upload_ended(struct expiry *, const struct key *)
 {
 }
 
@@ -51,8 +51,8 @@ void parallel_finish(struct parallel *parallel)
     parallel->done(parallel->arg, ST_OK);
 }
 
-void catalog_start(struct catalog *page, struct worker *worker UNUSED,
-                   void (*done)(void *arg, enum status st), void *arg)
+void catalog_start(struct catalog *page, struct worker *, void (*done)(void *arg, enum status st),
+                   void *arg)
 {
     page->entries = job.entries;
     page->count = job.count;
@@ -61,7 +61,7 @@ void catalog_start(struct catalog *page, struct worker *worker UNUSED,
 }
 
 /* Only the oldest version has the tag. */
-void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
+void stored_find_eager(struct worker *, struct stored *object,
                        void (*found)(void *arg, enum status st), void *arg)
 {
     const struct catalog_entry *entry = job.entries;
@@ -75,7 +75,7 @@ void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
     job.arg = arg;
 }
 
-void stored_free(struct stored *object UNUSED)
+void stored_free(struct stored *)
 {
 }
 
@@ -102,7 +102,7 @@ static void add_version(enum versioning versioning)
     record_free(&rec);
 }
 
-static void page_done(void *arg UNUSED)
+static void page_done(void *)
 {
     job.done = true;
 }

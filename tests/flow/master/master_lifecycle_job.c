@@ -24,7 +24,7 @@ static struct lifecycle_job *job;
 static struct lifecycle_page *started_page;
 static bool is_follower;
 
-bool lifecycle_page_may_work(const struct lifecycle_page *page UNUSED)
+bool lifecycle_page_may_work(const struct lifecycle_page *)
 {
     return !is_follower;
 }
@@ -34,8 +34,7 @@ const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page)
     return settings[page->bucket[0] - 'a'].parsed[SETTING_LIFECYCLE];
 }
 
-const char *lifecycle_common_prefix(const struct lifecycle *lifecycle UNUSED, bool uploads,
-                                    size_t *len)
+const char *lifecycle_common_prefix(const struct lifecycle *, bool uploads, size_t *len)
 {
     *len = 0;
     return uploads ? NULL : "";

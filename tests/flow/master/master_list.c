@@ -11,7 +11,7 @@
 
 static bool is_permitted;
 
-FAKE(bool, permit_still_holds, struct worker *worker UNUSED, struct http_request *req)
+FAKE(bool, permit_still_holds, struct worker *, struct http_request *req)
 {
     check_request(req);
     return is_permitted;

@@ -80,17 +80,17 @@ static enum s3_error refusal;
 
 /* --- Other modules --- */
 
-FAKE(uint64_t, clock_earliest_ms, const struct master *master UNUSED)
+FAKE(uint64_t, clock_earliest_ms, const struct master *)
 {
     return 5000;
 }
 
-FAKE(const struct bucket_settings *, s3_settings, const struct s3 *s3 UNUSED)
+FAKE(const struct bucket_settings *, s3_settings, const struct s3 *)
 {
     return &settings;
 }
 
-FAKE(const char *, http_head_header, const struct http_head *head UNUSED, const char *name)
+FAKE(const char *, http_head_header, const struct http_head *, const char *name)
 {
     for (size_t i = 0; i < HEADERS_MAX && row->headers[i].name; i++)
         if (!strcmp(row->headers[i].name, name))
@@ -98,13 +98,12 @@ FAKE(const char *, http_head_header, const struct http_head *head UNUSED, const 
     return NULL;
 }
 
-FAKE(const char *, http_request_id, const struct http_request *req UNUSED)
+FAKE(const char *, http_request_id, const struct http_request *)
 {
     return "test";
 }
 
-FAKE(bool, input_version, const struct http_request *req UNUSED, const char *name UNUSED,
-     struct version_id *id)
+FAKE(bool, input_version, const struct http_request *, const char *, struct version_id *id)
 {
     *id = (struct version_id){VERSION_OBJECT, GENERATION};
     return true;
@@ -127,42 +126,40 @@ FAKE(bool, s3_allows, const struct s3 *s3, enum action action, const char *key, 
     return action != row->denied;
 }
 
-FAKE(bool, s3_may, const struct s3 *s3 UNUSED, enum right right, const struct key *key UNUSED)
+FAKE(bool, s3_may, const struct s3 *, enum right right, const struct key *)
 {
     return right != RIGHT_ADMIN || row->is_admin;
 }
 
-FAKE(bool, s3_may_lift_hold, const struct s3 *s3 UNUSED, const struct stored *object UNUSED)
+FAKE(bool, s3_may_lift_hold, const struct s3 *, const struct stored *)
 {
     return row->denied != ACTION_PutObjectLegalHold;
 }
 
-FAKE(enum status, webdav_check_versions, struct volumes *volumes UNUSED,
-     char why[VOLUMES_WHY] UNUSED)
+FAKE(enum status, webdav_check_versions, struct volumes *, char[VOLUMES_WHY])
 {
     return row->volumes;
 }
 
-FAKE(bool, index_has_versions, const struct index *index UNUSED)
+FAKE(bool, index_has_versions, const struct index *)
 {
     return false;
 }
 
-FAKE(bool, sidecar_has_failed_write, const struct master *master UNUSED,
-     const struct stored *object UNUSED)
+FAKE(bool, sidecar_has_failed_write, const struct master *, const struct stored *)
 {
     return row->has_failed_write;
 }
 
-FAKE(void, stored_find_eager, struct worker *worker UNUSED, struct stored *object,
+FAKE(void, stored_find_eager, struct worker *, struct stored *object,
      void (*found)(void *arg, enum status st), void *arg)
 {
     object->meta.headers = row->stored ? row->stored : "";
     found(arg, ST_OK);
 }
 
-FAKE(enum status, edit_submit, struct worker *worker UNUSED, const struct key *key UNUSED,
-     const struct edit_flow *flow, const struct edit_operation *op)
+FAKE(enum status, edit_submit, struct worker *, const struct key *, const struct edit_flow *flow,
+     const struct edit_operation *op)
 {
     ck_assert(flow == &sidecar_flow);
     ck_assert(op->version.generation == GENERATION);
@@ -173,7 +170,7 @@ FAKE(enum status, edit_submit, struct worker *worker UNUSED, const struct key *k
 
 /* --- Responses --- */
 
-FAKE(void, s3_refuse, struct s3 *s3 UNUSED, enum s3_error error, const char *why UNUSED)
+FAKE(void, s3_refuse, struct s3 *, enum s3_error error, const char *)
 {
     ck_assert_int_eq(refusal, S3_OK);
     refusal = error;
@@ -190,26 +187,26 @@ FAKE(bool, s3_check, struct s3 *s3, enum status st, const char *why)
     return !st;
 }
 
-FAKE(void, s3_deny_extra, struct s3 *s3, enum action action UNUSED, const char *needs)
+FAKE(void, s3_deny_extra, struct s3 *s3, enum action, const char *needs)
 {
     s3_refuse(s3, S3_AccessDenied, needs);
 }
 
-FAKE(void, s3_version_header, const struct s3 *s3 UNUSED, struct version_id id UNUSED)
+FAKE(void, s3_version_header, const struct s3 *, struct version_id)
 {
 }
 
-FAKE(void, s3_xml, struct s3 *s3 UNUSED, const char *name, const char *text)
+FAKE(void, s3_xml, struct s3 *, const char *name, const char *text)
 {
     note("%s=%s", name, text);
 }
 
-FAKE(void, s3_respond, struct s3 *s3 UNUSED, int status)
+FAKE(void, s3_respond, struct s3 *, int status)
 {
     note("%d", status);
 }
 
-FAKE(void, http_reply_header, struct http_request *req UNUSED, const char *name, const char *value)
+FAKE(void, http_reply_header, struct http_request *, const char *name, const char *value)
 {
     note("%s=%s", name, value);
 }

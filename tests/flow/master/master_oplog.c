@@ -16,8 +16,7 @@ static unsigned char usurper[ENTRY_TOKEN] = {42};
 
 static unsigned warnings;
 
-FAKE(void, log_event, enum log_level level, const char *component UNUSED, const char *format UNUSED,
-     ...)
+FAKE(void, log_event, enum log_level level, const char *, const char *, ...)
 {
     warnings += level == LOG_WARN;
 }
@@ -65,7 +64,7 @@ static void usurp(void)
     buf_free(&bytes);
 }
 
-static bool may_try(void *arg UNUSED, bool again)
+static bool may_try(void *, bool again)
 {
     pauses += again;
     return pauses < patience;
@@ -215,7 +214,7 @@ TEST(nothing_late_succeeds_after_a_refusal)
 
 static unsigned seen;
 
-static enum status see(void *arg UNUSED, const struct entry *entry, size_t size)
+static enum status see(void *, const struct entry *entry, size_t size)
 {
     ck_assert_uint_eq(entry->first, 11);
     ck_assert_uint_eq(size, ENTRY_HEADER);

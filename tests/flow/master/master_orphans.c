@@ -26,12 +26,12 @@ static struct orphans *orphans; /* The search in progress. */
 static unsigned ends;
 static struct orphans_progress counts;
 
-uint64_t index_owning_ms(const struct index *index UNUSED)
+uint64_t index_owning_ms(const struct index *)
 {
     return BORN_MS;
 }
 
-bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_have_history(const struct index *, const struct key *)
 {
     return fake_index.version != NULL;
 }
@@ -39,17 +39,17 @@ bool index_may_have_history(const struct index *index UNUSED, const struct key *
 static uint64_t clock_ahead_ms;
 
 uint64_t __wrap_clock_earliest_ms(const struct master *master);
-uint64_t __wrap_clock_earliest_ms(const struct master *master UNUSED)
+uint64_t __wrap_clock_earliest_ms(const struct master *)
 {
     return loop_wall_ms() - clock_ahead_ms;
 }
 
-size_t volumes_count(struct volumes *volumes UNUSED)
+size_t volumes_count(struct volumes *)
 {
     return fake_volume_count;
 }
 
-const char *volumes_name(struct volumes *volumes UNUSED, size_t i)
+const char *volumes_name(struct volumes *, size_t i)
 {
     static const char *const names[] = {"v1:1", "v2:1", "v3:1", "v4:1", "v5:1", "v6:1"};
     ck_assert_uint_lt(i, fake_volume_count);

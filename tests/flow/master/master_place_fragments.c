@@ -61,8 +61,7 @@ static void teardown(void)
     record_free(&rec);
 }
 
-enum status fragment_call_start(const struct fragment_call_spec *spec,
-                                struct fragment_call **call UNUSED)
+enum status fragment_call_start(const struct fragment_call_spec *spec, struct fragment_call **)
 {
     char file[64];
     (void)snprintf(file, sizeof file, "%uof2+1@%s", spec->number, spec->location);
@@ -190,13 +189,13 @@ static void expect_record(const char *expected)
 
 /* --- Repair --- */
 
-static void placed(void *arg UNUSED, enum status st, size_t files UNUSED, uint64_t bytes UNUSED)
+static void placed(void *, enum status st, size_t, uint64_t)
 {
     note("%s", st ? "failed" : "done");
     ends++;
 }
 
-static void use_replicas(void *arg UNUSED)
+static void use_replicas(void *)
 {
     note("replicas");
     ends++;
@@ -648,7 +647,7 @@ static const struct removal {
      .size = OBJECT_SIZE - 1},
 };
 
-static void purged(void *arg UNUSED)
+static void purged(void *)
 {
     ends++;
 }

@@ -34,19 +34,17 @@
     "garbage 1700000000 larder v5:1;"
 
 /* No upload in these tests has a claim. */
-bool permit_find_sender(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                        struct account **sender UNUSED)
+bool permit_find_sender(struct worker *, struct http_request *, struct account **)
 {
     ck_abort();
 }
 
-enum import_right import_decide(const struct importer *importer UNUSED)
+enum import_right import_decide(const struct importer *)
 {
     ck_abort();
 }
 
-void import_grant(const struct master *master UNUSED, const struct import_claim *claim UNUSED,
-                  struct buf *lines UNUSED)
+void import_grant(const struct master *, const struct import_claim *, struct buf *)
 {
     ck_abort();
 }
@@ -56,46 +54,44 @@ static struct {
     void *arg;
 } reading;
 
-static void reader_read(struct http_source *source UNUSED, const struct http_body_sink *sink,
-                        void *arg)
+static void reader_read(struct http_source *, const struct http_body_sink *sink, void *arg)
 {
     reading.sink = sink;
     reading.arg = arg;
 }
 
-struct http_source *reader_new(const struct reader_spec *spec UNUSED)
+struct http_source *reader_new(const struct reader_spec *)
 {
     static struct http_source source = {.read = reader_read};
     return &source;
 }
 
-void reader_free(struct http_source *source UNUSED)
+void reader_free(struct http_source *)
 {
 }
 
 /* No PUT in this file is a copy. tests/cluster/repair/test_volume_copies.py tests those. */
-struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec UNUSED)
+struct volume_copy *volume_copy_new(const struct volume_copy_spec *)
 {
     return NULL;
 }
 
-void volume_copy_free(struct volume_copy *copy UNUSED)
+void volume_copy_free(struct volume_copy *)
 {
 }
 
-struct http_call *volume_copy_call(struct volume_copy *copy UNUSED, size_t candidate UNUSED,
-                                   int failed_http UNUSED, const char *path UNUSED,
-                                   const struct http_call_spec *spec UNUSED)
+struct http_call *volume_copy_call(struct volume_copy *, size_t, int, const char *,
+                                   const struct http_call_spec *)
 {
     return NULL;
 }
 
-bool volume_copy_abandoned(const struct volume_copy *copy UNUSED)
+bool volume_copy_abandoned(const struct volume_copy *)
 {
     return false;
 }
 
-bool volume_copy_asked(const struct volume_copy *copy UNUSED, size_t candidate UNUSED)
+bool volume_copy_asked(const struct volume_copy *, size_t)
 {
     return false;
 }

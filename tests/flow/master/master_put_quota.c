@@ -30,14 +30,12 @@ static const struct put_operation put = {.source = &source};
 static struct edit edit;  /* The current write. */
 static uint64_t old_size; /* The size of the object that the write replaces. */
 
-const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
-                                                 const char *path UNUSED, size_t len UNUSED)
+const struct bucket_settings *bucket_settings_of(const struct master *, const char *, size_t)
 {
     return &settings;
 }
 
-enum status index_get_meta(struct index *index UNUSED, const struct key *key UNUSED,
-                           const struct record *rec UNUSED, struct buf *text UNUSED,
+enum status index_get_meta(struct index *, const struct key *, const struct record *, struct buf *,
                            struct meta *meta)
 {
     meta->stored_size = old_size;

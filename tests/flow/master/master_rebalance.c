@@ -27,36 +27,31 @@
 
 /* --- This store has no code, and the replicas are always the best form. --- */
 
-bool conversion_wants(const struct master *master UNUSED, const struct key *key UNUSED,
-                      const struct record *rec UNUSED)
+bool conversion_wants(const struct master *, const struct key *, const struct record *)
 {
     return false;
 }
 
-bool convert_key_start(struct worker *worker UNUSED, const char *request UNUSED,
-                       const struct key *key UNUSED, convert_key_done *done UNUSED,
-                       void *arg UNUSED)
+bool convert_key_start(struct worker *, const char *, const struct key *, convert_key_done *,
+                       void *)
 {
     ck_abort_msg("an object is converted without need");
 }
 
-enum status place_fragments_start(struct worker *worker UNUSED, const char *request UNUSED,
-                                  const struct key *key UNUSED, struct record *rec UNUSED,
-                                  place_replicas_done *done UNUSED, void (*use_replicas)(void *arg),
-                                  void *arg)
+enum status place_fragments_start(struct worker *, const char *, const struct key *,
+                                  struct record *, place_replicas_done *,
+                                  void (*use_replicas)(void *arg), void *arg)
 {
     use_replicas(arg);
     return ST_OK;
 }
 
-enum status fragment_call_start(const struct fragment_call_spec *spec UNUSED,
-                                struct fragment_call **call UNUSED)
+enum status fragment_call_start(const struct fragment_call_spec *, struct fragment_call **)
 {
     ck_abort_msg("no object is large enough to be salvaged");
 }
 
-bool place_fragments_would_help(struct worker *worker UNUSED, const struct key *key UNUSED,
-                                const struct record *rec UNUSED)
+bool place_fragments_would_help(struct worker *, const struct key *, const struct record *)
 {
     ck_abort_msg("no record has fragments");
 }
@@ -468,8 +463,7 @@ TEST(memory_may_run_out_anywhere)
 static unsigned spreads;
 static enum status place_replicas_status;
 
-static void has_spread(void *arg UNUSED, enum status st, size_t replicas UNUSED,
-                       uint64_t bytes UNUSED)
+static void has_spread(void *, enum status st, size_t, uint64_t)
 {
     spreads++;
     place_replicas_status = st;

@@ -15,93 +15,89 @@
 
 enum { MINUTE = 60000 };
 
-void index_change_owning(struct index_change *change UNUSED)
+void index_change_owning(struct index_change *)
 {
     ck_assert_msg(!fake_index.restored, "only the end of a repair protects the older files");
 }
 
-void index_change_restored(struct index_change *change UNUSED, bool restored)
+void index_change_restored(struct index_change *, bool restored)
 {
     fake_index.restored = restored;
 }
 
-void index_change_reconciling(struct index_change *change UNUSED)
+void index_change_reconciling(struct index_change *)
 {
     fake_index.restored = true;
 }
 
-void index_change_known_epoch(struct index *index UNUSED, struct index_change *change UNUSED,
-                              const struct epoch *epoch UNUSED)
+void index_change_known_epoch(struct index *, struct index_change *, const struct epoch *)
 {
 }
 
-void volumes_each_owner(struct volumes *volumes UNUSED,
-                        void (*fn)(void *arg, const char *volume, const struct epoch *owner,
-                                   bool heard) UNUSED,
-                        void *arg UNUSED)
+void volumes_each_owner(struct volumes *,
+                        void (*)(void *arg, const char *volume, const struct epoch *owner,
+                                 bool heard),
+                        void *)
 {
 }
 
-void volumes_will_be_claimed(struct volumes *volumes UNUSED)
+void volumes_will_be_claimed(struct volumes *)
 {
 }
 
 /* No disk is given up. */
-void disks_read(struct volume_facts *facts UNUSED, const struct json *json UNUSED)
+void disks_read(struct volume_facts *, const struct json *)
 {
 }
 
-bool volumes_find(struct volumes *volumes UNUSED, const char *text UNUSED,
-                  char name[VOLUME_NAME_MAX + 1] UNUSED)
-{
-    return false;
-}
-
-bool volumes_facts(struct volumes *volumes UNUSED, const char *name UNUSED,
-                   struct volume_facts *facts UNUSED)
+bool volumes_find(struct volumes *, const char *, char[VOLUME_NAME_MAX + 1])
 {
     return false;
 }
 
-void registry_submit(struct registry *registry UNUSED, struct registry_change *change UNUSED)
+bool volumes_facts(struct volumes *, const char *, struct volume_facts *)
+{
+    return false;
+}
+
+void registry_submit(struct registry *, struct registry_change *)
 {
     ck_abort_msg("no volume changes");
 }
 
-void registry_change_free(struct registry_change *change UNUSED)
+void registry_change_free(struct registry_change *)
 {
 }
 
 /* The store has no shards. */
-bool shards_is_placed(struct shards *shards UNUSED, const struct key *key UNUSED)
+bool shards_is_placed(struct shards *, const struct key *)
 {
     return true;
 }
 
-void shards_seek(struct worker *worker UNUSED, void (*done)(void *arg, enum status st), void *arg)
+void shards_seek(struct worker *, void (*done)(void *arg, enum status st), void *arg)
 {
     done(arg, ST_INTERNAL);
 }
 
-void shards_purge(struct worker *worker UNUSED, void (*done)(void *arg, enum status st), void *arg)
+void shards_purge(struct worker *, void (*done)(void *arg, enum status st), void *arg)
 {
     done(arg, ST_INTERNAL);
 }
 
-void volumes_count_states(struct volumes *volumes UNUSED, size_t *writable, size_t *checked,
-                          size_t *full)
+void volumes_count_states(struct volumes *, size_t *writable, size_t *checked, size_t *full)
 {
     *writable = *checked = *full = 0;
 }
 
 static size_t unchecked_volumes;
 
-size_t volumes_members(struct volumes *volumes UNUSED)
+size_t volumes_members(struct volumes *)
 {
     return unchecked_volumes;
 }
 
-void janitor_request_sweep(struct janitor *janitor UNUSED)
+void janitor_request_sweep(struct janitor *)
 {
     note("sweep");
 }

@@ -13,7 +13,7 @@
 static struct loop_message *messages[8];
 static size_t message_count;
 
-void loop_post(struct loop *loop UNUSED, struct loop_message *message)
+void loop_post(struct loop *, struct loop_message *message)
 {
     messages[message_count++] = message;
 }

@@ -34,23 +34,22 @@
 
 enum { OBJECT_SIZE = 100 };
 
-uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
+uint64_t volumes_loss_count(struct volumes *)
 {
     return 1;
 }
 
-void census_invalidate(struct census *census UNUSED)
+void census_invalidate(struct census *)
 {
 }
 
-bool place_replicas_is_hopeless(struct worker *worker UNUSED, const struct record *rec UNUSED)
+bool place_replicas_is_hopeless(struct worker *, const struct record *)
 {
     return false;
 }
 
-bool rewrite_start(struct worker *worker UNUSED, const char *request UNUSED,
-                   const struct key *key UNUSED, struct record *rec UNUSED,
-                   void (*done)(void *arg, bool stored) UNUSED, void *arg UNUSED)
+bool rewrite_start(struct worker *, const char *, const struct key *, struct record *,
+                   void (*)(void *arg, bool stored), void *)
 {
     return false;
 }
@@ -64,9 +63,8 @@ static struct {
     void *arg;
 } placing;
 
-enum status place_replicas_start(struct worker *worker UNUSED, const char *request UNUSED,
-                                 const struct key *key UNUSED, struct record *rec,
-                                 place_replicas_done *done, void *arg)
+enum status place_replicas_start(struct worker *, const char *, const struct key *,
+                                 struct record *rec, place_replicas_done *done, void *arg)
 {
     if (placing.cannot_start || memory_is_short())
         return ST_NO_MEMORY;
@@ -77,8 +75,7 @@ enum status place_replicas_start(struct worker *worker UNUSED, const char *reque
     return ST_OK;
 }
 
-bool place_replicas_would_help(struct worker *worker UNUSED, const struct key *key UNUSED,
-                               const struct record *rec UNUSED)
+bool place_replicas_would_help(struct worker *, const struct key *, const struct record *)
 {
     return !placing.would_not_help;
 }

@@ -116,7 +116,7 @@ static struct meta sidecar_meta(void)
     return (struct meta){.stored_size = body.len, .headers = row->only_in_body ? "" : row->sidecar};
 }
 
-static void record_end(void *arg UNUSED, enum status st)
+static void record_end(void *, enum status st)
 {
     outcome.ends++;
     outcome.st = st;
@@ -126,23 +126,22 @@ static void record_end(void *arg UNUSED, enum status st)
 
 const struct edit_flow put_flow;
 
-uint64_t clock_earliest_ms(const struct master *master UNUSED)
+uint64_t clock_earliest_ms(const struct master *)
 {
     return 100;
 }
 
-uint64_t clock_latest_ms(const struct master *master UNUSED)
+uint64_t clock_latest_ms(const struct master *)
 {
     return loop_wall_ms();
 }
 
-const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
-                                                 const char *path UNUSED, size_t len UNUSED)
+const struct bucket_settings *bucket_settings_of(const struct master *, const char *, size_t)
 {
     return row->bucket ? row->bucket : &locked;
 }
 
-void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
+void stored_find_eager(struct worker *, struct stored *object,
                        void (*found)(void *arg, enum status st), void *arg)
 {
     if (is_sidecar(&object->key)) {
@@ -162,13 +161,13 @@ void stored_free(struct stored *object)
     buf_free(&object->text);
 }
 
-bool stored_may_be_outdated(const struct master *master UNUSED, const struct stored *object UNUSED)
+bool stored_may_be_outdated(const struct master *, const struct stored *)
 {
     return true;
 }
 
-enum status index_get_object(struct index *index UNUSED, const struct key *key, struct record *rec,
-                             struct buf *text UNUSED, struct meta *meta)
+enum status index_get_object(struct index *, const struct key *key, struct record *rec,
+                             struct buf *, struct meta *meta)
 {
     record_init(rec);
     if (!row->sidecar || !is_sidecar(key))
@@ -177,7 +176,7 @@ enum status index_get_object(struct index *index UNUSED, const struct key *key, 
     return row->index_error;
 }
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get_all(struct index *, const struct key *key, struct record *rec)
 {
     ck_assert(is_sidecar(key));
     *rec = (struct record){.state = KEY_LIVE, .suspect = row->is_lost};
@@ -188,27 +187,27 @@ enum status index_get_all(struct index *index UNUSED, const struct key *key, str
     return row->index_error == ST_IO ? ST_IO : ST_OK;
 }
 
-bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_have_history(const struct index *, const struct key *)
 {
     return true;
 }
 
-bool index_has_versions(const struct index *index UNUSED)
+bool index_has_versions(const struct index *)
 {
     return true;
 }
 
-enum status webdav_check_versions(struct volumes *volumes UNUSED, char why[VOLUMES_WHY] UNUSED)
+enum status webdav_check_versions(struct volumes *, char[VOLUMES_WHY])
 {
     return ST_CONFLICT;
 }
 
-bool shards_awaits_history(struct shards *shards UNUSED, const struct key *key UNUSED)
+bool shards_awaits_history(struct shards *, const struct key *)
 {
     return row->is_on_its_way;
 }
 
-bool shards_is_here(struct shards *shards UNUSED, const struct key *key)
+bool shards_is_here(struct shards *, const struct key *key)
 {
     return !is_sidecar(key) || row->sidecar;
 }
@@ -219,7 +218,7 @@ void failed_write_settle_eager(struct edit *edit,
     done(edit, row->settle_error, NULL);
 }
 
-bool failed_write_outranks(const struct record *rec UNUSED)
+bool failed_write_outranks(const struct record *)
 {
     return row->has_failed_write;
 }
@@ -228,9 +227,9 @@ static struct http_source fake_source;
 static void (*body_read)(void *arg, enum status st);
 static void *body_reader;
 
-struct http_source *reader_collect(struct worker *worker UNUSED, const char *request_id UNUSED,
-                                   const struct stored *object UNUSED, struct buf *into,
-                                   void (*done)(void *arg, enum status st), void *arg)
+struct http_source *reader_collect(struct worker *, const char *, const struct stored *,
+                                   struct buf *into, void (*done)(void *arg, enum status st),
+                                   void *arg)
 {
     outcome.reads++;
     if (outcome.reads > row->failing_reads)
@@ -240,22 +239,22 @@ struct http_source *reader_collect(struct worker *worker UNUSED, const char *req
     return &fake_source;
 }
 
-void reader_free(struct http_source *source UNUSED)
+void reader_free(struct http_source *)
 {
 }
 
-struct http_source *text_source_new(struct loop *loop UNUSED, const char *text, size_t len)
+struct http_source *text_source_new(struct loop *, const char *text, size_t len)
 {
     buf_add(&outcome.lines, text, len);
     return &fake_source;
 }
 
-void text_source_free(struct http_source *source UNUSED)
+void text_source_free(struct http_source *)
 {
 }
 
-enum status edit_submit(struct worker *worker UNUSED, const struct key *key,
-                        const struct edit_flow *flow, const struct edit_operation *op)
+enum status edit_submit(struct worker *, const struct key *key, const struct edit_flow *flow,
+                        const struct edit_operation *op)
 {
     ck_assert(is_sidecar(key));
     ck_assert(flow == &put_flow);
@@ -268,7 +267,7 @@ enum status edit_submit(struct worker *worker UNUSED, const struct key *key,
     return ST_OK;
 }
 
-void edit_end(struct edit *edit, enum status st, const char *why UNUSED)
+void edit_end(struct edit *edit, enum status st, const char *)
 {
     record_end(edit, st);
 }

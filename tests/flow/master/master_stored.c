@@ -108,8 +108,8 @@ static bool has_tried_to_save;
 
 /* --- The master --- */
 
-FAKE(enum status, index_get_object, struct index *index UNUSED, const struct key *key UNUSED,
-     struct record *rec, struct buf *text UNUSED, struct meta *meta UNUSED)
+FAKE(enum status, index_get_object, struct index *, const struct key *, struct record *rec,
+     struct buf *, struct meta *)
 {
     static const char *const locations[] = {"a:1", "b:1", "c:1"};
     *rec = (struct record){.state = KEY_LIVE,
@@ -120,8 +120,8 @@ FAKE(enum status, index_get_object, struct index *index UNUSED, const struct key
     return ST_NO_METADATA;
 }
 
-FAKE(const struct bucket_settings *, bucket_settings_of, const struct master *master UNUSED,
-     const char *path UNUSED, size_t len UNUSED)
+FAKE(const struct bucket_settings *, bucket_settings_of, const struct master *, const char *,
+     size_t)
 {
     static char lock[] = "<ObjectLockConfiguration/>";
     static const struct bucket_settings buckets[] = {
@@ -131,30 +131,29 @@ FAKE(const struct bucket_settings *, bucket_settings_of, const struct master *ma
     return &buckets[current->bucket];
 }
 
-FAKE(bool, index_should_prefetch, struct index *index UNUSED,
-     const struct index_lookup *lookup UNUSED)
+FAKE(bool, index_should_prefetch, struct index *, const struct index_lookup *)
 {
     return false;
 }
 
-FAKE(bool, shards_is_here, struct shards *shards UNUSED, const struct key *key UNUSED)
+FAKE(bool, shards_is_here, struct shards *, const struct key *)
 {
     return true;
 }
 
-FAKE(bool, trust_must_confirm, const struct master *master UNUSED)
+FAKE(bool, trust_must_confirm, const struct master *)
 {
     return false;
 }
 
-FAKE(void, sidecar_apply_eager, struct worker *worker UNUSED, struct stored *object UNUSED,
-     void (*done)(void *, enum status), void *arg)
+FAKE(void, sidecar_apply_eager, struct worker *, struct stored *, void (*done)(void *, enum status),
+     void *arg)
 {
     done(arg, ST_OK);
 }
 
 /* This is the first step of saving the metadata. It fails, so that the save ends there. */
-FAKE(enum status, locked_record_open, struct locked_record *entry UNUSED)
+FAKE(enum status, locked_record_open, struct locked_record *)
 {
     has_tried_to_save = true;
     return ST_BUSY;
@@ -162,25 +161,25 @@ FAKE(enum status, locked_record_open, struct locked_record *entry UNUSED)
 
 /* --- The volumes --- */
 
-FAKE(enum volume_state, volumes_state, struct volumes *volumes UNUSED, const char *location UNUSED)
+FAKE(enum volume_state, volumes_state, struct volumes *, const char *)
 {
     return VOLUME_UP;
 }
 
-FAKE(enum volume_kind, volumes_kind, struct volumes *volumes UNUSED, const char *location UNUSED)
+FAKE(enum volume_kind, volumes_kind, struct volumes *, const char *)
 {
     return VOLUME_LARDER;
 }
 
-FAKE(struct http_call *, volume_request, struct worker *worker UNUSED, const char *location,
-     const char *path UNUSED, const struct http_call_spec *spec)
+FAKE(struct http_call *, volume_request, struct worker *, const char *location, const char *,
+     const struct http_call_spec *spec)
 {
     asked_replica = current->replicas[*location - 'a']; /* "a:1" is the first replica. */
     pending_head = *spec;
     return (void *)&pending_head;
 }
 
-FAKE(int, http_call_status, const struct http_call *call UNUSED)
+FAKE(int, http_call_status, const struct http_call *)
 {
     if (asked_replica == MISSING)
         return 404;
@@ -194,7 +193,7 @@ static bool has_attributes(enum replica replica)
     return replica == COMPLIANCE || replica == GOVERNANCE;
 }
 
-FAKE(const char *, http_call_header, const struct http_call *call UNUSED, const char *name)
+FAKE(const char *, http_call_header, const struct http_call *, const char *name)
 {
     if (!strcmp(name, "Content-MD5") && has_attributes(asked_replica))
         return "336311a016184326ddbdd61edd4eeb52";
@@ -203,7 +202,7 @@ FAKE(const char *, http_call_header, const struct http_call *call UNUSED, const 
     return !strcmp(name, "Content-Length") ? "10" : NULL;
 }
 
-FAKE(void, http_call_each_header, const struct http_call *call UNUSED,
+FAKE(void, http_call_each_header, const struct http_call *,
      void (*fn)(void *, const char *, const char *), void *arg)
 {
     if (asked_replica == COMPLIANCE)

@@ -164,13 +164,13 @@ static struct result {
 } result;
 static struct buf body;
 
-FAKE(uint64_t, clock_latest_ms, const struct master *master UNUSED)
+FAKE(uint64_t, clock_latest_ms, const struct master *)
 {
     return NOW_S * 1000;
 }
 
-FAKE(void, http_request_read_body, struct http_request *req UNUSED,
-     const struct http_body_sink *sink, void *arg)
+FAKE(void, http_request_read_body, struct http_request *, const struct http_body_sink *sink,
+     void *arg)
 {
     ck_assert_uint_eq(sink->data(arg, body.data, body.len), body.len);
     sink->end(arg, ST_OK);
@@ -192,7 +192,7 @@ FAKE(void, exchange_start_eager, struct exchange *exchange)
     buf_adds(&result.policy, exchange->policy);
 }
 
-FAKE(void, s3_refuse, struct s3 *s3 UNUSED, enum s3_error error, const char *why UNUSED)
+FAKE(void, s3_refuse, struct s3 *, enum s3_error error, const char *)
 {
     result.error = error;
 }

@@ -47,7 +47,7 @@ static void teardown(void)
     record_free(&rec);
 }
 
-static void count_end(void *arg UNUSED)
+static void count_end(void *)
 {
     ends++;
 }

@@ -15,12 +15,12 @@ enum { AT_ONCE = 128, PAGE = 256 };
 static uint64_t loss_count;
 static size_t keeping;
 
-uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
+uint64_t volumes_loss_count(struct volumes *)
 {
     return loss_count;
 }
 
-size_t volumes_keeping(struct volumes *volumes UNUSED)
+size_t volumes_keeping(struct volumes *)
 {
     return keeping;
 }
@@ -33,7 +33,7 @@ static struct {
     enum status fails;
 } commits;
 
-void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
+void index_change_begin(struct index_change *change, struct loop *,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     change->committed = committed;
@@ -45,7 +45,7 @@ void index_change_free(struct index_change *change)
     ck_assert_ptr_ne(change, commits.pending);
 }
 
-void index_commit(struct index *index UNUSED, struct index_change *change)
+void index_commit(struct index *, struct index_change *change)
 {
     ck_assert_ptr_null(commits.pending);
     ck_assert_uint_eq(change->ops.len, 0);
@@ -63,14 +63,13 @@ static inline void it_is_committed(void)
     change->committed(change->arg, commits.fails);
 }
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key,
-                          struct record *rec UNUSED)
+enum status index_get_all(struct index *, const struct key *key, struct record *)
 {
     note("get%s", key->bytes);
     return ST_CORRUPT;
 }
 
-void janitor_wake(struct janitor *janitor UNUSED)
+void janitor_wake(struct janitor *)
 {
 }
 
@@ -84,7 +83,7 @@ static struct {
     void *args[AT_ONCE]; /* Those of the flags in progress. */
 } flags;
 
-bool flag_start(struct worker *worker UNUSED, const struct key *key, enum flag_reason reason,
+bool flag_start(struct worker *, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
     ck_assert_int_eq(reason, FLAG_UNDER_REPLICATED);

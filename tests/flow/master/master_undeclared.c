@@ -91,8 +91,7 @@ static const struct row {
 /* The fakes respond as this row says. */
 static const struct row *current;
 
-FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *master UNUSED,
-     const char *after)
+FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *, const char *after)
 {
     static char document[] = "<ServerSideEncryptionConfiguration/>";
     static struct bucket_settings plain = {.bucket = "plain"}, safe = {.bucket = "safe"};
@@ -106,17 +105,17 @@ FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *
 }
 
 /* After a rebuild of the index, the settings of the buckets are unknown for a while. */
-FAKE(bool, bucket_settings_incomplete, const struct master *master UNUSED)
+FAKE(bool, bucket_settings_incomplete, const struct master *)
 {
     return current->settings_are_incomplete;
 }
 
-FAKE(bool, volumes_any_encrypted, struct volumes *volumes UNUSED)
+FAKE(bool, volumes_any_encrypted, struct volumes *)
 {
     return current->others_declare;
 }
 
-FAKE(bool, trust_may_judge_volumes, const struct master *master UNUSED)
+FAKE(bool, trust_may_judge_volumes, const struct master *)
 {
     return !current->is_restored;
 }
@@ -155,7 +154,7 @@ TEST(only_new_undeclared_volumes_are_kept_out)
 
 static bool some_volume_is_undeclared;
 
-FAKE(bool, disks_any_undeclared, struct volumes *volumes UNUSED)
+FAKE(bool, disks_any_undeclared, struct volumes *)
 {
     return some_volume_is_undeclared;
 }

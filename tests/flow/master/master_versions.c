@@ -460,7 +460,7 @@ enum { NEWEST = 9 }; /* The generation of the newest version in the batches belo
 
 /* Traces whether a delete shares the lock, and ends it at once with an arbitrary error. The newest
  * version declines to share the lock. */
-static enum status submit_item(void *arg UNUSED, const struct edit_operation *op)
+static enum status submit_item(void *, const struct edit_operation *op)
 {
     if (op->shares_lock && op->version.generation == NEWEST)
         return ST_CONFLICT;
@@ -468,14 +468,13 @@ static enum status submit_item(void *arg UNUSED, const struct edit_operation *op
     return ST_OBJECT_LOCKED;
 }
 
-static void item_ended(void *arg UNUSED, const struct batch_item *item, enum status st,
-                       const char *why UNUSED)
+static void item_ended(void *, const struct batch_item *item, enum status st, const char *)
 {
     ck_assert_int_eq(st, ST_OBJECT_LOCKED);
     note("%" PRIu64, item->op.version.generation);
 }
 
-static void batch_ended(void *arg UNUSED)
+static void batch_ended(void *)
 {
     world.ended = true;
 }
@@ -598,8 +597,7 @@ TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
 static const struct http_body_sink *body_sink;
 static void *body_sink_arg;
 
-static void read_source(struct http_source *source UNUSED, const struct http_body_sink *to,
-                        void *arg)
+static void read_source(struct http_source *, const struct http_body_sink *to, void *arg)
 {
     body_sink = to;
     body_sink_arg = arg;

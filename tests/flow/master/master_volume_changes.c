@@ -32,25 +32,24 @@
 static const struct shard_responses *shard_counts;
 static unsigned unaware_shard; /* A shard with an outdated list of volumes, or 0. */
 
-bool route_to_first(struct worker *worker UNUSED, struct http_request *req UNUSED)
+bool route_to_first(struct worker *, struct http_request *)
 {
     return false;
 }
 
-void shards_reply_when_known(struct worker *worker UNUSED, struct http_request *req,
-                             const char *text)
+void shards_reply_when_known(struct worker *, struct http_request *req, const char *text)
 {
     http_reply_status(req, ST_OK, text);
 }
 
-void shards_broadcast(struct worker *worker UNUSED, const char *method UNUSED, const char *path,
-                      unsigned timeout_ms UNUSED, shards_broadcast_done *done, void *arg)
+void shards_broadcast(struct worker *, const char *, const char *path, unsigned,
+                      shards_broadcast_done *done, void *arg)
 {
     note("%s", path);
     done(arg, shard_counts);
 }
 
-unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all)
+unsigned shards_with_old_volumes(struct shards *, bool all)
 {
     return all ? unaware_shard : 0;
 }
@@ -63,23 +62,22 @@ static struct {
     enum status fails;     /* The result of a scan. */
 } index_content;
 
-enum status index_snapshot_take(struct index *index UNUSED, struct index_snapshot **taken,
-                                uint64_t *sequence)
+enum status index_snapshot_take(struct index *, struct index_snapshot **taken, uint64_t *sequence)
 {
     *taken = NULL;
     *sequence = 1;
     return ST_OK;
 }
 
-void index_await_later(struct index *index UNUSED)
+void index_await_later(struct index *)
 {
 }
 
-void index_snapshot_free(struct index_snapshot *snapshot UNUSED)
+void index_snapshot_free(struct index_snapshot *)
 {
 }
 
-enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const struct buf *after,
+enum status index_snapshot_scan(struct index_snapshot *, const struct buf *after,
                                 bool (*fn)(void *arg, const char *key, size_t key_len,
                                            const char *value, size_t value_len),
                                 void *arg)
@@ -99,12 +97,12 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const st
     return index_content.fails;
 }
 
-bool index_may_be_suspect(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_be_suspect(const struct index *, const struct key *)
 {
     return false;
 }
 
-void add_volume_start(struct worker *worker UNUSED, struct http_request *req, const char *address)
+void add_volume_start(struct worker *, struct http_request *req, const char *address)
 {
     note("join:%s", address);
     http_reply(req, 200, NULL, 0);

@@ -89,19 +89,19 @@ static inline enum status decode(struct record *rec, const char *value, const ch
     return record_decode(rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
 }
 
-enum status index_get(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get(struct index *, const struct key *key, struct record *rec)
 {
     enum status st = decode(rec, entry_of("", key), NULL);
     return st || rec->location_count ? st : ST_NOT_FOUND;
 }
 
-enum status index_get_all(struct index *index UNUSED, const struct key *key, struct record *rec)
+enum status index_get_all(struct index *, const struct key *key, struct record *rec)
 {
     return decode(rec, entry_of("", key), entry_of(INDEX_WORK, key));
 }
 
-enum status index_get_meta(struct index *index UNUSED, const struct key *key,
-                           const struct record *rec, struct buf *text UNUSED, struct meta *meta)
+enum status index_get_meta(struct index *, const struct key *key, const struct record *rec,
+                           struct buf *, struct meta *meta)
 {
     static char copy[sizeof world.entries[0].value];
     const char *value = entry_of(INDEX_META, key);
@@ -109,13 +109,13 @@ enum status index_get_meta(struct index *index UNUSED, const struct key *key,
     return meta_decode(meta, copy, rec->generation, rec->md5) ? ST_OK : ST_NOT_FOUND;
 }
 
-bool index_may_have_history(const struct index *index UNUSED, const struct key *key UNUSED)
+bool index_may_have_history(const struct index *, const struct key *)
 {
     return true;
 }
 
-enum status index_version_before(struct index *index UNUSED, const struct key *key UNUSED,
-                                 uint64_t generation, struct version_id *id)
+enum status index_version_before(struct index *, const struct key *, uint64_t generation,
+                                 struct version_id *id)
 {
     struct version_parts parts;
     struct version_id best = {VERSION_NONE, 0};
@@ -127,7 +127,7 @@ enum status index_version_before(struct index *index UNUSED, const struct key *k
     return best.generation ? ST_OK : ST_NOT_FOUND;
 }
 
-void index_change_begin(struct index_change *change, struct loop *loop UNUSED,
+void index_change_begin(struct index_change *change, struct loop *,
                         void (*committed)(void *arg, enum status st), void *arg)
 {
     buf_clear(&change->ops);
@@ -162,15 +162,15 @@ void index_change_meta(struct index_change *change, const struct key *key, const
     add_op(change, INDEX_META, key, &value, meta != NULL);
 }
 
-void index_change_event(struct index_change *change, enum changes_event event,
-                        const struct key *key UNUSED, uint64_t size UNUSED, const char *md5 UNUSED)
+void index_change_event(struct index_change *change, enum changes_event event, const struct key *,
+                        uint64_t, const char *)
 {
     entry_add_op(&change->ops, INDEX_EVENT, "", 0, &(char){(char)event}, 1);
 }
 
 /* No bucket has notification rules. */
-enum status webhooks_enqueue(const struct master *master UNUSED, struct index_change *change UNUSED,
-                             const struct object_event *what UNUSED)
+enum status webhooks_enqueue(const struct master *, struct index_change *,
+                             const struct object_event *)
 {
     return ST_OK;
 }
@@ -180,7 +180,7 @@ void index_change_free(struct index_change *change)
     buf_free(&change->ops);
 }
 
-void index_commit(struct index *index UNUSED, struct index_change *change)
+void index_commit(struct index *, struct index_change *change)
 {
     ck_assert_ptr_null(world.pending);
     world.pending = change;
@@ -191,17 +191,17 @@ void index_commit_later(struct index *index, struct index_change *change)
     index_commit(index, change);
 }
 
-void index_hurry(struct index *index UNUSED)
+void index_hurry(struct index *)
 {
     ck_abort();
 }
 
-bool index_outdated(const struct index *index UNUSED)
+bool index_outdated(const struct index *)
 {
     return false;
 }
 
-bool index_restored(const struct index *index UNUSED)
+bool index_restored(const struct index *)
 {
     return false;
 }
@@ -225,9 +225,8 @@ static struct {
     void *arg;
 } purging;
 
-enum status purge_start(struct worker *worker UNUSED, const char *request UNUSED,
-                        const struct key *key, struct record *rec, bool careful UNUSED,
-                        void (*done)(void *arg), void *arg)
+enum status purge_start(struct worker *, const char *, const struct key *key, struct record *rec,
+                        bool, void (*done)(void *arg), void *arg)
 {
     if (memory_is_short())
         return ST_NO_MEMORY;
@@ -238,24 +237,22 @@ enum status purge_start(struct worker *worker UNUSED, const char *request UNUSED
     return ST_OK;
 }
 
-const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
-                                                 const char *path UNUSED, size_t len UNUSED)
+const struct bucket_settings *bucket_settings_of(const struct master *, const char *, size_t)
 {
     return &world.settings;
 }
 
-enum status object_lock_add_default(const struct bucket_settings *settings UNUSED,
-                                    struct buf *lines UNUSED, uint64_t now_ms)
+enum status object_lock_add_default(const struct bucket_settings *, struct buf *, uint64_t now_ms)
 {
     return now_ms ? ST_OK : ST_CLOCK_UNSET;
 }
 
-bool sidecar_occupies_generation_0(const struct master *master UNUSED, const struct key *key UNUSED)
+bool sidecar_occupies_generation_0(const struct master *, const struct key *)
 {
     return false;
 }
 
-void sidecar_add_and_end(struct edit *edit, const char *headers UNUSED, const char *tags UNUSED)
+void sidecar_add_and_end(struct edit *edit, const char *, const char *)
 {
     edit_end(edit, ST_INTERNAL, NULL);
 }
@@ -267,37 +264,36 @@ void sidecar_check_lock_eager(struct edit *edit,
 }
 
 /* These tests neither copy objects nor replace hidden ones without versioning. */
-struct http_source *reader_new(const struct reader_spec *spec UNUSED)
+struct http_source *reader_new(const struct reader_spec *)
 {
     return NULL;
 }
 
-void reader_free(struct http_source *source UNUSED)
+void reader_free(struct http_source *)
 {
 }
 
-struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec UNUSED)
-{
-    return NULL;
-}
-
-void volume_copy_free(struct volume_copy *copy UNUSED)
-{
-}
-
-struct http_call *volume_copy_call(struct volume_copy *copy UNUSED, size_t candidate UNUSED,
-                                   int failed_http UNUSED, const char *path UNUSED,
-                                   const struct http_call_spec *spec UNUSED)
+struct volume_copy *volume_copy_new(const struct volume_copy_spec *)
 {
     return NULL;
 }
 
-bool volume_copy_abandoned(const struct volume_copy *copy UNUSED)
+void volume_copy_free(struct volume_copy *)
+{
+}
+
+struct http_call *volume_copy_call(struct volume_copy *, size_t, int, const char *,
+                                   const struct http_call_spec *)
+{
+    return NULL;
+}
+
+bool volume_copy_abandoned(const struct volume_copy *)
 {
     return false;
 }
 
-bool volume_copy_asked(const struct volume_copy *copy UNUSED, size_t candidate UNUSED)
+bool volume_copy_asked(const struct volume_copy *, size_t)
 {
     return false;
 }
@@ -352,8 +348,7 @@ static inline void finish_upload(void)
 
 /* --- Running edits --- */
 
-static inline void edit_ended(void *arg UNUSED, enum status st, const char *why UNUSED,
-                              const char *md5 UNUSED)
+static inline void edit_ended(void *, enum status st, const char *, const char *)
 {
     ck_assert(!world.ended);
     world.ended = true;

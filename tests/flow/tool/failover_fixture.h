@@ -162,8 +162,7 @@ static sem_t has_announced;
 typeof(announcer_update) __real_announcer_update;
 
 /* Records the start of each URL, which is as long as "http://a:3001". */
-FAKE(struct http_call *, http_call_start, struct http_client *client UNUSED,
-     const struct http_call_spec *spec)
+FAKE(struct http_call *, http_call_start, struct http_client *, const struct http_call_spec *spec)
 {
     buf_addf(&done.requests, "%.13s ", spec->url);
     (void)sem_post(&has_announced);

@@ -84,7 +84,7 @@ FAKE(enum status, durable_read, int dir_fd, const char *name, struct buf *out)
     return __real_durable_read(dir_fd, name, out);
 }
 
-FAKE(int, fsync, int fd UNUSED)
+FAKE(int, fsync, int)
 {
     errno = ENOSPC;
     return has("disk-full") ? -1 : 0;
@@ -92,7 +92,7 @@ FAKE(int, fsync, int fd UNUSED)
 
 /* --- The master --- */
 
-FAKE(struct client *, client_new, const char *masters UNUSED)
+FAKE(struct client *, client_new, const char *)
 {
     return malloc(1);
 }
@@ -102,30 +102,28 @@ FAKE(void, client_free, struct client *client)
     free(client);
 }
 
-FAKE(void, client_skip_master, struct client *client UNUSED)
+FAKE(void, client_skip_master, struct client *)
 {
 }
 
-FAKE(enum status, client_explain, const struct client *client UNUSED, enum status st,
-     const char *action UNUSED, const struct key *key UNUSED)
+FAKE(enum status, client_explain, const struct client *, enum status st, const char *,
+     const struct key *)
 {
     return st;
 }
 
-FAKE(int, client_status, const struct client *client UNUSED)
+FAKE(int, client_status, const struct client *)
 {
     return world.status;
 }
 
-FAKE(enum status, client_request, struct client *client UNUSED, const char *method UNUSED,
-     const char *path UNUSED)
+FAKE(enum status, client_request, struct client *, const char *, const char *)
 {
     world.status = has("index-incomplete") ? 503 : has("get-fails") ? 500 : 404;
     return has("get-times-out") ? ST_PEER_TIMEOUT : ST_OK;
 }
 
-FAKE(enum status, client_send, struct client *client UNUSED,
-     const struct http_call_spec *spec UNUSED, const char *path)
+FAKE(enum status, client_send, struct client *, const struct http_call_spec *, const char *path)
 {
     const char *epoch = strstr(path, "&epoch=");
     world.asked_epoch = epoch ? strtoul(epoch + strlen("&epoch="), NULL, 16) : 0;
@@ -133,7 +131,7 @@ FAKE(enum status, client_send, struct client *client UNUSED,
     return ST_OK;
 }
 
-FAKE(struct json *, client_json, const struct client *client UNUSED)
+FAKE(struct json *, client_json, const struct client *)
 {
     SCOPED_BUF text = {};
     buf_adds(&text, "{\"lineage\":[");
@@ -203,7 +201,7 @@ FAKE(bool, thread_start, pthread_t *thread, void *(*run)(void *arg), void *arg)
     return true;
 }
 
-FAKE(int, pthread_join, pthread_t thread UNUSED, void **result UNUSED)
+FAKE(int, pthread_join, pthread_t, void **)
 {
     world.stream = NULL;
     return 0;

@@ -108,7 +108,7 @@ PRINTF_LIKE(1, 2) FAKE(void, output_error, const char *format, ...)
     va_end(args);
 }
 
-FAKE(void, output_file_error, const char *what UNUSED, const char *path UNUSED, const char *why)
+FAKE(void, output_file_error, const char *, const char *, const char *why)
 {
     buf_adds(&errors, why);
 }
@@ -119,7 +119,7 @@ FAKE(const char *, access_key_name, void)
 }
 
 /* Packs the row's parts into an export file, and lets the real parser read it. */
-FAKE(bool, users_export_read, struct users_export *file, const char *path UNUSED, struct buf *why)
+FAKE(bool, users_export_read, struct users_export *file, const char *, struct buf *why)
 {
     const char *const parts[] = {current->policies,         current->users,
                                  current->groups,           current->service_accounts,
@@ -137,12 +137,12 @@ FAKE(bool, users_export_read, struct users_export *file, const char *path UNUSED
     return users_export_parse(file, archive.data, archive.len, why);
 }
 
-FAKE(int, client_status, const struct client *client UNUSED)
+FAKE(int, client_status, const struct client *)
 {
     return status;
 }
 
-FAKE(bool, client_reason, const struct client *client UNUSED, struct buf *out)
+FAKE(bool, client_reason, const struct client *, struct buf *out)
 {
     buf_adds(out, "the master's reason");
     return true;
@@ -214,8 +214,7 @@ static inline int status_for(const char *body)
 }
 
 /* Plays the master. A call without a body asks what the store has. */
-FAKE(struct json *, accounts_call, struct client *client UNUSED, struct accounts_call *call,
-     struct buf *why UNUSED)
+FAKE(struct json *, accounts_call, struct client *, struct accounts_call *call, struct buf *)
 {
     if (!call->body)
         return list_stored_entries();

@@ -71,8 +71,7 @@ static inline bool has_sent(const char *text)
     return strstr(buf_text(&done.requests), text);
 }
 
-FAKE(enum status, http_fetch, struct http_fetcher *fetcher UNUSED,
-     const struct http_call_spec *spec)
+FAKE(enum status, http_fetch, struct http_fetcher *, const struct http_call_spec *spec)
 {
     size_t at = done.requests.len;
     buf_addf(&done.requests, "%s %s", spec->method, spec->url);
@@ -84,23 +83,22 @@ FAKE(enum status, http_fetch, struct http_fetcher *fetcher UNUSED,
     return last_reply ? ST_OK : ST_UNAVAILABLE;
 }
 
-FAKE(int, http_fetch_status, const struct http_fetcher *fetcher UNUSED)
+FAKE(int, http_fetch_status, const struct http_fetcher *)
 {
     return last_reply ? last_reply->status : 0;
 }
 
-FAKE(const char *, http_fetch_header, const struct http_fetcher *fetcher UNUSED,
-     const char *name UNUSED)
+FAKE(const char *, http_fetch_header, const struct http_fetcher *, const char *)
 {
     return NULL;
 }
 
-FAKE(enum http_fault, http_fetch_fault, const struct http_fetcher *fetcher UNUSED)
+FAKE(enum http_fault, http_fetch_fault, const struct http_fetcher *)
 {
     return HTTP_FAULT_NONE;
 }
 
-FAKE(const char *, http_fetch_body, const struct http_fetcher *fetcher UNUSED, size_t *len)
+FAKE(const char *, http_fetch_body, const struct http_fetcher *, size_t *len)
 {
     *len = last_reply ? last_reply->body.len : 0;
     return last_reply ? buf_text(&last_reply->body) : "";
@@ -118,12 +116,12 @@ FAKE(uint64_t, loop_wall_ms, void)
     return WALL_S * UINT64_C(1000);
 }
 
-FAKE(bool, directories_save, struct machine *machine UNUSED)
+FAKE(bool, directories_save, struct machine *)
 {
     return ++done.saves;
 }
 
-FAKE(void, child_signal, const struct child *child UNUSED, int number)
+FAKE(void, child_signal, const struct child *, int number)
 {
     done.signal = number;
 }
@@ -134,33 +132,32 @@ FAKE(bool, processes_stop_one, struct processes *processes, size_t position)
     return true;
 }
 
-FAKE(bool, services_start_volume, struct services *services UNUSED, const struct disk *disk UNUSED)
+FAKE(bool, services_start_volume, struct services *, const struct disk *)
 {
     return ++done.volumes_started;
 }
 
-FAKE(bool, services_apply, struct services *services UNUSED)
+FAKE(bool, services_apply, struct services *)
 {
     return false;
 }
 
-FAKE(void, services_go_alone, struct services *services UNUSED)
+FAKE(void, services_go_alone, struct services *)
 {
     done.is_alone = true;
 }
 
-FAKE(void, announcer_update, struct announcer **announcer UNUSED,
-     const struct membership *members UNUSED, bool is_quiet)
+FAKE(void, announcer_update, struct announcer **, const struct membership *, bool is_quiet)
 {
     done.is_quiet = is_quiet;
 }
 
-FAKE(bool, etcd_program_certify, struct machine *machine UNUSED)
+FAKE(bool, etcd_program_certify, struct machine *)
 {
     return true;
 }
 
-FAKE(bool, etcd_program_lacks_space, const struct machine *machine UNUSED)
+FAKE(bool, etcd_program_lacks_space, const struct machine *)
 {
     return false;
 }
@@ -170,19 +167,19 @@ FAKE(void, etcd_program_examine, struct machine *machine)
     machine->etcd.version[0] = '3';
 }
 
-FAKE(void, security_follow_names, struct machine *machine UNUSED)
+FAKE(void, security_follow_names, struct machine *)
 {
 }
 
-FAKE(void, security_refresh, struct machine *machine UNUSED)
+FAKE(void, security_refresh, struct machine *)
 {
 }
 
-FAKE(void, client_conf_write, const struct machine *machine UNUSED)
+FAKE(void, client_conf_write, const struct machine *)
 {
 }
 
-FAKE(void, output_error, const char *format UNUSED, ...)
+FAKE(void, output_error, const char *, ...)
 {
 }
 

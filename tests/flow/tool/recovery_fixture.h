@@ -45,7 +45,7 @@ struct response {
 static struct buf changes;   /* The requests other than GET and HEAD, as "PATH BODY;". */
 static struct buf sent_meta; /* The metadata of the records in those requests. */
 
-FAKE(void, interrupt_sleep, unsigned long long ms UNUSED)
+FAKE(void, interrupt_sleep, unsigned long long)
 {
 }
 

@@ -57,7 +57,7 @@ static const struct row {
 static const struct row *current; /* The fakes respond as this row says. */
 static bool has_asked, has_changed;
 
-FAKE(bool, job_examine_store, struct job *job, const char *masters UNUSED)
+FAKE(bool, job_examine_store, struct job *job, const char *)
 {
     static struct listed_volume volume = {.name = "a:1", .address = "a:1"};
     job->store.volumes =
@@ -66,8 +66,7 @@ FAKE(bool, job_examine_store, struct job *job, const char *masters UNUSED)
     return !current->masters_are_down;
 }
 
-FAKE(struct last_keys, departure_count_last, const struct volume_choice *choice,
-     struct client *client UNUSED)
+FAKE(struct last_keys, departure_count_last, const struct volume_choice *choice, struct client *)
 {
     ck_assert(choice->count == 1);
     ck_assert(!strcmp(choice->items[0].name, "a:1"));
@@ -82,20 +81,20 @@ FAKE(bool, question_ask_tty, const char *question)
     return current->user_agrees;
 }
 
-FAKE(bool, new_directory_check, const struct service *service UNUSED,
-     const struct disk_survey *survey UNUSED, const char *path, bool may_share UNUSED)
+FAKE(bool, new_directory_check, const struct service *, const struct disk_survey *,
+     const char *path, bool)
 {
     return !strcmp(path, "/disk");
 }
 
 /* This is the job's first change. It fails, so that the job ends there. */
-FAKE(bool, new_directory_create, const struct service *service UNUSED, const char *path UNUSED)
+FAKE(bool, new_directory_create, const struct service *, const char *)
 {
     has_changed = true;
     return false;
 }
 
-FAKE(bool, service_stop, struct service *service UNUSED)
+FAKE(bool, service_stop, struct service *)
 {
     has_changed = true;
     return false;

@@ -71,7 +71,8 @@ static struct fake_entry *fake_add(const char *url)
 }
 
 /* Sets the response for a URL, and replaces any earlier response. */
-static UNUSED struct fake_entry *fake_answer(const char *url, int status, const char *body)
+[[maybe_unused]] static struct fake_entry *fake_answer(const char *url, int status,
+                                                       const char *body)
 {
     struct fake_entry *entry = fake_find(NULL, url);
     if (!entry)
@@ -83,8 +84,8 @@ static UNUSED struct fake_entry *fake_answer(const char *url, int status, const 
 }
 
 /* Does the same for one method, with an optional header. */
-static UNUSED struct fake_entry *fake_method(const char *method, const char *url, int status,
-                                             const char *field)
+[[maybe_unused]] static struct fake_entry *fake_method(const char *method, const char *url,
+                                                       int status, const char *field)
 {
     struct fake_entry *entry = fake_find(method, url);
     if (!entry || !entry->method)
@@ -97,14 +98,14 @@ static UNUSED struct fake_entry *fake_method(const char *method, const char *url
     return entry;
 }
 
-static UNUSED void fake_server(const char *address)
+[[maybe_unused]] static void fake_server(const char *address)
 {
     fake_servers[fake_server_count++] = address;
 }
 
 /* Returns the URL of a key's version at a location. */
-static UNUSED char *fake_url(const char *location, const char *key_text, uint64_t generation,
-                             enum naming naming)
+[[maybe_unused]] static char *fake_url(const char *location, const char *key_text,
+                                       uint64_t generation, enum naming naming)
 {
     struct key key;
     struct buf path = {};
@@ -120,9 +121,9 @@ static UNUSED char *fake_url(const char *location, const char *key_text, uint64_
 
 /* Adds a replica of `size` bytes. `md5` may be NULL. `more` is added to its members in a
  * listing. */
-static UNUSED struct fake_entry *fake_copy(const char *location, const char *key,
-                                           uint64_t generation, unsigned size, const char *md5,
-                                           const char *more)
+[[maybe_unused]] static struct fake_entry *fake_copy(const char *location, const char *key,
+                                                     uint64_t generation, unsigned size,
+                                                     const char *md5, const char *more)
 {
     char *url = fake_url(location, key, generation, NAMING_LARDER);
     struct fake_entry *entry = fake_add(url);
@@ -133,7 +134,7 @@ static UNUSED struct fake_entry *fake_copy(const char *location, const char *key
     return entry;
 }
 
-static UNUSED void fake_clear(void)
+[[maybe_unused]] static void fake_clear(void)
 {
     for (size_t i = 0; i < fake_count; i++) {
         free(fake_entries[i].url);
@@ -268,7 +269,7 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
     return up ? ST_OK : ST_UNAVAILABLE;
 }
 
-const char *http_fetch_why(const struct http_fetcher *fetcher UNUSED)
+const char *http_fetch_why(const struct http_fetcher *)
 {
     return "no connection";
 }
@@ -278,7 +279,7 @@ enum http_fault http_fetch_fault(const struct http_fetcher *fetcher)
     return fetcher->status ? HTTP_FAULT_NONE : HTTP_FAULT_UNREACHABLE;
 }
 
-void http_fetch_set_stop(bool (*stop)(void) UNUSED)
+void http_fetch_set_stop(bool (*)(void))
 {
 }
 
@@ -302,9 +303,8 @@ const char *http_fetch_header(const struct http_fetcher *fetcher, const char *na
     return NULL;
 }
 
-void http_fetch_each_header(const struct http_fetcher *fetcher UNUSED,
-                            void (*fn)(void *arg, const char *name, const char *value) UNUSED,
-                            void *arg UNUSED)
+void http_fetch_each_header(const struct http_fetcher *,
+                            void (*)(void *arg, const char *name, const char *value), void *)
 {
     ck_abort_msg("no flow test lists the headers of a response");
 }
@@ -318,7 +318,7 @@ const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len)
 /* --- Commands --- */
 
 /* Runs a command. Its arguments are separated by spaces. */
-static UNUSED int fake_run(int (*command)(int argc, char **argv), const char *arguments)
+[[maybe_unused]] static int fake_run(int (*command)(int argc, char **argv), const char *arguments)
 {
     char *text = strdup(arguments);
     char name[] = "larder test";

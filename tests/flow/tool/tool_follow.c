@@ -592,8 +592,7 @@ static void PRINTF_LIKE(1, 0) note_advice(const char *format, va_list values)
 }
 
 PRINTF_LIKE(3, 4)
-FAKE(void, log_event, enum log_level level UNUSED, const char *component UNUSED, const char *format,
-     ...)
+FAKE(void, log_event, enum log_level, const char *, const char *format, ...)
 {
     va_list values;
     va_start(values, format);

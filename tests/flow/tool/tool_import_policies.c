@@ -55,7 +55,7 @@ struct row {
 static struct row current;
 static struct buf stored; /* larder's policy. */
 
-FAKE(void, history_begin, struct import_job *job UNUSED)
+FAKE(void, history_begin, struct import_job *)
 {
 }
 
@@ -66,15 +66,13 @@ FAKE(bool, import_find_own_objects, struct import_job *job)
 }
 
 /* import_and_check() has filled in the record already. */
-FAKE(bool, import_record_load, struct import_record *record UNUSED, struct client *client UNUSED,
-     const char *bucket)
+FAKE(bool, import_record_load, struct import_record *, struct client *, const char *bucket)
 {
     ck_assert_str_eq(bucket, "b");
     return true;
 }
 
-FAKE(bool, import_record_save, struct import_record *record UNUSED, struct client *client UNUSED,
-     const char *bucket)
+FAKE(bool, import_record_save, struct import_record *, struct client *, const char *bucket)
 {
     ck_assert_str_eq(bucket, "b");
     ck_assert(!current.is_dry_run);
@@ -82,8 +80,7 @@ FAKE(bool, import_record_save, struct import_record *record UNUSED, struct clien
 }
 
 /* Serves the policies of both sides. Every other setting of the bucket is absent. */
-FAKE(bool, remote_get, struct remote *remote, const char *bucket UNUSED, const char *key UNUSED,
-     const char *query)
+FAKE(bool, remote_get, struct remote *remote, const char *, const char *, const char *query)
 {
     static const char none[] = "<Error><Code>NoSuchBucketPolicy</Code></Error>";
     bool is_policy = !strcmp(query, "policy=");

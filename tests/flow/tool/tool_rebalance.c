@@ -111,7 +111,7 @@ TEST(all_hands_over_every_visible_key)
 }
 
 /* The master needs a while to remove the old replicas. */
-static void work_shrinks(const char *method UNUSED, const char *url)
+static void work_shrinks(const char *, const char *url)
 {
     char text[80];
     if (strcmp(url, "http://m:1/admin/status") != 0)
@@ -212,7 +212,7 @@ TEST(many_keys)
     }
 }
 
-static void master_dies(const char *method, const char *url UNUSED)
+static void master_dies(const char *method, const char *)
 {
     if (strcmp(method, "REBALANCE") == 0)
         fake_server_count = 0;

@@ -330,7 +330,7 @@ TEST(a_listing_that_is_none_stops_it)
     ck_assert_uint_eq(count_files("db"), 0);
 }
 
-static void interrupt_at_sv00(const char *method UNUSED, const char *url)
+static void interrupt_at_sv00(const char *, const char *url)
 {
     if (strstr(url, "/sv00/"))
         (void)raise(SIGINT);

@@ -64,7 +64,7 @@ static int intrusion; /* The intruder's wait status, or -1 if it has not run yet
 
 /* Runs the intruder once, while a rebuild scans the volumes. The intruder is a new instance of this
  * program, because a forked process would inherit the locks that the rebuild's threads hold. */
-static void intrude(const char *method UNUSED, const char *url)
+static void intrude(const char *, const char *url)
 {
     if (intrusion >= 0 || !strstr(url, "/sv00/"))
         return;

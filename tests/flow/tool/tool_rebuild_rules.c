@@ -561,7 +561,7 @@ START_TEST(sequence_numbers_continue_with_the_time_in_microseconds)
 END_TEST
 
 /* Runs before each request, and raises the sequence number in the owner file of b:1. */
-static void rewrite_owner(const char *method UNUSED, const char *url UNUSED)
+static void rewrite_owner(const char *, const char *)
 {
     static unsigned number;
     SCOPED_BUF line = {};
@@ -666,7 +666,7 @@ static void receive_heartbeat(const char *body)
 }
 
 /* Runs before each request, and prepares the report of shard 1 or 3 if the request asks for it. */
-static void report_shard(const char *method UNUSED, const char *url)
+static void report_shard(const char *, const char *url)
 {
     if (!strstr(url, "/admin/shards"))
         return;
@@ -806,7 +806,7 @@ END_TEST
 
 /* --- The rebuild that `larder server` starts --- */
 
-FAKE(bool, network_accepts, const char *host, unsigned port UNUSED)
+FAKE(bool, network_accepts, const char *host, unsigned)
 {
     return strcmp(host, "up") == 0;
 }

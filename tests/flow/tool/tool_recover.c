@@ -74,20 +74,20 @@ FAKE(struct verify_result, verify_unreadable, const struct verify_plan *plan, ve
                                   .unreadable = row->record != NULL};
 }
 
-FAKE(struct verify_result, verify_old_disks, const struct verify_plan *plan UNUSED,
-     char *const *dirs UNUSED, int count UNUSED, const struct old_disk_hooks *hooks UNUSED)
+FAKE(struct verify_result, verify_old_disks, const struct verify_plan *, char *const *, int,
+     const struct old_disk_hooks *)
 {
     struct verify_result result = row->last_check;
     result.is_complete = !row->last_check_fails;
     return result;
 }
 
-FAKE(enum wait_result, repair_and_wait, struct client *client UNUSED)
+FAKE(enum wait_result, repair_and_wait, struct client *)
 {
     return WAIT_DONE;
 }
 
-FAKE(enum wait_result, wait_for_round, struct client *client UNUSED)
+FAKE(enum wait_result, wait_for_round, struct client *)
 {
     return WAIT_DONE;
 }

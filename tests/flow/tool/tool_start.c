@@ -32,12 +32,12 @@
 /* --- Tokens --- */
 
 /* This machine has the address of the machine "f". */
-FAKE(int, network_check_port, const char *host, unsigned port UNUSED)
+FAKE(int, network_check_port, const char *host, unsigned)
 {
     return !strcmp(host, "f") ? 0 : EADDRNOTAVAIL;
 }
 
-FAKE(bool, network_accepts, const char *host UNUSED, unsigned port UNUSED)
+FAKE(bool, network_accepts, const char *, unsigned)
 {
     return true;
 }
@@ -190,8 +190,8 @@ static struct disk leaving = {.name = "g:3001"};
 
 /* The volume "d" is down, "e" is empty, and "o" has other content. "u" has an unsealed fragment,
  * which lacks the manifest that describes its object. The other volumes have intact files. */
-FAKE(enum status, volume_file_head, struct http_fetcher *fetcher UNUSED,
-     const struct volume_file *file, bool promptly UNUSED, struct volume_copy *copy, char *why)
+FAKE(enum status, volume_file_head, struct http_fetcher *, const struct volume_file *file, bool,
+     struct volume_copy *copy, char *why)
 {
     char letter = file->address[0];
     *copy = (struct volume_copy){

@@ -252,7 +252,7 @@ TEST(a_value_deleted_after_the_scan_is_no_fault)
 static unsigned record_requests;
 
 /* Changes the record each time it is read. */
-static void change_record(const char *method UNUSED, const char *url)
+static void change_record(const char *, const char *url)
 {
     if (strcmp(url, "http://m:1/a?record") != 0)
         return;
@@ -297,7 +297,7 @@ LOOP_TEST(a_list_of_volumes_that_is_none, 3)
     ck_assert_int_eq(verify(""), EXIT_TROUBLE);
 }
 
-static void interrupt_the_second_look(const char *method UNUSED, const char *url)
+static void interrupt_the_second_look(const char *, const char *url)
 {
     static bool done;
     if (!done && strstr(url, "?record"))

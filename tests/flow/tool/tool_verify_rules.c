@@ -68,7 +68,7 @@ struct row {
     int status;
 };
 
-FAKE(bool, wait_for_count, struct client *client UNUSED, uint64_t timeout_ms UNUSED)
+FAKE(bool, wait_for_count, struct client *, uint64_t)
 {
     return true;
 }

@@ -89,7 +89,7 @@ static inline void faults_disarm(void)
 static thread_local enum { SERVES, LOOKS, SCRUBS } thread_does;
 static _Atomic bool scrub_fails; /* The tests of the scrub set this. */
 
-int setpriority(__priority_which_t which UNUSED, id_t who UNUSED, int prio UNUSED)
+int setpriority(__priority_which_t, id_t, int)
 {
     thread_does = SCRUBS;
     return 0;
@@ -281,7 +281,7 @@ static inline void twin_forget(int fd, uint64_t offset, uint64_t len)
 }
 
 /* The test decides what is in the page cache, because the kernel may drop pages at any time. */
-static inline int twin_cached(int fd UNUSED, uint64_t offset UNUSED, uint64_t len UNUSED)
+static inline int twin_cached(int, uint64_t, uint64_t)
 {
     return !is_uncached();
 }
@@ -301,7 +301,7 @@ static inline int twin_sync(int fd)
     return 0;
 }
 
-static inline int twin_sync_all(int fd UNUSED)
+static inline int twin_sync_all(int)
 {
     faults.syncs++;
     if (fault_now("sync_all"))
@@ -312,12 +312,12 @@ static inline int twin_sync_all(int fd UNUSED)
     return 0;
 }
 
-static inline enum disk_syncfs_use twin_sharing(int fd UNUSED)
+static inline enum disk_syncfs_use twin_sharing(int)
 {
     return DISK_SYNCFS_ALWAYS;
 }
 
-static inline int twin_written(int fd UNUSED)
+static inline int twin_written(int)
 {
     return fault_now("written") ? -1 : 0;
 }

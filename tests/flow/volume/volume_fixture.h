@@ -50,8 +50,7 @@ static struct config volume_config;
 static struct server *volume;
 static struct http_fetcher *fetcher;
 
-static inline int remove_one(const char *path, const struct stat *st UNUSED, int flag UNUSED,
-                             struct FTW *ftw UNUSED)
+static inline int remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
     return remove(path);
 }

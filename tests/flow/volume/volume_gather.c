@@ -20,7 +20,7 @@ enum { FRAGMENT_SIZE = 20000, OBJECT_SIZE = 2 * FRAGMENT_SIZE - 1 };
 /* No master sends a member list here, so every location counts as a member of the store. */
 struct peers;
 bool __wrap_peers_include(struct peers *peers, const char *location);
-bool __wrap_peers_include(struct peers *peers UNUSED, const char *location UNUSED)
+bool __wrap_peers_include(struct peers *, const char *)
 {
     return true;
 }

@@ -318,7 +318,7 @@ END_TEST
 
 static atomic_bool holds, is_held, let_go;
 
-static int holding_sync(int fd UNUSED)
+static int holding_sync(int)
 {
     if (!atomic_load(&holds))
         return 0;

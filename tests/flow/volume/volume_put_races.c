@@ -16,7 +16,7 @@ static atomic_uint syncs_seen;
 static atomic_bool sync_is_held;
 static atomic_bool let_go;
 
-static int holding_sync(int fd UNUSED)
+static int holding_sync(int)
 {
     if (atomic_fetch_add(&syncs_seen, 1) + 1 == atomic_load(&sync_to_hold)) {
         atomic_store(&sync_is_held, true);

@@ -53,7 +53,7 @@ static void master_answer(int fd)
     (void)!write(fd, text, strlen(text));
 }
 
-static void *master_run(void *arg UNUSED)
+static void *master_run(void *)
 {
     int fd;
     while ((fd = accept(master.fd, NULL, NULL)) >= 0) {

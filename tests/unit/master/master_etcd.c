@@ -32,8 +32,7 @@ static struct buf sent;                /* The URL and the body of the last reque
 static _Atomic uint64_t waiting_ms[2]; /* Since when each member's probe has waited, or 0. */
 static struct etcd *client;
 
-FAKE(enum status, http_fetch, struct http_fetcher *fetcher UNUSED,
-     const struct http_call_spec *spec)
+FAKE(enum status, http_fetch, struct http_fetcher *, const struct http_call_spec *spec)
 {
     const char member = spec->url[0];
     const char *body = member == 'a' && reply_of_a.body ? reply_of_a.body : SUCCESS("1");
@@ -44,7 +43,7 @@ FAKE(enum status, http_fetch, struct http_fetcher *fetcher UNUSED,
     return member == 'a' ? reply_of_a.transfer : ST_OK;
 }
 
-FAKE(int, http_fetch_status, const struct http_fetcher *fetcher UNUSED)
+FAKE(int, http_fetch_status, const struct http_fetcher *)
 {
     return reply_of_a.http_status;
 }

@@ -97,7 +97,7 @@ static const struct {
     {"DELETE /b/k\nx-amz-invented: 1", HEADER_REFUSED},
 };
 
-FAKE(bool, s3_is_misaddressed, const struct s3 *s3 UNUSED)
+FAKE(bool, s3_is_misaddressed, const struct s3 *)
 {
     return false;
 }

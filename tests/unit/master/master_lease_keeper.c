@@ -48,18 +48,18 @@ bool thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg)
 }
 
 /* Lets the keeper run one round, and then tells it to stop. */
-bool thread_pause(struct thread *thread, unsigned ms UNUSED)
+bool thread_pause(struct thread *thread, unsigned)
 {
     bool stops = !thread->woken;
     thread->woken = false;
     return stops;
 }
 
-void thread_stop(struct thread *thread UNUSED)
+void thread_stop(struct thread *)
 {
 }
 
-void thread_release(struct thread *thread UNUSED)
+void thread_release(struct thread *)
 {
 }
 
@@ -68,12 +68,12 @@ int64_t election_lease(struct cluster *cluster)
     return now_ms < cluster->lease_until_ms ? cluster->lease : 0;
 }
 
-bool cluster_may_write(struct cluster *cluster UNUSED)
+bool cluster_may_write(struct cluster *)
 {
     return !scene.is_follower;
 }
 
-bool cluster_is_congested(const struct cluster *cluster UNUSED)
+bool cluster_is_congested(const struct cluster *)
 {
     return !scene.is_calm;
 }
@@ -82,23 +82,22 @@ struct etcd {
     bool responds;
 };
 
-struct etcd *etcd_new(char *const *endpoints, size_t count UNUSED,
-                      const struct http_tls_files *tls UNUSED,
-                      const _Atomic uint64_t *unanswered_ms UNUSED)
+struct etcd *etcd_new(char *const *endpoints, size_t, const struct http_tls_files *,
+                      const _Atomic uint64_t *)
 {
     static struct etcd members[] = {{.responds = false}, {.responds = true}};
     return &members[endpoints - urls];
 }
 
-void etcd_interrupt(struct etcd *etcd UNUSED)
+void etcd_interrupt(struct etcd *)
 {
 }
 
-void etcd_free(struct etcd *etcd UNUSED)
+void etcd_free(struct etcd *)
 {
 }
 
-struct json *etcd_call(struct etcd *etcd, const char *path, const char *request, unsigned ms UNUSED)
+struct json *etcd_call(struct etcd *etcd, const char *path, const char *request, unsigned)
 {
     if (!etcd->responds || strcmp(path, "lease/keepalive") != 0)
         return NULL;

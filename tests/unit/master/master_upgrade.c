@@ -85,29 +85,28 @@ static const struct store {
 };
 static const struct store *store;
 
-FAKE(size_t, volumes_count, struct volumes *volumes UNUSED)
+FAKE(size_t, volumes_count, struct volumes *)
 {
     return 1;
 }
 
-FAKE(const char *, volumes_name, struct volumes *volumes UNUSED, size_t i UNUSED)
+FAKE(const char *, volumes_name, struct volumes *, size_t)
 {
     return "v:1";
 }
 
-FAKE(bool, volumes_is_removed, struct volumes *volumes UNUSED, const char *name UNUSED)
+FAKE(bool, volumes_is_removed, struct volumes *, const char *)
 {
     return false;
 }
 
-FAKE(enum release, volumes_release, struct volumes *volumes UNUSED, const char *name)
+FAKE(enum release, volumes_release, struct volumes *, const char *name)
 {
     ck_assert_str_eq(name, "v:1");
     return store->volume;
 }
 
-FAKE(enum release, cluster_worst_release, struct cluster *cluster UNUSED,
-     char address[CLUSTER_ADDRESS_MAX])
+FAKE(enum release, cluster_worst_release, struct cluster *, char address[CLUSTER_ADDRESS_MAX])
 {
     (void)snprintf(address, CLUSTER_ADDRESS_MAX, "%s", store->masters == CURRENT ? "" : "m:1");
     return store->masters;

@@ -14,7 +14,7 @@
 
 static unsigned error_count;
 
-FAKE(void, output_error, const char *format UNUSED, ...)
+FAKE(void, output_error, const char *, ...)
 {
     error_count++;
 }

@@ -30,7 +30,7 @@ static struct buf stored; /* A description of the entries that were stored. */
 /* Describes an entry as WHERE=NAMING:GENERATION. WHERE is a version's ID, or "key" for the object's
  * key. The naming is "larder" for a null version, and nothing follows the '=' if the entry has no
  * files. A '+' means that the next entry is in the same commit. */
-static enum status describe_stored_entry(void *arg UNUSED, const struct history_entry *entry)
+static enum status describe_stored_entry(void *, const struct history_entry *entry)
 {
     const struct record *record = entry->record;
     struct key key;
@@ -434,7 +434,7 @@ static const struct row {
 };
 
 /* Describes an entry in the notation of `entries`. */
-static enum status describe_entry(void *arg UNUSED, const struct history_entry *entry)
+static enum status describe_entry(void *, const struct history_entry *entry)
 {
     struct key key;
     char text[VERSION_ID_TEXT];
@@ -456,7 +456,7 @@ static enum status describe_entry(void *arg UNUSED, const struct history_entry *
 }
 
 /* Notes a key that is kept although it may be old. */
-static void describe_uncertain(void *arg UNUSED, const struct key *key UNUSED)
+static void describe_uncertain(void *, const struct key *)
 {
     buf_adds(&stored, " uncertain;");
 }

@@ -117,7 +117,7 @@ TEST(a_malformed_entry_is_refused)
         ck_row(!old_entry_parse(&entry, row->line));
 }
 
-static void count_line(void *count, const char *line UNUSED)
+static void count_line(void *count, const char *)
 {
     ++*(int *)count;
 }

@@ -38,8 +38,7 @@ static void set_up(void)
     reopen();
 }
 
-static int remove_entry(const char *path, const struct stat *facts UNUSED, int kind UNUSED,
-                        struct FTW *place UNUSED)
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *)
 {
     return remove(path);
 }

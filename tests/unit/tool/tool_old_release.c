@@ -10,7 +10,7 @@
 
 static const char *server_header;
 
-FAKE(const char *, http_fetch_header, const struct http_fetcher *fetcher UNUSED, const char *name)
+FAKE(const char *, http_fetch_header, const struct http_fetcher *, const char *name)
 {
     ck_assert_str_eq(name, "Server");
     return server_header;

@@ -12,7 +12,7 @@ enum { SMALL_PIECES = 7, ONE_PIECE = 100 }; /* Sizes in bytes. */
 static struct response_parser parser;
 static struct buf body;
 
-static void append_to_body(void *arg UNUSED, uint64_t offset, const char *data, size_t len)
+static void append_to_body(void *, uint64_t offset, const char *data, size_t len)
 {
     ck_assert_uint_eq(offset, body.len);
     buf_add(&body, data, len);

@@ -248,7 +248,7 @@ TEST(ascii_patterns_agree_with_fnmatch)
     }
 }
 
-static bool is_less(const void *a, const void *b, const void *arg UNUSED)
+static bool is_less(const void *a, const void *b, const void *)
 {
     return *(const size_t *)a < *(const size_t *)b;
 }

@@ -295,7 +295,7 @@ TEST(a_linked_subvolume_must_be_mounted_and_empty)
 static atomic_bool claim_has_returned;
 
 /* Returns NULL if the claim succeeds. */
-static void *claim_for_second_epoch(void *arg UNUSED)
+static void *claim_for_second_epoch(void *)
 {
     enum status status = claim(&second, &first);
     atomic_store(&claim_has_returned, true);

@@ -23,8 +23,7 @@ static char dir[64];
 static struct disk_queues *queues;
 static struct subvolumes *all;
 
-static inline int dir_remove_one(const char *path, const struct stat *st UNUSED, int flag UNUSED,
-                                 struct FTW *ftw UNUSED)
+static inline int dir_remove_one(const char *path, const struct stat *, int, struct FTW *)
 {
     return remove(path);
 }

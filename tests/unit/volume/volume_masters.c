@@ -52,8 +52,7 @@ static void fill(struct answer *answer, const char *text)
         ck_abort_msg("asked for %s", text);
 }
 
-int getaddrinfo(const char *name, const char *service UNUSED, const struct addrinfo *req UNUSED,
-                struct addrinfo **pai)
+int getaddrinfo(const char *name, const char *, const struct addrinfo *, struct addrinfo **pai)
 {
     bool is_many = strcmp(name, "many") == 0;
     const char *one[] = {name, NULL};

@@ -291,7 +291,7 @@ TEST(waiting_jobs_form_one_run)
 }
 
 /* A job's kind is its `run` function, which the queue compares but does not call. */
-static void other_kind(void *arg UNUSED)
+static void other_kind(void *)
 {
 }
 

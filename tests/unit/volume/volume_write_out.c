@@ -42,7 +42,7 @@ static int note(const char *call)
     return 0;
 }
 
-static int noted_write_out(int fd UNUSED)
+static int noted_write_out(int)
 {
     return note("write-out");
 }
@@ -61,22 +61,22 @@ static int noted_sync(int fd)
     return note(S_ISDIR(info.st_mode) ? "sync-directory" : "sync-file");
 }
 
-static int noted_sync_all(int fd UNUSED)
+static int noted_sync_all(int)
 {
     return note("sync-all");
 }
 
-static int noted_check(int fd UNUSED)
+static int noted_check(int)
 {
     return note("check");
 }
 
-static enum disk_syncfs_use always_use_syncfs(int fd UNUSED)
+static enum disk_syncfs_use always_use_syncfs(int)
 {
     return DISK_SYNCFS_ALWAYS;
 }
 
-static bool fake_orders_data(int fd UNUSED)
+static bool fake_orders_data(int)
 {
     return journal_orders_data;
 }
@@ -311,7 +311,7 @@ LOOP_TEST(an_io_error_in_a_batch_fails_all_its_files, ROW_COUNT(batch_failures))
     ck_assert_int_eq(exists("sv00/aa/bb/2"), batch_failures[_i].third_file_exists);
 }
 
-static int start_without_space(int fd UNUSED, uint64_t offset UNUSED, uint64_t len UNUSED)
+static int start_without_space(int, uint64_t, uint64_t)
 {
     errno = ENOSPC;
     return -1;
@@ -343,7 +343,7 @@ static void begin_slow_series(struct disk_queue *queue)
 
 static unsigned watched_starts; /* How many calls of start_writeback counted as waits. */
 
-static int count_watched_start(int fd UNUSED, uint64_t offset UNUSED, uint64_t len UNUSED)
+static int count_watched_start(int, uint64_t, uint64_t)
 {
     struct disk_queue *queue = subvolume_queue(subvolumes_find(all, SV00));
     begin_slow_series(queue);

@@ -78,8 +78,7 @@ static bool may_match(const struct search *search, const struct listed_volume *v
 /* Adds the volume to the choice if it matches. A second match is ambiguous if a directory was
  * given, or if it is on another machine. Two machines can have the same host name, or share an
  * address, so the volumes of one machine must agree in both. */
-static void collect(void *arg, const char *machine, bool first UNUSED,
-                    const struct listed_volume *volume)
+static void collect(void *arg, const char *machine, bool, const struct listed_volume *volume)
 {
     struct search *search = arg;
     struct volume_choice *choice = search->choice;
@@ -98,7 +97,7 @@ static void collect(void *arg, const char *machine, bool first UNUSED,
     (void)snprintf(item->name, sizeof item->name, "%s", volume->name);
 }
 
-static void print_candidate(void *arg, const char *machine, bool first UNUSED,
+static void print_candidate(void *arg, const char *machine, bool,
                             const struct listed_volume *volume)
 {
     const struct search *search = arg;

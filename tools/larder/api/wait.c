@@ -402,8 +402,7 @@ enum wait_result wait_for_round(struct client *client)
     return wait_for_job(client, &job, &state);
 }
 
-static int64_t still_counting(void *arg, const struct wait_state *state,
-                              struct progress *progress UNUSED)
+static int64_t still_counting(void *arg, const struct wait_state *state, struct progress *)
 {
     const uint64_t *until_ms = arg;
     return state->counting && !state->moving && loop_now_ms() < *until_ms;
@@ -417,8 +416,7 @@ bool wait_for_count(struct client *client, uint64_t timeout_ms)
     return wait_for_job(client, &job, &state) == WAIT_DONE && !state.counting;
 }
 
-static int64_t any_work_left(void *arg, const struct wait_state *state,
-                             struct progress *progress UNUSED)
+static int64_t any_work_left(void *arg, const struct wait_state *state, struct progress *)
 {
     struct rounds *rounds = arg;
     return (!has_full_round(rounds, state) || state->work) && loop_now_ms() < rounds->until_ms;

@@ -245,7 +245,7 @@ static bool limit_users(const struct console *console, const struct console_opti
     return true;
 }
 
-static int run(void *arg, char *const *none UNUSED, int count UNUSED)
+static int run(void *arg, char *const *, int)
 {
     struct console_options *options = arg;
     struct console console = {};

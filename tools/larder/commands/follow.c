@@ -3,7 +3,7 @@
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 
-static int follow(void *options, char *const *args, int count UNUSED)
+static int follow(void *options, char *const *args, int)
 {
     return follow_engine_run(options, args[0], args[1]);
 }

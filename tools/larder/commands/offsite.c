@@ -10,7 +10,7 @@
 #include "tools/larder/terminal/output.h"
 
 /* Scripts for release 1.7.0 may still call this. */
-static int resume(const struct offsite_options *options UNUSED)
+static int resume(const struct offsite_options *)
 {
     say("There is nothing to resume, because a restore does not pause the copy.\n");
     return EXIT_OK;

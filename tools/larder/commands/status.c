@@ -221,7 +221,7 @@ static void advise_on_secrets(void)
 
 /* Runs the command and returns its exit status. Both responses are fetched before anything is
  * printed, because partial output would look like a store with no volumes. */
-static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
+static int show_status(void *arg, char *const *, int)
 {
     const struct status_options *options = arg;
     SCOPED_BUF master = {};

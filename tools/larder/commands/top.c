@@ -103,7 +103,7 @@ static bool print_report(const struct top *top, struct traffic_report *report)
     return is_printed && !report->gap_count;
 }
 
-static int show_top(void *arg, char *const *args UNUSED, int count UNUSED)
+static int show_top(void *arg, char *const *, int)
 {
     const struct top *top = arg;
     SCOPED_CLIENT *client = client_new(top->master);

@@ -388,7 +388,7 @@ static void stop(void *arg)
         loop_stop(web->loop);
 }
 
-static void signal_arrived(void *arg, bool readable UNUSED, bool writable UNUSED)
+static void signal_arrived(void *arg, bool, bool)
 {
     struct web *web = arg;
     loop_watch_free(web->signal_watch);

@@ -53,7 +53,7 @@ static void on_target_object(void *arg, const char *name, time_t stored)
     difference->is_withheld = ages->evidence->is_withheld(ages->evidence->arg, name);
 }
 
-static void note_age(void *arg, const char *name UNUSED, time_t stored)
+static void note_age(void *arg, const char *, time_t stored)
 {
     struct ages *ages = arg;
     if (stored < ages->began)

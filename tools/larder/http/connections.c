@@ -97,7 +97,7 @@ static void trim(void *arg)
 
 /* Counts the request's memory, and extends its deadline. It runs whenever input arrives or evhttp
  * consumes some. It must not close a connection itself, so it leaves that to trim(). */
-static void measure(struct evbuffer *input UNUSED, const struct evbuffer_cb_info *change, void *arg)
+static void measure(struct evbuffer *, const struct evbuffer_cb_info *change, void *arg)
 {
     struct connection *connection = arg;
     struct connections *all = connection->all;
@@ -161,7 +161,7 @@ static void explain_missing_tls(struct bufferevent *stream)
 
 /* Forgets a connection that evhttp is closing. A held one is freed later, when its handler ends it.
  * If evhttp has detached a held request from the connection, this function must free it. */
-static void closed(struct evhttp_connection *http UNUSED, void *arg)
+static void closed(struct evhttp_connection *, void *arg)
 {
     struct connection *connection = arg;
     struct connections *all = connection->all;
@@ -332,7 +332,7 @@ void connection_add_header(struct connection *connection, const char *name, cons
         (void)evhttp_add_header(evhttp_request_get_output_headers(connection->req), name, value);
 }
 
-static void piece_written(struct evhttp_connection *http UNUSED, void *arg)
+static void piece_written(struct evhttp_connection *, void *arg)
 {
     end_piece(arg, true);
 }

@@ -87,7 +87,7 @@ static void adapt_notification(struct import_job *job, const struct xml *root, s
 
 /* Keeps the ACL only if it has more than the owner's grant, which every bucket has. The other
  * grants name accounts of the source, or groups. */
-static void adapt_acl(struct import_job *job UNUSED, const struct xml *root, struct buf *out)
+static void adapt_acl(struct import_job *, const struct xml *root, struct buf *out)
 {
     if (xml_count(xml_child(root, "AccessControlList"), "Grant") > 1)
         xml_add_element(out, root);

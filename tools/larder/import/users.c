@@ -515,7 +515,7 @@ static bool end_memberships(struct step *step, const struct name_set *leaving)
 
 /* Appends a reason to refuse the current user if it is in a group that the store has changed or
  * removed. The user would otherwise get that group's policies as its own. */
-static void check_group(void *arg, const char *name, const struct json *entry UNUSED)
+static void check_group(void *arg, const char *name, const struct json *)
 {
     struct step *step = arg;
     const struct run *run = step->run;
@@ -883,7 +883,7 @@ struct policy_search {
     bool is_found;
 };
 
-static void match_policy(void *arg, const char *original, const struct json *policy UNUSED)
+static void match_policy(void *arg, const char *original, const struct json *)
 {
     struct policy_search *search = arg;
     char alias[POLICY_ALIAS_SIZE];

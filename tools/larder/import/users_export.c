@@ -40,7 +40,7 @@ struct validation {
     bool ok;
 };
 
-static void validate_entry(void *arg, const char *name UNUSED, const struct json *entry)
+static void validate_entry(void *arg, const char *, const struct json *entry)
 {
     struct validation *validation = arg;
     const struct layout *layout = validation->layout;

@@ -114,7 +114,7 @@ static void review(struct report *report, const struct buf *subject, const struc
 
 /* Reviews the policies of one user. It skips a user who gets no permissions at all, because the
  * import has reported that user already. */
-static void review_user(void *arg, const char *user, const struct json *entry UNUSED)
+static void review_user(void *arg, const char *user, const struct json *)
 {
     struct report *report = arg;
     SCOPED_BUF names = {}, subject = {}, policies = {};

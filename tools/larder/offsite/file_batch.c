@@ -70,7 +70,7 @@ static void *share_reading(void *reading)
     return reading;
 }
 
-static void leave_reading(void *reading UNUSED)
+static void leave_reading(void *)
 {
 }
 

@@ -67,7 +67,7 @@ bool target_encryption_begin(struct offsite_target *target, const char *passphra
     return true;
 }
 
-static void note_name(void *is_used, const char *name UNUSED)
+static void note_name(void *is_used, const char *)
 {
     *(bool *)is_used = true;
 }

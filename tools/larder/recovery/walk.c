@@ -485,7 +485,7 @@ static struct starts *take_start(struct walk *walk, char directory[AT_AA + 1])
 
 /* Walks aa directories until none is left. Each counts as an equal share of the progress, because
  * the number of files is not known in advance. */
-static void walk_starts(void *state, void *item UNUSED)
+static void walk_starts(void *state, void *)
 {
     struct walker *walker = state;
     struct walk *walk = walker->walk;

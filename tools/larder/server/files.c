@@ -107,8 +107,7 @@ void files_remove_generated(const struct disk *disk, const char *name, const cha
         (void)unlinkat(disk->fd, name, 0);
 }
 
-static int remove_entry(const char *path, const struct stat *info UNUSED, int kind UNUSED,
-                        struct FTW *position UNUSED)
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *)
 {
     return remove(path);
 }

@@ -29,7 +29,7 @@ static void end_process(void)
     _exit(EXIT_FAILED);
 }
 
-static void on_signal(int number UNUSED)
+static void on_signal(int)
 {
     /* The exchange turns HELD into PENDING, and leaves the previous state in `before`. */
     int saved = errno, before = HELD;

@@ -97,8 +97,7 @@ static const char *directory_of(const struct listed_volume *volume)
 
 /* Widens the columns for a volume. Zones are shown only if one of them differs from the name of its
  * machine. */
-static void measure(void *arg, const char *machine, bool first UNUSED,
-                    const struct listed_volume *volume)
+static void measure(void *arg, const char *machine, bool, const struct listed_volume *volume)
 {
     struct table *table = arg;
     const char *zone = listed_volume_zone(volume);

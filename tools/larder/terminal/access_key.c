@@ -148,7 +148,7 @@ const char *access_key_secret(void)
 
 /* Chooses the access key among the unexpired admins of the whole store: the one that is called
  * "admin", or else the first. */
-static void keep_if_admin(void *arg UNUSED, const struct account_line *line)
+static void keep_if_admin(void *, const struct account_line *line)
 {
     const struct account *account = line->account;
     uint64_t expires_ms = account_expires_ms(account);
@@ -171,7 +171,7 @@ static void load_local_admin(const char *path)
         *name = *secret = 0;
 }
 
-static void sign_if_set(void *arg UNUSED, struct buf *lines, const struct http_head *head)
+static void sign_if_set(void *, struct buf *lines, const struct http_head *head)
 {
     if (*name)
         sign(lines, head);

@@ -19,7 +19,7 @@
 static atomic_bool seen;
 static atomic_int event = -1;
 
-static void on_signal(int number UNUSED)
+static void on_signal(int)
 {
     int saved = errno;
     atomic_store(&seen, true);

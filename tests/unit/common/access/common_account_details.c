@@ -58,7 +58,7 @@ TEST(any_text_survives_the_line)
 }
 
 /* Stands in for the parser of policies, and accepts any document except "invalid". */
-static void *parse_policy(const char *document, const char *dialect UNUSED)
+static void *parse_policy(const char *document, const char *)
 {
     return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
 }

@@ -36,7 +36,7 @@ static struct account_table others;
 static struct credentials *credentials;
 static struct buf why; /* The reasons for all refusals since the last start. */
 
-static void *parse_policy(const char *document, const char *dialect UNUSED)
+static void *parse_policy(const char *document, const char *)
 {
     return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
 }

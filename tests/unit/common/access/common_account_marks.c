@@ -26,7 +26,7 @@
 #define POLICY "policy#p s download #+iam document=P\n"
 #define MEMBER "ann s download #+iam policies= groups=g\n"
 
-static void *parse_policy(const char *document, const char *dialect UNUSED)
+static void *parse_policy(const char *document, const char *)
 {
     return strdup(document);
 }

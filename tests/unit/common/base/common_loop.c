@@ -36,14 +36,14 @@ static void note_message(void *arg)
     note(arg);
 }
 
-static void stop_message(void *arg UNUSED)
+static void stop_message(void *)
 {
     note("stop");
     loop_stop(loop);
 }
 
 /* Turns a loop that would never end into a failure. */
-static void watchdog(void *arg UNUSED)
+static void watchdog(void *)
 {
     ck_abort_msg("the loop did not stop");
 }
@@ -180,7 +180,7 @@ static void note_timer(void *arg)
     note(arg);
 }
 
-static void stop_timer(void *arg UNUSED)
+static void stop_timer(void *)
 {
     note("stop");
     loop_stop(loop);
@@ -241,7 +241,7 @@ TEST(timers_can_be_moved_and_cleared)
 static int repeats;
 static struct loop_timer *repeating;
 
-static void repeat_timer(void *arg UNUSED)
+static void repeat_timer(void *)
 {
     if (++repeats == 3)
         loop_stop(loop);
@@ -260,7 +260,7 @@ TEST(timers_fire_once_until_set_again)
 
 static int pipe_ends[2];
 
-static void pipe_ready(void *arg UNUSED, bool readable, bool writable)
+static void pipe_ready(void *, bool readable, bool writable)
 {
     char c;
     ck_assert(readable);
@@ -272,7 +272,7 @@ static void pipe_ready(void *arg UNUSED, bool readable, bool writable)
         loop_stop(loop);
 }
 
-static void pipe_writable(void *arg, bool readable UNUSED, bool writable)
+static void pipe_writable(void *arg, bool, bool writable)
 {
     ck_assert(writable);
     struct loop_watch **watch = arg;

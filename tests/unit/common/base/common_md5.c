@@ -142,7 +142,7 @@ TEST(refuses_what_is_no_digest)
 static atomic_long live_allocations; /* made by OpenSSL and not freed yet */
 static long allocations_left = -1;   /* until OpenSSL runs out of memory; -1 means no limit */
 
-static void *test_malloc(size_t size, const char *file UNUSED, int line UNUSED)
+static void *test_malloc(size_t size, const char *, int)
 {
     if (allocations_left == 0)
         return NULL;
@@ -157,7 +157,7 @@ static void *test_realloc(void *old, size_t size, const char *file, int line)
     return old ? realloc(old, size) : test_malloc(size, file, line);
 }
 
-static void test_free(void *memory, const char *file UNUSED, int line UNUSED)
+static void test_free(void *memory, const char *, int)
 {
     if (memory)
         live_allocations--;

@@ -40,7 +40,7 @@ static void open_gate(void)
     (void)pthread_mutex_unlock(&gate);
 }
 
-static void wait_at_gate(void *arg UNUSED)
+static void wait_at_gate(void *)
 {
     (void)pthread_mutex_lock(&gate);
     at_gate++;
@@ -185,12 +185,12 @@ static int rounds;
 static struct pool *round_pool;
 static struct pool_job round_job;
 
-static void round_run(void *arg UNUSED)
+static void round_run(void *)
 {
     rounds++;
 }
 
-static void round_done(void *arg UNUSED)
+static void round_done(void *)
 {
     if (rounds == 100)
         loop_stop(loop);
@@ -231,7 +231,7 @@ static void free_itself(void *arg)
 }
 
 /* Such a job may also submit itself, and another thread may then begin before this call returns. */
-static void submit_itself(void *arg UNUSED)
+static void submit_itself(void *)
 {
     rounds++; /* No two runs are here at the same time. */
     if (rounds == 100)

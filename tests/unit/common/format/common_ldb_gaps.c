@@ -256,7 +256,7 @@ static struct ldb *db;
 static atomic_bool scans_ended;
 
 /* Every write moves one entry, so an iterator must always find exactly one. */
-static void *move_entry(void *arg UNUSED)
+static void *move_entry(void *)
 {
     struct buf key = {};
     struct ldb_batch *batch = ldb_batch_new();

@@ -58,7 +58,7 @@ static void body_complete(void *arg, enum status st)
     batches_complete++;
 }
 
-static void handle(struct http_request *req, void *arg UNUSED)
+static void handle(struct http_request *req, void *)
 {
     static const struct http_body_sink sink = {body_received, body_complete};
     if (http_request_method(req) != HTTP_POST) {
@@ -72,7 +72,7 @@ static void handle(struct http_request *req, void *arg UNUSED)
     batches_begun++;
 }
 
-static void stop_loop(void *arg UNUSED)
+static void stop_loop(void *)
 {
     loop_stop(loop);
 }
@@ -89,7 +89,7 @@ static void run_until(const unsigned *counter, unsigned wanted)
     ck_assert_uint_eq(*counter, wanted);
 }
 
-static void piece_sent(void *sent, bool alive UNUSED)
+static void piece_sent(void *sent, bool)
 {
     *(unsigned *)sent = 1;
 }

@@ -20,7 +20,7 @@ static struct loop *loop;
 static struct http_client *client;
 static struct loop_timer *watchdog_timer;
 
-static void watchdog(void *arg UNUSED)
+static void watchdog(void *)
 {
     ck_abort_msg("the call did not end");
 }
@@ -283,7 +283,7 @@ TEST(body_of_unknown_length_is_chunked)
     ck_assert_ptr_null(strcasestr(last_request, "\r\nContent-Length:"));
 }
 
-static size_t give_once_then_pause(void *arg, char *to, size_t max UNUSED)
+static size_t give_once_then_pause(void *arg, char *to, size_t)
 {
     struct outcome *of = arg;
     *to = 'u';
@@ -360,7 +360,7 @@ TEST(answer_in_pieces_with_pauses)
     loop_timer_free(of.resume);
 }
 
-static bool refuse(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+static bool refuse(void *, const char *, size_t)
 {
     return false;
 }
@@ -424,7 +424,7 @@ TEST(nobody_there)
     ck_assert_int_eq(of.st, ST_UNAVAILABLE);
 }
 
-static void stop_loop(void *arg UNUSED)
+static void stop_loop(void *)
 {
     loop_stop(loop);
 }
@@ -432,7 +432,7 @@ static void stop_loop(void *arg UNUSED)
 /* Concurrent calls each take a connection, but at most two connections are kept. */
 static int left;
 
-static void one_of_many(void *arg UNUSED, struct http_call *call, enum status st)
+static void one_of_many(void *, struct http_call *call, enum status st)
 {
     ck_assert_int_eq(st, ST_OK);
     ck_assert_int_eq(http_call_status(call), 200);

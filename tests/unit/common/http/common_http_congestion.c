@@ -20,7 +20,7 @@ uint64_t loop_now_ms(void)
     return now_ms;
 }
 
-int getsockopt(int fd UNUSED, int level UNUSED, int optname UNUSED, void *optval, socklen_t *optlen)
+int getsockopt(int, int, int, void *optval, socklen_t *optlen)
 {
     *optlen = sizeof measured;
     memcpy(optval, &measured, sizeof measured);

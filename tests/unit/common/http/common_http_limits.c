@@ -67,7 +67,7 @@ static atomic_bool inspected;
 static bool server_was_idle;
 static uint64_t server_connections;
 
-static void inspect(void *arg UNUSED)
+static void inspect(void *)
 {
     server_was_idle = http_server_idle(server);
     server_connections = http_server_stats(server)->connections;
@@ -103,14 +103,14 @@ END_TEST
 static int stall_pipe[2];
 static struct loop_watch *stall_watch;
 
-static void stall(void *arg UNUSED, bool readable UNUSED, bool writable UNUSED)
+static void stall(void *, bool, bool)
 {
     loop_watch_free(stall_watch);
     (void)usleep(2 * SHORT_MS * 1000);
 }
 
 /* Makes the loop's next iteration read a request, stall, and check the timeouts, in that order. */
-static void send_and_stall(void *arg UNUSED)
+static void send_and_stall(void *)
 {
     client_send(client, GET("/hello"));
     stall_watch = loop_watch_new(server_loop, stall_pipe[0], true, false, stall, NULL);

@@ -32,8 +32,7 @@ static _Atomic enum {
 static atomic_int lookup_count;
 
 /* The server listens at the live address, 127.0.0.1. Nothing listens at the dead one, 127.0.0.2. */
-int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
-                const struct addrinfo *req UNUSED, struct addrinfo **pai)
+int getaddrinfo(const char *, const char *, const struct addrinfo *, struct addrinfo **pai)
 {
     atomic_fetch_add(&lookup_count, 1);
     while (atomic_load(&resolver_hangs))
@@ -61,7 +60,7 @@ int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
     return atomic_load(&resolver_error);
 }
 
-void freeaddrinfo(struct addrinfo *ai UNUSED)
+void freeaddrinfo(struct addrinfo *)
 {
 }
 
@@ -93,7 +92,7 @@ static enum status fetch(const char *host, unsigned name_ms)
     return http_fetch(fetcher, &spec);
 }
 
-static void *release_resolver_soon(void *arg UNUSED)
+static void *release_resolver_soon(void *)
 {
     (void)usleep(300000);
     atomic_store(&resolver_hangs, false);
@@ -119,7 +118,7 @@ TEST(a_lookup_that_outlasts_its_call_is_cached_for_later_calls)
     atomic_store(&resolver_hangs, false);
 }
 
-static void *interrupt_soon(void *arg UNUSED)
+static void *interrupt_soon(void *)
 {
     (void)usleep(50000);
     http_fetcher_interrupt(fetcher);

@@ -15,16 +15,16 @@
 static unsigned polls_until_ack = 10;
 static uint64_t unacked_ms; /* The time of the last poll without an acknowledgement. */
 
-void http_congestion_sample(const char *host UNUSED, int fd UNUSED)
+void http_congestion_sample(const char *, int)
 {
 }
 
-bool http_host_is_congested(const char *host UNUSED)
+bool http_host_is_congested(const char *)
 {
     return true;
 }
 
-bool http_congestion_awaits_ack(int fd UNUSED)
+bool http_congestion_awaits_ack(int)
 {
     if (!polls_until_ack)
         return false;

@@ -24,9 +24,8 @@ struct link {
     unsigned sends; /* The client's writes to the wire since the handshake. */
 };
 
-static long count_send(BIO *bio, int operation, const char *data UNUSED, size_t len UNUSED,
-                       int command UNUSED, long number UNUSED, int result,
-                       size_t *done UNUSED) /* NOLINT(readability-non-const-parameter) */
+static long count_send(BIO *bio, int operation, const char *, size_t, int, long, int result,
+                       size_t *) /* NOLINT(readability-non-const-parameter) */
 {
     struct link *link = (void *)BIO_get_callback_arg(bio);
     if (operation == BIO_CB_WRITE)

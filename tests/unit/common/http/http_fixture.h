@@ -128,7 +128,7 @@ static inline uint64_t sum_of(const char *data, size_t len)
 }
 
 /* /eager responds from within the sink's first call of `data`. */
-static inline size_t eager_data(void *arg, const char *data UNUSED, size_t len)
+static inline size_t eager_data(void *arg, const char *, size_t len)
 {
     struct flow *flow = arg;
     http_reply_status(flow->req, ST_CONFLICT, NULL);
@@ -136,7 +136,7 @@ static inline size_t eager_data(void *arg, const char *data UNUSED, size_t len)
     return len / 2;
 }
 
-static inline void never_end(void *arg UNUSED, enum status st UNUSED)
+static inline void never_end(void *, enum status)
 {
     abort(); /* The request already has its response. */
 }
@@ -194,7 +194,7 @@ static inline void starved_drained(void *arg, bool alive)
 }
 
 /* Sends a piece that is too large for any memory. /starved?end does not wait for the result. */
-static inline void starve(void *arg, bool alive UNUSED)
+static inline void starve(void *arg, bool)
 {
     size_t len;
     struct flow *flow = arg;
@@ -320,7 +320,7 @@ static inline void release(struct http_request *req)
     http_reply(req, 200, "", 0);
 }
 
-static inline void handle(struct http_request *req, void *arg UNUSED)
+static inline void handle(struct http_request *req, void *)
 {
     size_t len;
     const char *path = http_request_path(req, &len);
@@ -366,7 +366,7 @@ static inline void handle(struct http_request *req, void *arg UNUSED)
         http_reply_status(req, ST_NOT_FOUND, NULL);
 }
 
-static inline void *server_main(void *arg UNUSED)
+static inline void *server_main(void *)
 {
     loop_run(server_loop);
     return NULL;

@@ -189,7 +189,7 @@ static inline int accept_next(void)
     return accept(listener, NULL, NULL);
 }
 
-static inline void *accept_all(void *arg UNUSED)
+static inline void *accept_all(void *)
 {
     int fd;
     while ((fd = accept_next()) >= 0 || errno == EMFILE) {

@@ -262,25 +262,25 @@ static bool see(const char *key, size_t len)
     return --stop_after != 0;
 }
 
-static bool see_key(void *arg UNUSED, const char *key, size_t len, const struct record *rec)
+static bool see_key(void *, const char *key, size_t len, const struct record *rec)
 {
     ck_assert_uint_eq(rec->location_count, 1);
     return see(key, len);
 }
 
-static bool see_work(void *arg UNUSED, const char *key, size_t len, const struct record *rec UNUSED)
+static bool see_work(void *, const char *key, size_t len, const struct record *)
 {
     return see(key, len);
 }
 
-static bool see_volume(void *arg UNUSED, const char *name, const char *value)
+static bool see_volume(void *, const char *name, const char *value)
 {
     size_t at = strlen(seen);
     (void)snprintf(seen + at, sizeof seen - at, "%s=%s ", name, value);
     return true;
 }
 
-static bool see_state(void *arg UNUSED, const char *key, size_t len, enum key_state state)
+static bool see_state(void *, const char *key, size_t len, enum key_state state)
 {
     ck_assert_int_eq(state, KEY_LIVE);
     return see(key, len);
@@ -444,8 +444,7 @@ TEST(a_write_whose_sync_fails_does_not_appear_later)
 }
 
 /* In the middle of a scan, one write fails, and the next write reopens the database. */
-static bool write_meanwhile(void *arg, const char *key UNUSED, size_t len UNUSED,
-                            const struct record *rec UNUSED)
+static bool write_meanwhile(void *arg, const char *, size_t, const struct record *)
 {
     static char big[256 * 1024];
     unsigned *keys = arg;

@@ -14,7 +14,7 @@ enum { KEYS = 30000, BATCH = 500, KEPT_EVERY = 100 };
 
 /* These functions select keys by their number. */
 
-static bool all_keys(int number UNUSED)
+static bool all_keys(int)
 {
     return true;
 }

@@ -75,7 +75,7 @@ TEST(an_offsite_report_alone_keeps_the_version)
     ck_assert_uint_gt(index_version(tested), version);
 }
 
-static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
+static void ignore_applied(void *, uint64_t)
 {
 }
 
@@ -90,7 +90,7 @@ static void apply_log_entry(const char *key, const char *value)
     ck_assert_int_eq(index_apply(tested, &entry), ST_OK);
 }
 
-static enum status keep_database(void *arg UNUSED, const char *directory UNUSED)
+static enum status keep_database(void *, const char *)
 {
     return ST_OK;
 }

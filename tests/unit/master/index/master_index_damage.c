@@ -32,7 +32,7 @@ static void teardown(void)
     ck_assert_int_eq(system(command), 0);
 }
 
-static bool see_work(void *arg UNUSED, const char *key, size_t len, const struct record *rec UNUSED)
+static bool see_work(void *, const char *key, size_t len, const struct record *)
 {
     size_t at = strlen(seen);
     (void)snprintf(seen + at, sizeof seen - at, "%.*s ", (int)len, key);

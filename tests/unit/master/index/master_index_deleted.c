@@ -133,8 +133,7 @@ LOOP_TEST(scans_learn_to_skip_deleted_entries, ROW_COUNT(layouts))
     }
 }
 
-static bool count_entry(void *arg, const char *key, size_t key_len UNUSED, const char *value UNUSED,
-                        size_t value_len UNUSED)
+static bool count_entry(void *arg, const char *key, size_t, const char *, size_t)
 {
     unsigned *objects = arg;
     if (key[0] == '/') /* The other entries are the index's own. */

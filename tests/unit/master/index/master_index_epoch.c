@@ -210,17 +210,16 @@ TEST(epochs_of_another_copy_are_learnt)
 
 /* --- A master in a cluster --- */
 
-static enum status accept_append(void *arg UNUSED, uint64_t term UNUSED, uint64_t first UNUSED,
-                                 uint32_t count UNUSED, const struct buf *ops UNUSED)
+static enum status accept_append(void *, uint64_t, uint64_t, uint32_t, const struct buf *)
 {
     return ST_OK;
 }
 
-static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
+static void ignore_applied(void *, uint64_t)
 {
 }
 
-static void ignore_volume(void *arg UNUSED, const char *name UNUSED, const char *value UNUSED)
+static void ignore_volume(void *, const char *, const char *)
 {
 }
 

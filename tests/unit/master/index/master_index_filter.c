@@ -90,8 +90,7 @@ static void wait_for_complete_filter(void)
 }
 
 /* index_warm() needs a callback for a value to cache with each record. */
-static uint64_t no_memo(void *arg UNUSED, const struct key *key UNUSED,
-                        const struct record_view *view UNUSED)
+static uint64_t no_memo(void *, const struct key *, const struct record_view *)
 {
     return 0;
 }

@@ -25,7 +25,7 @@ int fdatasync(int fd)
     return -1;
 }
 
-int statvfs(const char *restrict file UNUSED, struct statvfs *restrict info)
+int statvfs(const char *restrict, struct statvfs *restrict info)
 {
     *info = (struct statvfs){.f_frsize = 1 << 20, .f_bavail = free_mib};
     return 0;

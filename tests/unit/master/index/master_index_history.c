@@ -41,8 +41,7 @@ static uint64_t version_before(const char *name, uint64_t generation)
 }
 
 /* index_warm() needs a callback for a value to cache with each record. */
-static uint64_t no_memo(void *arg UNUSED, const struct key *key UNUSED,
-                        const struct record_view *view UNUSED)
+static uint64_t no_memo(void *, const struct key *, const struct record_view *)
 {
     return 0;
 }

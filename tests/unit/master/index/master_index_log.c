@@ -18,8 +18,7 @@ static struct {
     char volumes[256]; /* The reported names and values, each followed by a space. */
 } fake;
 
-static enum status fake_append(void *arg UNUSED, uint64_t term, uint64_t first,
-                               uint32_t count UNUSED, const struct buf *ops UNUSED)
+static enum status fake_append(void *, uint64_t term, uint64_t first, uint32_t, const struct buf *)
 {
     fake.appends++;
     fake.first = first;
@@ -30,12 +29,12 @@ static enum status fake_append(void *arg UNUSED, uint64_t term, uint64_t first,
     return fake.answer;
 }
 
-static void fake_applied(void *arg UNUSED, uint64_t sequence)
+static void fake_applied(void *, uint64_t sequence)
 {
     fake.applied = sequence;
 }
 
-static void fake_volume(void *arg UNUSED, const char *name, const char *value)
+static void fake_volume(void *, const char *name, const char *value)
 {
     size_t len = strlen(fake.volumes);
     (void)snprintf(fake.volumes + len, sizeof fake.volumes - len, "%s %s ", name, value);
@@ -352,7 +351,7 @@ static uint64_t known(void)
     return keys;
 }
 
-static enum status put_an_empty_one(void *arg UNUSED, const char *directory)
+static enum status put_an_empty_one(void *, const char *directory)
 {
     return ldb_destroy(directory);
 }

@@ -73,7 +73,7 @@ static void add_every_second_key(int first)
     }
 }
 
-static void *add_even_keys(void *arg UNUSED)
+static void *add_even_keys(void *)
 {
     add_every_second_key(0);
     return NULL;

@@ -493,7 +493,7 @@ TEST(a_change_of_the_layout_outdates_the_memo)
 
 /* --- Failures --- */
 
-static enum spread_fit always_fits(const void *arg UNUSED, const struct ranked *location UNUSED)
+static enum spread_fit always_fits(const void *, const struct ranked *)
 {
     return SPREAD_FIT;
 }

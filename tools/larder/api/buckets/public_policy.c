@@ -38,7 +38,7 @@ static size_t count_matches(const struct json *object, const char *name,
     return count;
 }
 
-static bool is_any(const char *text UNUSED)
+static bool is_any(const char *)
 {
     return true;
 }

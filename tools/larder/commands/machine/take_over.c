@@ -403,7 +403,7 @@ static void run_verify(const struct job *job)
     show_log(buf_text(&log), before.st_size);
 }
 
-static bool responds(const struct job *job UNUSED)
+static bool responds(const struct job *)
 {
     return true;
 }

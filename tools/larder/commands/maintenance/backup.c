@@ -182,8 +182,7 @@ static void backup_release(struct backup *backup)
 
 /* --- Backup: writing the blocks --- */
 
-static enum status count_entry(void *arg, const char *key, size_t key_len UNUSED,
-                               const char *value UNUSED, size_t value_len UNUSED)
+static enum status count_entry(void *arg, const char *key, size_t, const char *, size_t)
 {
     count_key(arg, key);
     return ST_OK;
@@ -291,7 +290,7 @@ static enum status backup_open(struct backup *backup)
 
 /* --- Backup: fetching the checkpoints --- */
 
-static bool is_stopped(void *arg UNUSED)
+static bool is_stopped(void *)
 {
     return interrupt_seen();
 }
@@ -414,7 +413,7 @@ static void report_backup(const struct backup *backup)
 }
 
 /* Runs `larder backup`. `arg` points to the value of --master. */
-static int back_up(void *arg, char *const *args, int count UNUSED)
+static int back_up(void *arg, char *const *args, int)
 {
     const char *file = args[0];
     SCOPED_CLIENT *client = client_new(*(char **)arg);
@@ -486,7 +485,7 @@ static enum status load_entry(void *arg, const char *key, size_t key_len, const 
     return checkpoint_load_sink.entry(newindex_load(backup->index), key, key_len, value, value_len);
 }
 
-static enum status measure_block(void *arg, const char *bytes UNUSED, size_t len)
+static enum status measure_block(void *arg, const char *, size_t len)
 {
     const struct backup *backup = arg;
     if (backup->size)
@@ -654,7 +653,7 @@ struct restore_options {
 };
 
 /* Runs `larder restore`. */
-static int restore_all(void *arg, char *const *args, int count UNUSED)
+static int restore_all(void *arg, char *const *args, int)
 {
     struct restore_options *options = arg;
     const char *file = args[0], *db = options->db;

@@ -50,7 +50,7 @@ static bool choose_master(const char *option, struct buf *master)
     return master->len > 0;
 }
 
-static int confirm(void *arg, char *const *args UNUSED, int count UNUSED)
+static int confirm(void *arg, char *const *, int)
 {
     SCOPED_BUF master = {};
     if (!choose_master(*(char **)arg, &master))

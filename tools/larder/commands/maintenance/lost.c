@@ -159,7 +159,7 @@ static bool visit_losses(struct lost_task *task)
     return st == ST_NOT_FOUND;
 }
 
-static void add_uncertain(void *arg, const struct key *home, const struct scan_file *file UNUSED)
+static void add_uncertain(void *arg, const struct key *home, const struct scan_file *)
 {
     struct lost_task *task = arg;
     SCOPED_BUF line = {};

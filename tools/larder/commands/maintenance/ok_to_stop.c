@@ -238,7 +238,7 @@ static int decide(struct stop_check *check)
     return EXIT_OK;
 }
 
-static int run(void *arg, char *const *args, int count UNUSED)
+static int run(void *arg, char *const *args, int)
 {
     struct stop_check *check = arg;
     check->name = args[0];

@@ -447,7 +447,7 @@ static int rebalance_result(const struct rebalance *rebalance, enum status st)
 }
 
 /* Runs the command. Worker threads exist only during move_keys(). */
-static int rebalance_all(void *arg, char *const *none UNUSED, int count UNUSED)
+static int rebalance_all(void *arg, char *const *, int)
 {
     struct rebalance *rebalance = arg;
     interrupt_watch();

@@ -579,7 +579,7 @@ static bool check_usage(const struct rebuild *rebuild, int arguments)
 
 /* Runs the command and returns the exit status. Each step prints its own errors, except for
  * ST_NO_MEMORY and ST_INTERNAL. A signal has no effect once newindex_finish() has started. */
-static int rebuild_all(void *arg, char *const *none UNUSED, int count)
+static int rebuild_all(void *arg, char *const *, int count)
 {
     struct rebuild *rebuild = arg;
     if (!check_usage(rebuild, count))

@@ -253,8 +253,7 @@ static void restore_replicas(const struct recover *recover, bool expects_files)
         (void)repair_and_wait(recover->client);
 }
 
-static void name_lost(void *arg, struct client *client UNUSED, const struct key *home,
-                      const struct findings *findings UNUSED)
+static void name_lost(void *arg, struct client *, const struct key *home, const struct findings *)
 {
     SCOPED_BUF name = {};
     tally_add(arg, home);

@@ -27,7 +27,7 @@ static bool is_server(long pid)
            strncmp(buf_text(&name), "larder-", strlen("larder-")) == 0;
 }
 
-static int run(void *arg UNUSED, char *const *args, int count UNUSED)
+static int run(void *, char *const *args, int)
 {
     char *end;
     long pid = strtol(args[0], &end, 10);

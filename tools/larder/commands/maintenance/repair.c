@@ -95,8 +95,7 @@ static enum wait_result wait_for_all_keys(struct repair_task *task, const char *
 /* --- Repair --- */
 
 /* Returns nonzero while the sweep is in progress or keys are moving between shards. */
-static int64_t left_to_sweep(void *arg UNUSED, const struct wait_state *state,
-                             struct progress *progress)
+static int64_t left_to_sweep(void *, const struct wait_state *state, struct progress *progress)
 {
     progress_set(progress, state->sweep_keys, 0);
     return state->sweeping || state->moving;
@@ -390,8 +389,7 @@ struct volume_scans {
 
 /* Polls the volumes, and returns how many are still scrubbing. The progress shows a total only if
  * each of those has an estimate of its size. */
-static int64_t left_to_read(void *arg, const struct wait_state *state UNUSED,
-                            struct progress *progress)
+static int64_t left_to_read(void *arg, const struct wait_state *, struct progress *progress)
 {
     struct volume_scans *scans = arg;
     struct scrub_report sum = {};
@@ -471,8 +469,7 @@ static enum wait_result scrub_volumes(struct repair_task *scrub)
 
 /* Returns nonzero while the audit is in progress or keys are moving between shards. The progress
  * has no total, because the number of keys and files is not known in advance. */
-static int64_t left_to_compare(void *arg UNUSED, const struct wait_state *state,
-                               struct progress *progress)
+static int64_t left_to_compare(void *, const struct wait_state *state, struct progress *progress)
 {
     progress_set(progress, state->audit_keys + state->audit_files, 0);
     return state->auditing || state->moving;
@@ -587,7 +584,7 @@ enum wait_result scrub_and_wait(struct client *client)
 
 /* --- The commands --- */
 
-static int run_work(void *arg, char *const *none UNUSED, int count UNUSED)
+static int run_work(void *arg, char *const *, int)
 {
     struct repair_task *task = arg;
     if (task->only_volumes && task->only_master) {

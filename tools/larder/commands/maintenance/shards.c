@@ -209,7 +209,7 @@ static bool wait_for_end(struct removal *removal)
     return ended;
 }
 
-static int run(void *arg, char *const *args, int count UNUSED)
+static int run(void *arg, char *const *args, int)
 {
     struct removal *removal = arg;
     struct shard_report store = {};

@@ -889,7 +889,7 @@ static int choose_and_run(struct change *change)
     return change->run(change);
 }
 
-static int run(void *arg, char *const *args, int count UNUSED)
+static int run(void *arg, char *const *args, int)
 {
     struct change *change = arg;
     change->argument = args[0];

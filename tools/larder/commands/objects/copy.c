@@ -206,7 +206,7 @@ static enum batch_result compare_headers(struct batch_job *job, struct version_i
     return result;
 }
 
-static bool discard(void *arg UNUSED, const char *data UNUSED, size_t len UNUSED)
+static bool discard(void *, const char *, size_t)
 {
     return true;
 }

@@ -66,7 +66,7 @@ static void prefer_access_key(void)
         access_key_drop_secret();
 }
 
-static int share_key(void *arg, char *const *args, int count UNUSED)
+static int share_key(void *arg, char *const *args, int)
 {
     const struct share_command *command = arg;
     struct share share = command->share;

@@ -418,7 +418,7 @@ struct stat_options {
     bool raw, json;
 };
 
-static int stat_key(void *arg, char *const *args, int count UNUSED)
+static int stat_key(void *arg, char *const *args, int)
 {
     const struct stat_options *options = arg;
     struct key key;

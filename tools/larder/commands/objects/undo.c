@@ -41,7 +41,7 @@ static void print_result(const struct undo *undo, enum undo_result result, const
         say("%s: version %s is current\n", name, id);
 }
 
-static int undo_key(void *arg, char *const *args, int count UNUSED)
+static int undo_key(void *arg, char *const *args, int)
 {
     const struct undo_command *command = arg;
     struct key key;
@@ -130,7 +130,7 @@ static void print_notes(const struct undo_command *command, int result)
         output_note(buf_text(&line));
 }
 
-static int undo_folder(void *arg, char *const *args, int count UNUSED)
+static int undo_folder(void *arg, char *const *args, int)
 {
     struct undo_command *command = arg;
     const struct batch_plan plan = {.options = &command->options,

@@ -146,7 +146,7 @@ static bool add_listed(struct archive *archive, const struct listed_object *obje
 
 /* Fails if the object is encrypted. */
 static bool check_listed(struct archive *archive, const struct listed_object *object,
-                         const struct key *next UNUSED)
+                         const struct key *)
 {
     struct session *session = &archive->visit->session;
     if (!object->encrypted_size || object_is_folder_marker(object))

@@ -40,7 +40,7 @@ void retirement_note_needed(struct file_table *files, const struct key_lines *li
     mark_lines(files, lines, MARK_NEEDED);
 }
 
-static bool spare_line(void *files, const struct key *key UNUSED, struct line *line)
+static bool spare_line(void *files, const struct key *, struct line *line)
 {
     mark_line(files, line, MARK_NOT_RETIRED);
     return true;

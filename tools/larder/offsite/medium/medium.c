@@ -151,7 +151,7 @@ void medium_avoid_files(const struct medium *medium, struct buf *name)
 
 /* --- Writing --- */
 
-void medium_add_name(void *names, const char *name, uint64_t size UNUSED)
+void medium_add_name(void *names, const char *name, uint64_t)
 {
     buf_add(names, name, strlen(name) + 1);
 }

@@ -93,8 +93,7 @@ void nights_free(struct nights *nights)
 
 /* --- Removing --- */
 
-static int remove_entry(const char *path, const struct stat *info UNUSED, int type UNUSED,
-                        struct FTW *place UNUSED)
+static int remove_entry(const char *path, const struct stat *, int, struct FTW *)
 {
     errno = EINTR;
     return interrupt_seen() ? -1 : remove(path);

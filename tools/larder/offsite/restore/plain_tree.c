@@ -183,7 +183,7 @@ static bool can_be_path(const struct key_lines *lines)
     return tree_is_normalized(lines->key.bytes + 1) && !(is_folder && lines->lines->version.size);
 }
 
-static bool restore_key(void *arg, unsigned thread UNUSED, const struct key_task *task)
+static bool restore_key(void *arg, unsigned, const struct key_task *task)
 {
     const struct tree *tree = arg;
     const struct key_lines *lines = &task->lines;

@@ -7,7 +7,7 @@
 #include "tools/larder/terminal/output.h"
 
 /* Appends the names of the policies or access keys in a list whose document depends on tags. */
-static void add_tag_readers(void *arg, const char *member UNUSED, const struct json *list)
+static void add_tag_readers(void *arg, const char *, const struct json *list)
 {
     struct buf *names = arg;
     for (size_t i = 0; i < json_count(list); i++) {

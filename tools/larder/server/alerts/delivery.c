@@ -169,8 +169,7 @@ static size_t note_mail_response(char *line, size_t size, size_t count, void *ar
     return len;
 }
 
-static int should_stop(void *caller, curl_off_t a UNUSED, curl_off_t b UNUSED, curl_off_t c UNUSED,
-                       curl_off_t d UNUSED)
+static int should_stop(void *caller, curl_off_t, curl_off_t, curl_off_t, curl_off_t)
 {
     return caller && thread_is_stopping(caller);
 }

@@ -46,7 +46,7 @@ static void end_delivery(struct announcer *announcer, struct delivery *delivery)
 }
 
 /* The result does not matter, because the roster is sent again anyway. */
-static void delivered(void *arg, struct http_call *call UNUSED, enum status st UNUSED)
+static void delivered(void *arg, struct http_call *, enum status)
 {
     struct delivery *delivery = arg;
     end_delivery(delivery->announcer, delivery);

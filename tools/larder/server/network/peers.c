@@ -91,7 +91,7 @@ static bool has_first_label(const char *host, const char *name)
            strncasecmp(host, name, len) == 0;
 }
 
-static bool is_local(const char *host, const char *name UNUSED)
+static bool is_local(const char *host, const char *)
 {
     return network_has_address(host);
 }

@@ -33,8 +33,7 @@ static bool is_sweeping(const struct wait_state *state, const struct volume_list
 }
 
 /* Returns 1 to keep waiting, 0 if the refill has ended, and -1 after an error. */
-static int64_t poll_refill(void *arg, const struct wait_state *state,
-                           struct progress *progress UNUSED)
+static int64_t poll_refill(void *arg, const struct wait_state *state, struct progress *)
 {
     struct refill_watch *watch = arg;
     SCOPED_STATUS status = {};
