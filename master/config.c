@@ -7,6 +7,7 @@
  */
 #include "master/config.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -214,7 +215,7 @@ static const struct option_program program = {
                "  # Read the options from a file.\n"
                "  larder-master --config /etc/larder/master.conf",
     .options = specs,
-    .count = sizeof specs / sizeof specs[0],
+    .count = countof(specs),
 };
 
 static const struct option_group help_groups[] = {
@@ -629,7 +630,7 @@ bool config_adopt(struct config *config, const char *settings)
     while (ok && *word) {
         size_t name_len = strcspn(word, "= ");
         size_t word_len = strcspn(word, " ");
-        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        for (size_t i = 0; i < countof(names); i++) {
             bool matches = strlen(names[i]) == name_len && !strncmp(word, names[i], name_len);
             if (matches && !options_was_set(&program, names[i]))
                 ok = options_config(&program, word, word_len, "the store's settings");

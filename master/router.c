@@ -20,6 +20,7 @@
  */
 #include "master/router.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/access/secret.h"
@@ -238,8 +239,7 @@ static const struct route *find_admin_route(const struct http_head *head)
 {
     static const struct route unknown = {ANY, PERMIT_ADMIN, "/", .start = refuse_path};
     const struct route *found = &unknown;
-    for (const struct route *route = routes; route < routes + sizeof routes / sizeof *routes;
-         route++) {
+    for (const struct route *route = routes; route < routes + countof(routes); route++) {
         size_t len = strlen(route->name);
         bool matches = route->name[0] == '/' && len <= head->path_len &&
                        memcmp(route->name, head->path, len) == 0 &&

@@ -8,6 +8,7 @@
 #include "volume/config.h"
 
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -103,7 +104,7 @@ static const struct option_program program = {
         "  # Add a second volume server, which receives twice as much data.\n"
         "  larder-volume --dir v2 --port 3002 --weight 2 --master 127.0.0.1:3000",
     .options = specs,
-    .count = sizeof specs / sizeof specs[0],
+    .count = countof(specs),
 };
 
 static const struct option_group help_groups[] = {

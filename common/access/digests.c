@@ -5,6 +5,7 @@
 #include "common/access/digests.h"
 
 #include <endian.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -159,7 +160,7 @@ enum status digests_new(struct digests **out, const struct http_head *head, cons
     *out = NULL;
     *why = NULL;
 
-    for (size_t i = 0; i < sizeof headers / sizeof headers[0] && !st; i++)
+    for (size_t i = 0; i < countof(headers) && !st; i++)
         st = read_header(out, head, headers[i], why);
     if (!st && *out)
         st = begin(*out);

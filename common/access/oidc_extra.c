@@ -1,6 +1,7 @@
 /* Parses and checks the items of --oidc-extra-issuer, and links their options into a list. */
 #include "common/access/oidc_extra.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -61,7 +62,7 @@ static bool apply_word(struct oidc_options *extra, const char *word, struct buf 
     const char *value = word + len + (word[len] != 0);
 
     bool is_known = text_choice(WORDS, word, len) >= 0;
-    for (size_t i = 0; is_known && i < sizeof specs / sizeof *specs; i++) {
+    for (size_t i = 0; is_known && i < countof(specs); i++) {
         bool has_name = text_choice(specs[i].name + strlen("oidc-"), word, len) >= 0;
         bool is_flag = specs[i].kind == OPTION_FLAG;
         if (!has_name || is_flag != !*value)
@@ -182,8 +183,7 @@ void oidc_extra_free(struct oidc_options *options)
     while (options->next) {
         struct oidc_options *extra = options->next;
         const struct option_spec specs[] = {OIDC_OPTION_SPECS(*extra)};
-        options_free(
-            &(struct option_program){.options = specs, .count = sizeof specs / sizeof *specs});
+        options_free(&(struct option_program){.options = specs, .count = countof(specs)});
         options->next = extra->next;
         free(extra);
     }

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -222,7 +223,7 @@ bool oidc_options_check(struct oidc_options *options, struct buf *why)
     char **texts[] = {&options->issuer,      &options->client_id, &options->client_secret_file,
                       &options->ca,          &options->claim,     &options->admin,
                       &options->redirect_uri};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         trim(texts[i]);
     if (!options->issuer)
         return true;

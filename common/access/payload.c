@@ -5,6 +5,7 @@
  */
 #include "common/access/payload.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -87,7 +88,7 @@ static enum status handle_trailer(struct payload *p)
         /* The signature of the trailers covers each as "name:value" and a newline. */
         p->proof = TRAILER_SIGNATURE;
         const char *const line[] = {name, ":", value, "\n"};
-        for (size_t i = 0; i < sizeof line / sizeof line[0]; i++)
+        for (size_t i = 0; i < countof(line); i++)
             crypto_hash_add(p->hash, line[i], strlen(line[i]));
     }
 

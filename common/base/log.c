@@ -19,6 +19,7 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -338,7 +339,7 @@ void log_start(void)
     atomic_store(&started, true);
     (void)atexit(log_finish);
 
-    for (size_t i = 0; i < sizeof crashes / sizeof crashes[0]; i++) {
+    for (size_t i = 0; i < countof(crashes); i++) {
         struct sigaction before;
         struct sigaction ours = {.sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND};
         /* Do not replace an existing handler, such as a sanitizer's. */

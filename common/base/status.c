@@ -5,6 +5,7 @@
 #include "common/base/status.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 static const struct {
@@ -17,7 +18,7 @@ static const struct {
 };
 
 /* An out-of-range status can only result from memory corruption, but the lookups tolerate it. */
-enum { COUNT = sizeof statuses / sizeof statuses[0] };
+enum { COUNT = countof(statuses) };
 
 const char *status_text(enum status st)
 {
@@ -92,6 +93,6 @@ static const char *const reasons[] = {
 
 const char *status_reason(int http)
 {
-    bool listed = (size_t)http < sizeof reasons / sizeof reasons[0] && reasons[http];
+    bool listed = (size_t)http < countof(reasons) && reasons[http];
     return listed ? reasons[http] : "Unknown";
 }

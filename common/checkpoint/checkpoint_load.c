@@ -16,6 +16,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -223,7 +224,7 @@ static bool is_dropped_by_restore(const char *key, size_t len)
 {
     static const char *const names[] = {INDEX_ID,      INDEX_BORN,   INDEX_RESTORED, INDEX_SEQUENCE,
                                         INDEX_CLUSTER, INDEX_SYNCED, INDEX_CLOSED,   INDEX_CLOCK};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; i < countof(names); i++)
         if (strlen(names[i]) == len && memcmp(names[i], key, len) == 0)
             return true;
     return false;

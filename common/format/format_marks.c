@@ -1,11 +1,12 @@
 /* Converts marks to and from their names; see format_marks.h. */
 #include "common/format/format_marks.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 /* Item N is the name of the mark 1 << N. */
 static const char *const names[] = {"versions", "fragments", "client-keys"};
-enum { NAMES = sizeof names / sizeof *names };
+enum { NAMES = countof(names) };
 
 const char *format_marks_text(unsigned marks, char separator, char text[FORMAT_MARKS_TEXT])
 {

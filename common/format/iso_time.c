@@ -1,6 +1,7 @@
 /* This file parses and formats ISO 8601 times (iso_time.h). */
 #include "common/format/iso_time.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -95,7 +96,7 @@ const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT])
                  {tm.tm_hour, 13},       {tm.tm_min, 16},    {tm.tm_sec, 19},
                  {(int)(ms % 1000), 23}};
     (void)stpcpy(text, "0000-00-00T00:00:00.000Z");
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+    for (size_t i = 0; i < countof(parts); i++) {
         char *end = text + parts[i].end;
         for (int rest = parts[i].value; rest; rest /= 10)
             *--end = (char)('0' + rest % 10);

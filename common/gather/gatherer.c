@@ -28,6 +28,7 @@
 #include "common/gather/gatherer.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -154,7 +155,7 @@ static unsigned ready_inputs(const struct gatherer *gatherer, const struct piece
         return ready == (gatherer->allowed & ~piece->failed) ? ready : 0;
 
     const unsigned sets[] = {ready & sources_of(gatherer, piece->number), ready};
-    return choose(gatherer, piece, sets, sizeof sets / sizeof *sets);
+    return choose(gatherer, piece, sets, countof(sets));
 }
 
 /* --- Opening and closing streams --- */
@@ -242,7 +243,7 @@ static unsigned best_inputs(const struct gatherer *gatherer, const struct piece 
     unsigned copies =
         gatherer->context.plan.goal == GATHER_FRAGMENT ? sources_of(gatherer, piece->number) : 0;
     const unsigned sets[] = {piece->open & ~stalled, trusted & copies, trusted, untried, stalled};
-    return choose(gatherer, piece, sets, sizeof sets / sizeof *sets);
+    return choose(gatherer, piece, sets, countof(sets));
 }
 
 /* Returns the slow sources to avoid, or 0 unless K other sources are likely to work. Avoiding a

@@ -7,6 +7,7 @@
  */
 #include "common/http/conditions.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -32,7 +33,7 @@ bool date_parse(const char *text, time_t *when)
         "%A, %d-%b-%y %H:%M:%S GMT", /* RFC 850 */
         "%a %b %e %H:%M:%S %Y",      /* asctime() */
     };
-    for (size_t i = 0; i < sizeof forms / sizeof *forms; i++) {
+    for (size_t i = 0; i < countof(forms); i++) {
         struct tm tm = {}; /* strptime() sets only the members that the format names. */
         const char *end = strptime(text, forms[i], &tm);
         if (end && !*end) { /* Rejects text after the date, which strptime() allows. */

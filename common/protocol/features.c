@@ -1,6 +1,7 @@
 /* Converts the features of a volume server to and from their names. */
 #include "common/protocol/features.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/json.h"
@@ -17,7 +18,7 @@ static const struct {
     {FEATURE_CLIENT_KEYS, "client-keys"}, {FEATURE_KEPT_TIMES, "kept-times"},
     {FEATURE_SET_ASIDE, "set-aside"},
 };
-enum { NAMES = sizeof names / sizeof *names };
+enum { NAMES = countof(names) };
 
 void features_describe(struct buf *out, unsigned features)
 {

@@ -1,6 +1,7 @@
 /* Converts between refusals and their codes; see refusals.h. */
 #include "common/protocol/refusals.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 /* The codes must not change, because the tools of other releases read them. */
@@ -24,7 +25,7 @@ enum refusal refusal_for_status(enum status st)
                                              [ST_LAST_ADMIN] = REFUSAL_LAST_ADMIN,
                                              [ST_SHARD_UNAVAILABLE] = REFUSAL_SHARD_UNAVAILABLE,
                                              [ST_WRONG_SHARD] = REFUSAL_SHARD_UNAVAILABLE};
-    return st < sizeof by_status / sizeof *by_status ? by_status[st] : REFUSAL_OTHER;
+    return st < countof(by_status) ? by_status[st] : REFUSAL_OTHER;
 }
 
 const char *refusal_code(enum refusal refusal)

@@ -8,6 +8,7 @@
  */
 #include "master/accounts/edits.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -75,7 +76,7 @@ static enum status merge_one_group(const struct master *master, const struct gro
     if (!st)
         st = merge_one_account(master, entry, table, others);
 
-    for (size_t list = 0; list < sizeof lists / sizeof *lists; list++)
+    for (size_t list = 0; list < countof(lists); list++)
         for (size_t i = 0; i < lists[list].count; i++)
             if (account_table_line(others, lists[list].names[i])) /* A name may be repeated. */
                 move_entry(lists[list].names[i], table, others);

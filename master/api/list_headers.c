@@ -11,6 +11,7 @@
  * A version whose headers are withheld says so itself, so that it cannot stop the backup of all
  * others. The other shards only serve ordinary lookups, so they may run the previous release.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -175,7 +176,7 @@ static bool may_read_headers(const struct listing *listing, const struct stored 
     if (account_is_offsite_key(listing->sender))
         return true;
 
-    for (size_t i = 0; i < sizeof on_properties / sizeof *on_properties; i++)
+    for (size_t i = 0; i < countof(on_properties); i++)
         if (!may_perform(listing, object, on_properties[i]))
             return false;
     return true;

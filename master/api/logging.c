@@ -1,5 +1,6 @@
 /* Describes the requests of the native API and the admin routes in the access log. An operation on
  * a key is named as in S3, and an admin route by its method and path. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ static bool is_between_servers(const struct http_request *req)
     static const char *const paths[] = {ROUTE_DAMAGED, ROUTE_REPLICA_INFO,    ROUTE_TAKE,
                                         ROUTE_STORED,  ROUTE_SETTINGS_COPIES, ROUTE_SETTINGS};
     const struct http_head *head = http_request_head(req);
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+    for (size_t i = 0; i < countof(paths); i++)
         if (text_begins_with(head->path, head->path_len, paths[i]))
             return true;
 

@@ -1,6 +1,7 @@
 /* Forwards or redirects a native request to another master; see pass_on.h. */
 #include "master/api/pass_on.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -110,7 +111,7 @@ static bool stays_behind(const char *name)
                                         "Vary",
                                         "X-Forwarded-For"};
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         if (!strcasecmp(name, names[i]))
             return true;
     return false;

@@ -8,6 +8,7 @@
  * refuses only the parameters with which S3 asks for something other than the object, and those
  * that should narrow a listing but would not.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -105,7 +106,7 @@ static bool check_s3_features(struct http_request *req)
     const struct http_head *head = http_request_head(req);
     struct parameter parameter;
     for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);)
-        for (size_t i = 0; i < sizeof s3_features / sizeof s3_features[0]; i++)
+        for (size_t i = 0; i < countof(s3_features); i++)
             if (allow_list_has(s3_features[i].names, &parameter))
                 return refuse(req, ST_NOT_IMPLEMENTED, s3_features[i].why);
     return true;

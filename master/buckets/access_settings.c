@@ -1,6 +1,7 @@
 /* Parses the settings that control access to a bucket, and checks the rules between them. */
 #include "master/buckets/access_settings.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -109,7 +110,7 @@ static const struct ownership {
 
 static const struct ownership *find_ownership(const char *name)
 {
-    for (size_t i = 0; i < sizeof ownerships / sizeof ownerships[0]; i++)
+    for (size_t i = 0; i < countof(ownerships); i++)
         if (!strcmp(name, ownerships[i].name))
             return &ownerships[i];
     return NULL;

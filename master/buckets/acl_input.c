@@ -1,6 +1,7 @@
 /* Parses canned ACLs, x-amz-grant- headers and <AccessControlPolicy> documents. */
 #include "master/buckets/acl_input.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -25,7 +26,7 @@ static const struct canned_acl {
 
 static const struct canned_acl *find_canned(const char *name)
 {
-    for (size_t i = 0; i < sizeof canned / sizeof canned[0]; i++)
+    for (size_t i = 0; i < countof(canned); i++)
         if (!strcasecmp(name, canned[i].name))
             return &canned[i];
     return NULL;
@@ -120,7 +121,7 @@ static bool add_grant(struct buf *out, const struct xml *grant, struct setting_e
 
     const char *text = xml_text(grant, "Permission");
     enum acl_permission permission = acl_permission_parse(text, strlen(text));
-    for (size_t i = 0; permission && i < sizeof kinds / sizeof kinds[0]; i++) {
+    for (size_t i = 0; permission && i < countof(kinds); i++) {
         const char *name = xml_text(grantee, kinds[i].element);
         if (!name)
             continue;

@@ -1,4 +1,6 @@
 /* The table of actions, and their counterparts for object versions and in MinIO's dialect. */
+#include <stdcountof.h>
+
 #include "master/buckets/action.h"
 
 const struct action_facts actions[ACTION_COUNT] = {
@@ -22,7 +24,7 @@ static const struct {
 
 enum action action_on_version(enum action action)
 {
-    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
+    for (size_t i = 0; i < countof(pairs); i++)
         if (pairs[i].on_object == action)
             return pairs[i].on_version;
     return action;
@@ -30,7 +32,7 @@ enum action action_on_version(enum action action)
 
 enum action action_on_object(enum action action)
 {
-    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
+    for (size_t i = 0; i < countof(pairs); i++)
         if (pairs[i].on_version == action)
             return pairs[i].on_object;
     return action;

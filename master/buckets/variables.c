@@ -1,6 +1,7 @@
 /* Replaces the variables in a policy with marks, and the marks with the values of a request. */
 #include "master/buckets/variables.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "master/buckets/claim_text.h"
@@ -20,7 +21,7 @@ static const struct variable {
 
 static const struct variable *variable_at(const char *text)
 {
-    for (size_t i = 0; *text == '$' && i < sizeof variables / sizeof *variables; i++)
+    for (size_t i = 0; *text == '$' && i < countof(variables); i++)
         if (!strncmp(text, variables[i].name, strlen(variables[i].name)))
             return &variables[i];
     return NULL;

@@ -13,6 +13,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -547,7 +548,7 @@ void cluster_metrics(struct cluster *cluster, struct buf *out)
         {"synced", "Sequence number up to which the index is synced to disk.", cluster->synced},
     };
 
-    for (size_t i = 0; i < sizeof gauges / sizeof *gauges; i++)
+    for (size_t i = 0; i < countof(gauges); i++)
         buf_addf(out,
                  "# HELP larder_cluster_%s %s\n# TYPE larder_cluster_%s gauge\n"
                  "larder_cluster_%s %" PRIu64 "\n",

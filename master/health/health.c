@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
@@ -758,7 +759,7 @@ static const char *specific_advice(const struct volume_summary *summary, int sta
 static const char *append_reasons(const struct volume_summary *summary, bool too_few, phrase text)
 {
     const char *advice = NULL;
-    for (size_t i = 0; i < sizeof reasons / sizeof reasons[0]; i++) {
+    for (size_t i = 0; i < countof(reasons); i++) {
         const struct group *volumes = &summary->volumes[reasons[i].state];
         const struct group *disks = &summary->disks[reasons[i].state];
         if (!reasons[i].advice && !too_few)

@@ -1,6 +1,8 @@
 /* Explains why an access key may not do something, and how an admin can change that. */
 #include "master/http/denial.h"
 
+#include <stdcountof.h>
+
 #include "common/access/accounts/credentials.h"
 
 #define ADVICE(option) ". An admin can change that with 'larder key add NAME --update " option "'"
@@ -44,7 +46,7 @@ const char *denial_text(const struct account *account, unsigned right, const cha
         return "this access key may not list the whole store. Name one of its buckets or prefixes, "
                "as in 'larder ls BUCKET/'";
 
-    for (size_t i = 0; i < sizeof denials / sizeof denials[0]; i++)
+    for (size_t i = 0; i < countof(denials); i++)
         if (right & denials[i].right && !account_may(account, right, key, len))
             return account_permissions(account) & denials[i].right ? denials[i].elsewhere
                                                                    : denials[i].nowhere;

@@ -10,6 +10,7 @@
  * work need not be read. Writes set bits, and a scan of the work clears those that are no longer
  * needed.
  */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/table.h"
@@ -23,7 +24,7 @@ static bool shows_suspect(const char *work, size_t len)
 {
     static const char *const lines[] = {"\nsuspect\n", "\nmissing ", "\ncorrupt ",
                                         "\nmd5-pending "};
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+    for (size_t i = 0; i < countof(lines); i++)
         if (memmem(work, len, lines[i], strlen(lines[i])))
             return true;
     return false;

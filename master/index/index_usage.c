@@ -5,6 +5,7 @@
  * the metadata that each batch changes in the bucket, and index_apply_usage() compares it with the
  * database just before the batch is written. write_lock puts the snapshot between two batches.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -181,7 +182,7 @@ enum status index_count_usage(struct index *index, const char *bucket, const ato
     ledger_begin_count(index->options.ledger, bucket);
     (void)pthread_mutex_unlock(&index->write_lock);
 
-    for (size_t i = 0; !st && i < sizeof kinds / sizeof kinds[0]; i++)
+    for (size_t i = 0; !st && i < countof(kinds); i++)
         st = count_kind(&count, index, kinds[i]);
     index_snapshot_free(count.snapshot);
 

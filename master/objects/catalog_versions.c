@@ -10,6 +10,7 @@
  * version and a null version, whose keys have no generation, and so sort before their positions.
  * Each record therefore waits in a short list until both cursors have passed its position.
  */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -353,7 +354,7 @@ enum status catalog_scan_versions(struct catalog *page, struct index *index)
     index_snapshot_free(scan.snapshot);
 
     struct buf *buffers[] = {&scan.waiting, &scan.scratch, &scan.last_key, &scan.last_folder};
-    for (size_t i = 0; i < sizeof buffers / sizeof buffers[0]; i++) {
+    for (size_t i = 0; i < countof(buffers); i++) {
         if (!buf_ok(buffers[i]))
             scan.st = ST_NO_MEMORY;
         buf_free(buffers[i]);

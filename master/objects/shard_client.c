@@ -7,6 +7,7 @@
  */
 #include "master/objects/shard_client.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,7 +49,7 @@ struct shard_request {
  * that comes first in status.h. */
 const char *shard_client_status_name(enum status st)
 {
-    static const char *const old_names[sizeof status_names / sizeof status_names[0]] = {
+    static const char *const old_names[countof(status_names)] = {
         [ST_HEADER_UNSIGNED] = "ST_FIELD_UNSIGNED",
         [ST_METADATA_TOO_LARGE] = "ST_FIELDS_TOO_LARGE",
         [ST_NOT_LEADER] = "ST_NOT_WRITER",
@@ -83,7 +84,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
     /* The first response must prove that it comes from the shard that was asked. */
     bool from_shard = !st && (request->hops || shards_response_version(call, request->shard));
     const char *result = from_shard ? http_call_header(call, HEADER_RESULT) : NULL;
-    for (size_t i = 0; result && i < sizeof status_names / sizeof status_names[0]; i++)
+    for (size_t i = 0; result && i < countof(status_names); i++)
         if (!strcmp(result, shard_client_status_name((enum status)i))) {
             finish(request, (enum status)i, http_call_body(call, &len));
             return;

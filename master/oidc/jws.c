@@ -11,6 +11,7 @@
 
 #include <dlfcn.h>
 #include <jose/jws.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -30,7 +31,7 @@ static const struct algorithm {
 } algorithms[] = {{"RS256", "RSA", ""},     {"RS384", "RSA", ""},     {"RS512", "RSA", ""},
                   {"PS256", "RSA", ""},     {"PS384", "RSA", ""},     {"PS512", "RSA", ""},
                   {"ES256", "EC", "P-256"}, {"ES384", "EC", "P-384"}, {"ES512", "EC", "P-521"}};
-enum { ALGORITHMS = sizeof algorithms / sizeof *algorithms };
+enum { ALGORITHMS = countof(algorithms) };
 
 /* libjose's function that verifies a signature, once load_library() has found it. */
 static typeof(&jose_jws_ver) verify;
@@ -125,7 +126,7 @@ static bool is_signed_by(const struct jws *jws, const struct json *key)
     json_close_object(&text);
 
     json_open_object(&text, "key");
-    for (size_t i = 0; i < sizeof public_members / sizeof *public_members; i++)
+    for (size_t i = 0; i < countof(public_members); i++)
         if (*string_member(key, public_members[i]))
             json_put_text(&text, public_members[i], string_member(key, public_members[i]));
     json_close_object(&text);

@@ -2,6 +2,8 @@
  * and RFC 8725. */
 #include "master/oidc/token.h"
 
+#include <stdcountof.h>
+
 #include "common/access/oidc_options.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
@@ -266,7 +268,7 @@ void claims_describe(struct buf *out, const struct json *claims, const char *pol
     json_each(claims, add_name, &text);
     add_shortened(out, &text, NAMES_SHOWN);
 
-    for (size_t i = 0; i < sizeof deciding / sizeof *deciding; i++) {
+    for (size_t i = 0; i < countof(deciding); i++) {
         const struct json *value = claims_find(claims, deciding[i]);
         if (!value)
             continue;

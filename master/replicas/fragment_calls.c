@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -138,7 +139,7 @@ static void refused(struct fragment_call *call, int status, const char *body)
         {ST_UNAVAILABLE, FRAGMENT_FAILED, NULL},
     };
 
-    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
+    for (size_t i = 0; i < countof(refusals); i++)
         if (status == status_http(refusals[i].st)) {
             fail(call, refusals[i].outcome, refusals[i].st,
                  refusals[i].cause ? refusals[i].cause : body);

@@ -27,6 +27,7 @@
 #include "master/replicas/replicate.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -297,7 +298,7 @@ static const char *check_response(const struct replica *replica, const struct ht
     int http = http_call_status(call);
     bool webdav =
         volumes_kind(rep->spec.worker->master->volumes, replica->location) == VOLUME_WEBDAV;
-    for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++)
+    for (size_t i = 0; i < countof(refusals); i++)
         if (refusals[i].http == http && (webdav || !refusals[i].webdav)) {
             rep->refusal = refusals[i].st;
             return refusals[i].why;

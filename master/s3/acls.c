@@ -5,6 +5,7 @@
 #include "master/s3/acls.h"
 
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -122,7 +123,7 @@ void s3_get_object_acl(struct s3 *s3)
 static bool has_grant_header(const struct s3 *s3)
 {
     bool found = false;
-    for (size_t i = 0; i < sizeof grant_headers / sizeof grant_headers[0]; i++)
+    for (size_t i = 0; i < countof(grant_headers); i++)
         found |= s3_nonempty_header(s3, grant_headers[i].name) != NULL;
     return found;
 }
@@ -182,7 +183,7 @@ static bool parse_acl(const struct s3 *s3, const struct xml *document, struct ac
 
     if (document)
         valid = acl_add_document(out, document, owner, error);
-    for (size_t i = 0; valid && i < sizeof grant_headers / sizeof grant_headers[0]; i++)
+    for (size_t i = 0; valid && i < countof(grant_headers); i++)
         if (s3_nonempty_header(s3, grant_headers[i].name))
             valid = acl_add_header(out, grant_headers[i].permission,
                                    s3_nonempty_header(s3, grant_headers[i].name), error);

@@ -1,4 +1,6 @@
 /* Translates larder's status codes into S3 error codes and messages. */
+#include <stdcountof.h>
+
 #include "master/s3/errors.h"
 
 const struct s3_error_text s3_errors[] = {{"", 200, ""},
@@ -37,7 +39,7 @@ enum s3_error s3_error_of(enum status st)
     };
 
     int http = status_http(st);
-    if (st < sizeof errors / sizeof errors[0] && errors[st])
+    if (st < countof(errors) && errors[st])
         return errors[st];
     if (http == 401 || http == 403)
         return S3_AccessDenied;

@@ -7,6 +7,7 @@
  */
 #include "master/s3/header_rules.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/http/server/allow_list.h"
@@ -88,7 +89,7 @@ static unsigned kinds_of(const struct s3_operation *op)
         {s3_create_with_policy, CHANGES_STORE | CREATES_BUCKET},
     };
 
-    for (size_t i = 0; i < sizeof operations / sizeof *operations; i++)
+    for (size_t i = 0; i < countof(operations); i++)
         if (operations[i].start == op->start)
             return operations[i].kinds;
     return is_read(op) ? 0 : CHANGES_STORE;
@@ -123,7 +124,7 @@ enum header_verdict s3_judge_header(const struct s3_operation *op, const struct 
     if (own_key && *own_key && allow_list_has_header(SOURCE_KEYED, header))
         return HEADER_DROPPED;
 
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+    for (size_t i = 0; i < countof(known); i++)
         if (allow_list_has_header(known[i].headers, header))
             return known[i].refused_by & kinds_of(op) ? HEADER_REFUSED : HEADER_DROPPED;
     return HEADER_REFUSED;

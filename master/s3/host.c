@@ -5,6 +5,7 @@
 #include "master/s3/host.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -90,7 +91,7 @@ bool s3_host_has_prefix(const struct config *config, const char *host, struct ke
     if (!len)
         return false;
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         longest = MAX(longest, matching_length(host, len, names[i]));
     for (size_t i = 0; i < config->names.count; i++)
         longest = MAX(longest, matching_length(host, len, config->names.items[i]));

@@ -3,6 +3,7 @@
 #include "master/s3/logging.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -69,7 +70,7 @@ static const char *irregular_name(const struct s3 *s3)
     if (operation->target == ON_STORE)
         return "ListBuckets";
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         if (names[i].start == operation->start)
             return names[i].name;
     return NULL;

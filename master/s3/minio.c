@@ -1,6 +1,7 @@
 /* Tells the users of MinIO's admin API and of its extensions to S3 what to use instead. */
 #include "master/s3/minio.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/http/http_head.h"
@@ -152,8 +153,8 @@ const char *s3_minio_advice(const struct s3 *s3)
 
     if (mc_is_command(head)) /* The command exists, and has its own reason. */
         return NULL;
-    for (size_t i = 0; i < sizeof replacements / sizeof replacements[0]; i++)
-        for (size_t n = 0; n < sizeof replacements[i].words / sizeof(const char *); n++)
+    for (size_t i = 0; i < countof(replacements); i++)
+        for (size_t n = 0; n < countof(replacements[i].words); n++)
             if (path_has(head, replacements[i].words[n]))
                 return replacements[i].advice;
     return NO_ADMIN_API "See 'MinIO equivalents' in larder-migration(7), and 'larder help'";

@@ -6,6 +6,8 @@
  */
 #include "master/s3/probe.h"
 
+#include <stdcountof.h>
+
 #include "common/http/server/http_server.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -37,7 +39,7 @@ const struct s3_probe *s3_probe_of(const struct s3 *s3)
     const struct http_head *head = s3->head;
     if (!s3_reads(s3) || s3->host_bucket[0])
         return NULL;
-    for (const struct s3_probe *at = probes; at < probes + sizeof probes / sizeof *probes; at++)
+    for (const struct s3_probe *at = probes; at < probes + countof(probes); at++)
         if (http_head_has_path(head, at->path))
             return at->may_be_object && asks_for_more(s3) ? NULL : at;
     return NULL;

@@ -1,6 +1,7 @@
 /* Config files: any text is either accepted or refused, and no memory leaks. */
 #include "common/base/options/options.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "tests/fuzz/fuzz.h"
@@ -38,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         {"overwrite", 0, OPTION_FLAG, &flag, 0, 0, NULL, NULL, "a flag"},
         {"sync", 0, OPTION_CHOICE, &choice, 0, 0, "full|none", "WHAT", "a choice"},
     };
-    const struct option_program program = {"fuzz", "", "", specs, sizeof specs / sizeof *specs};
+    const struct option_program program = {"fuzz", "", "", specs, countof(specs)};
     char *copy = malloc(len ? len : 1);
     if (!copy)
         return 0;

@@ -2,6 +2,7 @@
  * Each function returns whether its input was accepted. */
 #pragma once
 
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -114,7 +115,7 @@ static inline bool check_key_set(const char *text)
     static const struct jws forgeries[] = {{"eyJhbGciOiJFUzI1NiJ9", "e30", NULL, "ES256", NULL},
                                            {"eyJhbGciOiJSUzI1NiJ9", "e30", NULL, "RS256", "rsa"},
                                            {"eyJhbGciOiJIUzI1NiJ9", "e30", NULL, "HS256", NULL}};
-    for (size_t i = 0; i < sizeof forgeries / sizeof *forgeries; i++) {
+    for (size_t i = 0; i < countof(forgeries); i++) {
         struct jws forged = forgeries[i];
         forged.signature = signed_token.signature;
         check(jws_verify(&forged, keys) != JWS_VALID, "no key accepts another token's signature");
@@ -138,7 +139,7 @@ static inline bool check_discovery(const char *text)
         discovery_add_authorization_url(&authorization, &discovery, &oidc);
     const char *const urls[] = {discovery.keys_url, discovery.token_url, discovery.userinfo_url,
                                 buf_text(&authorization)};
-    for (size_t i = 0; i < sizeof urls / sizeof *urls; i++)
+    for (size_t i = 0; i < countof(urls); i++)
         check(!*urls[i] || (!strncasecmp(urls[i], "https://", strlen("https://")) &&
                             !strpbrk(urls[i], " \t\r\n\"<>#")),
               "a URL has https, and is safe in a header and in a page");

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,7 +76,7 @@ static const struct command commands[] = {
     {"reload", "make a local server reload its credentials and certificates", reload_run},
     {"bench", "measure the performance of a store", bench_run},
 };
-enum { COMMANDS = sizeof commands / sizeof commands[0] };
+enum { COMMANDS = countof(commands) };
 
 /* The headings of `larder help`, each with the first command below it. */
 static const struct {
@@ -107,7 +108,7 @@ static int help(void)
         "Stores and fetches objects, and administers a larder store.\n");
 
     for (size_t i = 0; i < COMMANDS; i++) {
-        for (size_t j = 0; j < sizeof headings / sizeof *headings; j++)
+        for (size_t j = 0; j < countof(headings); j++)
             if (strcmp(headings[j].first, commands[i].name) == 0)
                 say("\n%s:\n", headings[j].text);
         say("  %-13s %s\n", commands[i].name, commands[i].summary);
@@ -202,7 +203,7 @@ static int parse_global_option(int argc, char **argv)
         {"-proxy", "LARDER_PROXY"},
     };
 
-    for (size_t i = 0; i < sizeof options / sizeof options[0] && argc > 1; i++) {
+    for (size_t i = 0; i < countof(options) && argc > 1; i++) {
         const char *name = options[i].name;
         size_t len = strlen(name);
         bool is_long = i > 0; /* Long options accept a second dash, and "=VALUE". */

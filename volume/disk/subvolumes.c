@@ -16,6 +16,7 @@
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -314,7 +315,7 @@ void subvolumes_free(struct subvolumes *disks)
         subvolume_free(atomic_load(&disks->table[i]));
 
     int fds[] = {disks->home.records_fd, disks->lock_fd, disks->meta_fd, disks->home.dir_fd};
-    for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
+    for (size_t i = 0; i < countof(fds); i++)
         if (fds[i] >= 0)
             (void)close(fds[i]);
 

@@ -11,6 +11,7 @@
  * restricted until every shard has released the disk.
  */
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -96,7 +97,7 @@ static bool add_device(struct health_check *health, dev_t device)
         if (health->devices[i] == device)
             return false;
 
-    if (health->device_count < sizeof health->devices / sizeof health->devices[0])
+    if (health->device_count < countof(health->devices))
         health->devices[health->device_count++] = device;
     return true;
 }

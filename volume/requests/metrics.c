@@ -5,6 +5,7 @@
 #include "volume/requests/metrics.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include "common/base/buf.h"
@@ -59,7 +60,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
                  {"list", counters->lists}};
 
     add_head(text, "operations_total", "counter", "Operations started, by kind.");
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+    for (size_t i = 0; i < countof(kinds); i++)
         buf_addf(text, "larder_volume_operations_total{kind=\"%s\"} %" PRIu64 "\n", kinds[i].kind,
                  kinds[i].count);
 
@@ -101,7 +102,7 @@ static void add_http(struct buf *text, const struct service_lane *lanes)
     }
 
     add_head(text, "answers_total", "counter", "Responses by status class.");
-    for (unsigned i = 2; i < sizeof sum.responses / sizeof *sum.responses; i++)
+    for (unsigned i = 2; i < countof(sum.responses); i++)
         buf_addf(text, "larder_volume_answers_total{class=\"%uxx\"} %" PRIu64 "\n", i,
                  (uint64_t)sum.responses[i]);
 
@@ -187,7 +188,7 @@ void admin_metrics_start(struct service *service, struct http_request *req)
     add_deposits(&text, deposits_count(service->deposits));
     add_http(&text, service->lanes);
 
-    for (size_t i = 0; i < sizeof disk_metrics / sizeof *disk_metrics; i++) {
+    for (size_t i = 0; i < countof(disk_metrics); i++) {
         struct pass pass = {&text, i};
         add_head(&text, disk_metrics[i].name, disk_metrics[i].type, disk_metrics[i].help);
         subvolumes_each(service->disks, add_subvolume, &pass);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -34,7 +35,7 @@ static const struct {
     size_t offset;
 } fields[] = {FIELD(running), FIELD(forced), FIELD(rate),    FIELD(started), FIELD(finished),
               FIELD(values),  FIELD(bytes),  FIELD(damaged), FIELD(total)};
-enum { FIELDS = sizeof fields / sizeof fields[0] };
+enum { FIELDS = countof(fields) };
 
 void scrub_position_format(const struct scrub_position *position, struct buf *out)
 {

@@ -2,6 +2,7 @@
 #include "common/access/accounts/account_marks.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/access/accounts/account_details.h"
@@ -58,7 +59,7 @@ static bool starts_with_restriction(const char *at, bool counts_expiry)
         if (counts_expiry && date && isdigit((unsigned char)*date))
             return true;
 
-        for (size_t i = 0; i < sizeof restrictions / sizeof restrictions[0]; i++)
+        for (size_t i = 0; i < countof(restrictions); i++)
             if (after_mark(at, restrictions[i]))
                 return true;
     }

@@ -1,6 +1,7 @@
 /* Keeps a secret out of messages if it was typed in place of its file's name (file_advice.h). */
 #include <errno.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -26,7 +27,7 @@ static bool has_file_extension(const char *text)
 {
     static const char *const extensions[] = {".pem", ".crt", ".key", ".txt", ".conf", ".json"};
     const char *dot = strrchr(text, '.');
-    for (size_t i = 0; dot && i < sizeof extensions / sizeof *extensions; i++)
+    for (size_t i = 0; dot && i < countof(extensions); i++)
         if (strcasecmp(dot, extensions[i]) == 0)
             return true;
     return false;

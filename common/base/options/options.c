@@ -13,6 +13,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,7 +129,7 @@ static const char *parse_number(const struct option_spec *option, const char *va
                    {"SPACE", QUANTITY_SPACE},
                    {"DAYS", QUANTITY_DAYS},
                    {"MINUTES", QUANTITY_MINUTES}};
-    for (size_t i = 0; i < sizeof special / sizeof *special; i++)
+    for (size_t i = 0; i < countof(special); i++)
         if (has_placeholder(option, special[i].placeholder))
             return quantity_parse(special[i].kind, value, strlen(value), number);
 

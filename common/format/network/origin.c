@@ -5,6 +5,7 @@
 #include "common/format/network/origin.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -159,7 +160,7 @@ static bool is_public_name(const char *name)
     static const char *const private_domains[] = {"localhost", "localdomain", "local",
                                                   "internal",  "lan",         "home",
                                                   "corp",      "home.arpa",   "test"};
-    for (size_t i = 0; i < sizeof private_domains / sizeof private_domains[0]; i++)
+    for (size_t i = 0; i < countof(private_domains); i++)
         if (is_in_domain(name, private_domains[i]))
             return false;
 

@@ -2,6 +2,7 @@
 #include "common/format/objects/compact_attribute.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -33,7 +34,7 @@ static const struct {
     [3] = {STORED_CHECKSUM ": CRC64NVME ", 8}, [4] = {STORED_CHECKSUM ": SHA1 ", 20},
     [5] = {STORED_CHECKSUM ": SHA256 ", 32},
 };
-enum { ALGORITHMS = sizeof algorithms / sizeof *algorithms };
+enum { ALGORITHMS = countof(algorithms) };
 
 /* --- The text form --- */
 

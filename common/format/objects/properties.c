@@ -2,6 +2,7 @@
 #include "common/format/objects/properties.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -16,7 +17,7 @@ static const char *find_name(const char *name, size_t len)
 {
     static const char *const names[] = {PROPERTY_TAGS, PROPERTY_RETENTION, PROPERTY_LEGAL_HOLD,
                                         PROPERTY_ACL};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; i < countof(names); i++)
         if (len == strlen(names[i]) && !strncasecmp(name, names[i], len))
             return names[i];
     return NULL;

@@ -1,5 +1,6 @@
 /* Converts the maps and reports of shard_map.h to and from JSON. Positions are percent-encoded. */
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -67,7 +68,7 @@ static void write_releases(struct buf *out, enum release worst)
     static const char *const flags_of_1_7[] = {"versions",   "fragments", "client_keys",
                                                "conditions", "if_match",  "key_reserve",
                                                "caller_arns"};
-    for (size_t i = 0; i < sizeof flags_of_1_7 / sizeof *flags_of_1_7; i++)
+    for (size_t i = 0; i < countof(flags_of_1_7); i++)
         json_put_bool(out, flags_of_1_7[i], true);
 
     static const char *const versions[] = {[RELEASE_REFUSED] = "0",

@@ -28,6 +28,7 @@
 #include <netdb.h>
 #include <poll.h>
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -1076,7 +1077,7 @@ static bool set_headers(struct http_transfer *transfer, char *line)
         buf_add(nodes, &(struct curl_slist){.data = line}, sizeof(struct curl_slist));
     }
 
-    for (size_t i = 0; i < sizeof suppressed / sizeof *suppressed; i++)
+    for (size_t i = 0; i < countof(suppressed); i++)
         buf_add(nodes, &(struct curl_slist){.data = suppressed[i]}, sizeof(struct curl_slist));
     if (!buf_ok(nodes))
         return false;

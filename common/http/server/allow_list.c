@@ -4,6 +4,7 @@
  */
 #include "common/http/server/allow_list.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -110,7 +111,7 @@ bool allow_header(const char *list, const struct http_header *header)
 static const char *ambiguous_parameter(const struct http_head *head)
 {
     static const char *const targets[] = {"versionId", "uploadId", "partNumber", "from"};
-    for (size_t i = 0; i < sizeof targets / sizeof targets[0]; i++) {
+    for (size_t i = 0; i < countof(targets); i++) {
         struct parameter first = {}, next;
         for (size_t at = 0; query_next(head->query, head->query_len, &at, &next);) {
             if (next.name_len != strlen(targets[i]) ||

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,7 +20,7 @@
  * proportional to the request's duration.
  */
 static const unsigned bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 10000, 60000};
-static_assert(sizeof bounds_ms / sizeof *bounds_ms == HTTP_LATENCY_BOUNDS, "one bound per bucket");
+static_assert(countof(bounds_ms) == HTTP_LATENCY_BOUNDS, "one bound per bucket");
 
 static const char *const kind_names[HTTP_KINDS] = {
     [HTTP_KIND_GET] = "get",     [HTTP_KIND_HEAD] = "head",   [HTTP_KIND_LIST] = "list",

@@ -1,6 +1,7 @@
 /* Decides whether to isolate a response, by the type that the browser will get. */
 #include "common/http/server/http_sandbox.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -25,7 +26,7 @@ static bool is_passive(const char *type, size_t len)
     if (memchr(type, ',', len) || memchr(type, '+', len))
         return false;
 
-    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+    for (size_t i = 0; i < countof(prefixes); i++)
         if (!strncasecmp(type, prefixes[i], strlen(prefixes[i])))
             return true;
     return false;

@@ -7,6 +7,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -284,7 +285,7 @@ static void set_limits(struct http_server *server)
                   {&options->evict_ms, 30 * 1000}};
 
     server->sweep_ms = SWEEP_MAX_MS;
-    for (size_t i = 0; i < sizeof limits / sizeof *limits; i++) {
+    for (size_t i = 0; i < countof(limits); i++) {
         if (!*limits[i].ms)
             *limits[i].ms = limits[i].default_ms;
         if (*limits[i].ms / 4 < server->sweep_ms)
@@ -346,7 +347,7 @@ void http_stats_add(struct http_server_stats *sum, const struct http_server_stat
     sum->requests += stats->requests;
     sum->bytes_in += stats->bytes_in;
     sum->bytes_out += stats->bytes_out;
-    for (size_t i = 0; i < sizeof sum->responses / sizeof *sum->responses; i++)
+    for (size_t i = 0; i < countof(sum->responses); i++)
         sum->responses[i] += stats->responses[i];
 }
 

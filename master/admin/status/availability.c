@@ -2,6 +2,7 @@
 #include "master/admin/status/availability.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,7 @@ static bool is_on_rotating_disk(const char *directory)
     if (stat(directory, &info))
         return false;
 
-    for (size_t i = 0; i < sizeof queues / sizeof queues[0] && fd < 0; i++) {
+    for (size_t i = 0; i < countof(queues) && fd < 0; i++) {
         (void)snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s/rotational", major(info.st_dev),
                        minor(info.st_dev), queues[i]);
         fd = open(path, O_RDONLY | O_CLOEXEC);

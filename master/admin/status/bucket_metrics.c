@@ -4,6 +4,7 @@
  */
 #include "master/admin/status/bucket_metrics.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -63,7 +64,7 @@ static void keep_first(struct choice *choice)
 
 static struct row *add_row(struct choice *choice, const char *bucket)
 {
-    if (choice->count == sizeof choice->rows / sizeof choice->rows[0])
+    if (choice->count == countof(choice->rows))
         keep_first(choice);
     struct row *row = &choice->rows[choice->count++];
     *row = (struct row){};

@@ -6,6 +6,7 @@
  * common/protocol/reports/store_status.h describes the status.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -501,8 +502,8 @@ static void add_shard_metrics(const struct shard_view *view, struct buf *out)
         {"larder_shard_stalled_seconds", "Time without progress in a move.",
          view->stalled_ms / 1000},
     };
-    add_metrics(out, 0, store, sizeof store / sizeof *store);
-    add_metrics(out, view->name, shard, sizeof shard / sizeof *shard);
+    add_metrics(out, 0, store, countof(store));
+    add_metrics(out, view->name, shard, countof(shard));
 }
 
 static void add_latency_metrics(const struct master *master, struct buf *out)
@@ -551,8 +552,8 @@ static void add_survival_metrics(struct master *master, const struct availabilit
     };
     availability_free(&availability);
 
-    add_metrics(out, shard, always, sizeof always / sizeof *always);
-    for (size_t i = 0; i < sizeof if_known / sizeof *if_known; i++)
+    add_metrics(out, shard, always, countof(always));
+    for (size_t i = 0; i < countof(if_known); i++)
         /* An unknown number is -1, which the cast has turned into UINT64_MAX. */
         if (if_known[i].value != UINT64_MAX)
             add_metrics(out, shard, &if_known[i], 1);
@@ -585,7 +586,7 @@ static void add_erasure_metrics(const struct master *master, const struct census
          report.failed_proofs},
     };
 
-    add_metrics(out, shard, metrics, sizeof metrics / sizeof *metrics);
+    add_metrics(out, shard, metrics, countof(metrics));
 }
 
 static void add_store_metrics(struct master *master, const struct availability_input *input,
@@ -622,8 +623,8 @@ static void add_store_metrics(struct master *master, const struct availability_i
          capacity.object_bytes},
     };
 
-    add_metrics(out, 0, store, sizeof store / sizeof *store);
-    add_metrics(out, view.name, shard, sizeof shard / sizeof *shard);
+    add_metrics(out, 0, store, countof(store));
+    add_metrics(out, view.name, shard, countof(shard));
     add_survival_metrics(master, input, &census, view.name, out);
     add_erasure_metrics(master, &census, view.name, out);
 }
@@ -664,7 +665,7 @@ static void add_master_metrics(struct master *master, struct buf *out)
         {"larder_credentials_reload_failed", "1 if the credentials file could not be reloaded.",
          atomic_load(&master->credentials_reload_failed)},
     };
-    add_metrics(out, 0, metrics, sizeof metrics / sizeof *metrics);
+    add_metrics(out, 0, metrics, countof(metrics));
 
     buf_adds(out, "# HELP larder_requests_total Responses by status class.\n"
                   "# TYPE larder_requests_total counter\n");

@@ -2,6 +2,7 @@
 #include "master/admin/status/survival.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "common/base/buf.h"
 #include "common/protocol/reports/store_status.h"
@@ -42,7 +43,7 @@ struct survival survival_assess(struct master *master, const struct census_repor
     const struct census_count *counts[] = {&census->count, &census->internal};
     struct redundancy weakest = outlook.new_objects;
     bool any = weakest.volumes > 0;
-    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++)
+    for (size_t i = 0; i < countof(counts); i++)
         if (counts[i]->keys) {
             weakest = any ? redundancy_min(weakest, counts[i]->weakest) : counts[i]->weakest;
             any = true;
@@ -111,7 +112,7 @@ static void add_any(struct buf *out, int64_t count, const char *noun)
 {
     static const char *const words[] = {"one", "two",   "three", "four", "five",
                                         "six", "seven", "eight", "nine"};
-    if (count <= (int64_t)(sizeof words / sizeof words[0]))
+    if (count <= (int64_t)(countof(words)))
         buf_addf(out, "any %s %s%s", words[count - 1], noun, count == 1 ? "" : "s");
     else
         buf_addf(out, "any %" PRId64 " %ss", count, noun);

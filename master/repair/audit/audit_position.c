@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,7 +24,7 @@ static bool parse(struct audit_position *p, char *text)
         return false;
     text += strlen(FORMAT);
 
-    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         if (!isdigit((unsigned char)*text))
             return false;
         *numbers[i] = strtoull(text, &text, 10);
@@ -57,7 +58,7 @@ enum status audit_position_save(const struct audit_position *position, struct in
 
     if (p->in_pass) {
         buf_adds(&text, FORMAT);
-        for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
+        for (size_t i = 0; i < countof(numbers); i++)
             buf_addf(&text, "%" PRIu64 " ", numbers[i]);
         key_encode(&text, p->after.bytes, p->after.len);
     }

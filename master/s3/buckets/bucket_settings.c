@@ -5,6 +5,7 @@
 #include "master/s3/buckets/bucket_settings.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,7 +55,7 @@ void s3_refuse_setting(struct s3 *s3, const struct setting_error *error)
 
     /* Find the S3 error by its name. `codes` is in the order of enum s3_error. */
     enum s3_error found = S3_InvalidArgument;
-    for (size_t i = 1; i < sizeof codes / sizeof codes[0]; i++)
+    for (size_t i = 1; i < countof(codes); i++)
         if (!strcmp(codes[i], error->code))
             found = (enum s3_error)i;
     s3_refuse(s3, found, error->why[0] ? error->why : NULL);

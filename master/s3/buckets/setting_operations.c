@@ -3,6 +3,7 @@
  * reported as not configured, even if larder does not implement it, because many tools check
  * settings before they start.
  */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/format/xml.h"
@@ -65,7 +66,7 @@ static const struct unset_setting {
 
 static const struct unset_setting *find(const struct s3 *s3)
 {
-    for (size_t i = 0; s3->head->query_len && i < sizeof settings / sizeof settings[0]; i++)
+    for (size_t i = 0; s3->head->query_len && i < countof(settings); i++)
         if (s3_has_parameter(s3, settings[i].parameter))
             return &settings[i];
     return NULL;

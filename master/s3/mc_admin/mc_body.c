@@ -2,6 +2,7 @@
  * fields, because the kinds use different names for the same fields. */
 #include "master/s3/mc_admin/mc_body.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/access/accounts/account_text.h"
@@ -186,7 +187,7 @@ static void read_member(void *arg, const char *name, const struct json *value)
     if (is_blank(value))
         return;
 
-    for (const struct member *at = members; at < members + sizeof members / sizeof *members; at++)
+    for (const struct member *at = members; at < members + countof(members); at++)
         if (at->kind == parser->kind && !strcmp(at->name, name) &&
             read_field(parser->body, at->field, value))
             return;

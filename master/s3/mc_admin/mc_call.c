@@ -10,6 +10,8 @@
  */
 #include "master/s3/mc_admin/mc_call.h"
 
+#include <stdcountof.h>
+
 #include "common/access/accounts/rename_warning.h"
 #include "common/access/payload.h"
 #include "common/base/log.h"
@@ -305,7 +307,7 @@ static bool read_query(struct mc_call *call)
 {
     static const char *const subjects[] = {"accessKey", "name", "user", "group", "userOrGroup"};
     const struct s3 *s3 = call->s3;
-    for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++)
+    for (size_t i = 0; i < countof(subjects); i++)
         if (s3_has_parameter(s3, subjects[i]) && !s3_parameter(s3, subjects[i], &call->subject))
             return false;
     return s3_parameter(s3, s3_has_parameter(s3, "status") ? "status" : "policyName", &call->value);

@@ -1,6 +1,7 @@
 /* Chooses the command for a request from a table. */
 #include "master/s3/mc_admin/mc_commands.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -96,7 +97,7 @@ static enum s3_error read_bucket(struct s3 *s3)
 
 static const struct s3_operation *find_operation(const struct http_head *head)
 {
-    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++)
+    for (size_t i = 0; i < countof(commands); i++)
         if (matches(&commands[i], head))
             return &commands[i].operation;
     return NULL;

@@ -2,6 +2,7 @@
  * them. They have only actions that MinIO knows, because mc does not show any other policy. */
 #include "master/s3/mc_admin/permissions.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/access/accounts/credentials.h"
@@ -52,7 +53,7 @@ static void add_object_statement(struct buf *out, unsigned permissions, const ch
     if (permissions & RIGHT_ADMIN) {
         json_put_text(out, NULL, "s3:*");
     } else {
-        for (size_t i = 0; i < sizeof object_actions / sizeof *object_actions; i++)
+        for (size_t i = 0; i < countof(object_actions); i++)
             if (permissions & object_actions[i].right)
                 json_put_text(out, NULL, object_actions[i].name);
     }

@@ -1,5 +1,7 @@
 /* Tests the janitor's rounds: how many keys it repairs at once, their order, its pauses, and its
  * stop. */
+#include <stdcountof.h>
+
 #include "master/repair/audit/audit.h"
 #include "master/repair/janitor.h"
 #include "master/repair/large_uploads.h"
@@ -400,7 +402,7 @@ static const struct {
     {30000, .has_code = true, .other_work = "", .due_ms = 1000},
     {30000, .other_work = "suspect\n", .due_ms = 500},
 };
-enum { BESIDE_UPLOADS = sizeof beside_uploads / sizeof beside_uploads[0] };
+enum { BESIDE_UPLOADS = countof(beside_uploads) };
 
 LOOP_TEST(an_md5_waits_for_large_uploads, BESIDE_UPLOADS)
 {

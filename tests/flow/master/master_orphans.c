@@ -1,4 +1,6 @@
 /* Tests that the files which no record lists are found and removed, and that all others stay. */
+#include <stdcountof.h>
+
 #include "master/repair/audit/orphans.h"
 #include "master/shards/map/state.h"
 #include "tests/flow/fakes/fake_client.h"
@@ -274,7 +276,7 @@ static const struct surplus {
     {"young, another MD5", WALL_MS, "200=00000000000000000000000000000002"},
 };
 
-enum { SURPLUSES = sizeof surpluses / sizeof *surpluses };
+enum { SURPLUSES = countof(surpluses) };
 
 /* Nothing has flagged the key yet, and the key is locked at first. */
 LOOP_TEST(a_surplus_copy_is_taken_back_if_the_others_are_bad, SURPLUSES)
@@ -699,7 +701,7 @@ static void find_stray(const struct stray *row)
 
 TEST(a_stray_file_goes_only_if_no_version_can_need_it)
 {
-    for (const struct stray *row = strays; row < strays + sizeof strays / sizeof *strays; row++) {
+    for (const struct stray *row = strays; row < strays + countof(strays); row++) {
         setup();
         find_stray(row);
 

@@ -1,4 +1,6 @@
 /* Tests PUT. Every step fails once, and the index must then have what recovery needs. */
+#include <stdcountof.h>
+
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
 #include "master/api/permit.h"
@@ -372,7 +374,7 @@ TEST(a_large_object_avoids_disks_that_lack_the_space)
         {SPACE + 1, 0x1f, "v1:1 v4:1 v5:1"}, /* The reports may be outdated. */
     };
 
-    for (size_t n = 0; n < sizeof cases / sizeof cases[0]; n++) {
+    for (size_t n = 0; n < countof(cases); n++) {
         machines_are_unequal(VOLUME_UP);
         plan.length = cases[n].length;
         for (size_t i = 0; i < 5; i++)
@@ -488,7 +490,7 @@ static const struct broken_body {
     {"a bad chunk after the last byte", "unlock reply:400 ", 5, ST_BAD_REQUEST, false},
 };
 
-enum { BROKEN_BODIES = sizeof broken_bodies / sizeof *broken_bodies };
+enum { BROKEN_BODIES = countof(broken_bodies) };
 
 LOOP_TEST(the_body_breaks_off, BROKEN_BODIES)
 {

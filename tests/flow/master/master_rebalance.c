@@ -2,6 +2,8 @@
  * Tests REBALANCE and the placing of replicas. The intent must be durable before anything is
  * copied, and the new locations before anything is deleted.
  */
+#include <stdcountof.h>
+
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
 #include "master/objects/edit.h"
@@ -581,7 +583,7 @@ static void play_move(const struct move *row)
 
 TEST(a_file_is_dropped_only_for_confirmed_replicas)
 {
-    for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
+    for (size_t i = 0; i < countof(moves); i++) {
         setup();
         play_move(&moves[i]);
     }

@@ -1,4 +1,6 @@
 /* Tests the sweep, which searches the index for under-replicated keys. */
+#include <stdcountof.h>
+
 #include "common/base/buf.h"
 #include "common/protocol/reports/store_status.h"
 #include "master/repair/flag.h"
@@ -116,7 +118,7 @@ static void setup(void)
 {
     master_is_new();
     fake_master.workers = loops;
-    fake_master.worker_count = sizeof loops / sizeof *loops;
+    fake_master.worker_count = countof(loops);
     memset(&commits, 0, sizeof commits);
     fake_posts.wait = false;
     volumes_are(6);

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,7 +59,7 @@ static size_t reply_count;
  * other requests get no response. Returns the body. */
 static struct buf *respond(const char *pattern, int status, const char *body)
 {
-    ck_assert_uint_lt(reply_count, sizeof replies / sizeof *replies);
+    ck_assert_uint_lt(reply_count, countof(replies));
     struct reply *reply = &replies[reply_count++];
     *reply = (struct reply){.status = status, .body = {}};
     (void)snprintf(reply->pattern, sizeof reply->pattern, "%s", pattern);

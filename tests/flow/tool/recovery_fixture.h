@@ -82,10 +82,10 @@ static inline void add_attributes(struct buf *out, const char *clause, const str
         buf_addf(out, ",'time':%" PRIu64, file->modified);
     if (file->has_expected)
         buf_addf(out, ",'expected':%" PRIu64, file->expected);
-    for (size_t i = 0; i < COUNT(flags); i++)
+    for (size_t i = 0; i < countof(flags); i++)
         if (has(clause, flags[i]))
             buf_addf(out, ",'%s':true", flags[i]);
-    for (size_t i = 0; i < COUNT(headers); i++)
+    for (size_t i = 0; i < countof(headers); i++)
         if (has(clause, headers[i][0]))
             buf_addf(out, ",'headers':'%s%%0A'", headers[i][1]);
     if (file->has_manifest) {
@@ -227,7 +227,7 @@ static inline void describe_sent_record(const struct json *json)
     SCOPED_RECORD record = {};
     OK(record_decode(&record, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0));
     buf_addf(&changes, " %s", json_text(json_member(json, "key")));
-    for (size_t i = 0; i < COUNT(members); i++)
+    for (size_t i = 0; i < countof(members); i++)
         if (json_member(json, members[i]))
             buf_addf(&changes, " %s", members[i]);
     const char *meta = json_text(json_member(json, "meta"));
@@ -284,14 +284,14 @@ static inline void begin_store(const struct stored_key keys[KEYS_MAX],
     (void)respond("m:1", "/admin/ready", "");
     (void)respond("m:1", "/admin/status?own",
                   "{'replicas':2,'subvolumes':1,'restored_made':100000}");
-    for (size_t i = 0; i < COUNT(starts); i++) {
+    for (size_t i = 0; i < countof(starts); i++) {
         serve_records(keys, starts[i], "");
         serve_records(keys, starts[i], "&own&restored");
     }
     serve_records(keys, "/", "&own&restored&work");
     for (size_t i = 0; i < KEYS_MAX; i++)
         for (const char *clause = keys[i].files; clause; clause = next_clause(clause))
-            for (size_t slot = 0; slot < COUNT(slots); slot++)
+            for (size_t slot = 0; slot < countof(slots); slot++)
                 if (has(clause, slots[slot]))
                     serve_file(&keys[i], clause, slot);
     for (size_t i = 0; i < RESPONSES_MAX && responses[i].url; i++)

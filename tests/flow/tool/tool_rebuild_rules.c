@@ -105,7 +105,7 @@ static void check_entries(const struct row *row)
     }
     if (row->meta)
         match_entry(row->name, "!i/b/k", row->meta);
-    for (size_t i = 0; i < COUNT(row->entries) && row->entries[i].key; i++)
+    for (size_t i = 0; i < countof(row->entries) && row->entries[i].key; i++)
         match_entry(row->name, row->entries[i].key, row->entries[i].value);
 }
 

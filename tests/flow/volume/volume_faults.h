@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -137,7 +138,7 @@ static inline void make_dirty(int dir, const char *path)
     if (fstatat(dir, path, &st, AT_EMPTY_PATH))
         return;
     (void)pthread_mutex_lock(&faults.lock);
-    ck_assert_uint_lt(faults.dirty_count, sizeof faults.dirty / sizeof faults.dirty[0]);
+    ck_assert_uint_lt(faults.dirty_count, countof(faults.dirty));
     faults.dirty[faults.dirty_count++] = st.st_ino;
     (void)pthread_mutex_unlock(&faults.lock);
 }

@@ -4,6 +4,7 @@
  */
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <stdcountof.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/xattr.h>
@@ -23,7 +24,7 @@ enum {
 
 static const char path[] = "/sv00/aa/bb/value";
 static const size_t sizes[] = {1, 1000, CHUNK + 4000, MIB, MIB + 1, LARGE};
-enum { SIZES = sizeof sizes / sizeof sizes[0], FIRST_LARGE = 4 };
+enum { SIZES = countof(sizes), FIRST_LARGE = 4 };
 
 static char value[HUGE]; /* Each test stores the first bytes of this. */
 
@@ -594,8 +595,7 @@ int main(void)
     tcase_add_test(tcase, test_range_of_a_damaged_value);
     tcase_add_loop_test(tcase, test_not_verified, 0, SIZES);
     tcase_add_loop_test(tcase, test_unreadable, 0, SIZES);
-    tcase_add_loop_test(tcase, test_every_call_fails_once, 0,
-                        sizeof failing_reads / sizeof *failing_reads);
+    tcase_add_loop_test(tcase, test_every_call_fails_once, 0, countof(failing_reads));
     tcase_add_loop_test(tcase, test_slow_readers, 3, 5);
     tcase_add_loop_test(tcase, test_stalled_readers, 0, 3);
     tcase_add_test(tcase, test_reading_ahead_resumes_after_a_stall);

@@ -3,6 +3,8 @@
  * be short. In every case, only a durable object is acknowledged, no temporary file is left, the
  * previous object survives, and a disk that has failed accepts no more writes.
  */
+#include <stdcountof.h>
+
 #include "tests/flow/volume/volume_fixture.h"
 
 /* An object of the size DIRECT bypasses the page cache, in two chunks and a partial block. It is no
@@ -296,10 +298,9 @@ int main(void)
     tcase_set_timeout(tcase, 110);
     tcase_add_loop_test(tcase, test_new_value, 0, 2);
     tcase_add_loop_test(tcase, test_replaced_value, 0, 2);
-    tcase_add_loop_test(tcase, test_big_value, 0, sizeof big_uploads / sizeof *big_uploads);
+    tcase_add_loop_test(tcase, test_big_value, 0, countof(big_uploads));
     tcase_add_loop_test(tcase, test_past_the_page_cache, 0, 3);
-    tcase_add_loop_test(tcase, test_short_and_interrupted_writes, 0,
-                        sizeof interruptions / sizeof *interruptions);
+    tcase_add_loop_test(tcase, test_short_and_interrupted_writes, 0, countof(interruptions));
     tcase_add_test(tcase, test_no_attributes);
     tcase_add_test(tcase, test_temp_file_that_stays);
     tcase_add_test(tcase, test_full_is_not_for_ever);

@@ -6,6 +6,7 @@
  * POSTs, starts at PACE_FIRST, and is halved by overload. An event is dropped once the receiver has
  * refused its key for PENDING_REFUSED_MS, an hour, while it accepted others.
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -78,7 +79,7 @@ TEST(retries_back_off_from_a_second_to_a_minute)
 {
     static const unsigned seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
     add(GOOD_KEY);
-    for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
+    for (size_t i = 0; i < countof(seconds); i++) {
         struct pending_event *event = pending_events_take(&pending, now);
         ck_assert_ptr_nonnull(event);
         ck_assert(fail_post(event));

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,9 +23,7 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/recovery/scan.h"
 
-#define OK(call)     ck_assert_int_eq(call, ST_OK)
-#define COUNT(table) (sizeof(table) / sizeof *(table))
-#define B_SETTINGS   "/admin/s3/c/b"
+#define OK(call) ck_assert_int_eq(call, ST_OK)
 
 enum { OLD_MS = 1000, BACKUP_MS = 100000, NEW_MS = 200000, OBJECT_SIZE = 10 };
 
@@ -67,7 +66,7 @@ static inline bool has(const char *clause, const char *word)
 
 static inline const char *md5_of(const char *clause)
 {
-    for (size_t i = 0; i < COUNT(contents); i++)
+    for (size_t i = 0; i < countof(contents); i++)
         if (has(clause, contents[i].word))
             return contents[i].md5;
     return "";
@@ -152,7 +151,7 @@ static inline void add_files(struct scan_group *to, const char *text)
         struct scan_list *list = has(clause, "tombstone") ? &to->tombstones
                                  : is_quarantined         ? &to->quarantined
                                                           : &to->files;
-        for (size_t slot = 0; slot < COUNT(slots); slot++) {
+        for (size_t slot = 0; slot < countof(slots); slot++) {
             if (!has(clause, slots[slot]))
                 continue;
             const struct scan_file file = file_of(clause, slot);
@@ -192,7 +191,7 @@ static inline void add_clause(struct record *record, const char *clause)
     record->md5_pending = number_of(clause, "md5-pending=", record->md5_pending);
     if (has(clause, "tombstone"))
         OK(record_entomb(record, number_of(clause, "", 0)));
-    for (size_t slot = 0; slot < COUNT(slots); slot++)
+    for (size_t slot = 0; slot < countof(slots); slot++)
         if (has(clause, slots[slot]))
             OK(add_clause_file(record, clause, slot_file(slot)));
 }
@@ -216,7 +215,7 @@ static inline void describe_files(struct buf *out, const char *title, const stru
                                   uint64_t bits)
 {
     buf_adds(out, bits ? title : "");
-    for (size_t slot = 0; slot < COUNT(slots); slot++)
+    for (size_t slot = 0; slot < countof(slots); slot++)
         for (size_t i = 0; i < record->location_count; i++)
             if (bits >> i & 1 && object_file_equal(record_file(record, i), slot_file(slot)))
                 buf_addf(out, " %s", slots[slot]);
@@ -252,7 +251,7 @@ static inline void describe_record(struct buf *out, const struct record *record)
     if (record->location_count) {
         buf_addf(out, " %" PRIu64, record->generation);
         const char *content = "?";
-        for (size_t i = 0; i < COUNT(contents); i++)
+        for (size_t i = 0; i < countof(contents); i++)
             content = strcmp(record->md5, contents[i].md5) ? content : contents[i].word;
         if (record->md5[0])
             buf_addf(out, " %s", content);

@@ -1,5 +1,6 @@
 /* Tests the histogram, the sizes, the objects and the URLs of `larder bench`. */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,7 +79,7 @@ TEST(one_size)
     } cases[] = {{"1", 1},        {"1000", 1000},   {"1k", 1024},       {"64KiB", 65536},
                  {"1M", 1 << 20}, {"2MB", 2 << 20}, {"1G", 1ULL << 30}, {"1T:5", 1ULL << 40}};
     struct benchsize size;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         ck_assert(benchsize_parse(&size, cases[i].text) == NULL);
         ck_assert_uint_eq(benchsize_of(&size, 12345), cases[i].bytes);
     }
@@ -92,7 +93,7 @@ TEST(what_is_no_size)
                                       "1K 2K",    "2T",       "1K:9999999", "99999999999999999999",
                                       "1K-1M-1G", "1K::1"};
     struct benchsize size;
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         ck_assert_msg(benchsize_parse(&size, bad[i]) != NULL, "%s", bad[i]);
     }
 }
@@ -259,7 +260,7 @@ TEST(the_md5_is_that_of_the_bytes)
     struct benchobject value;
     benchobject_of(&plan, "/a", 2, &value);
 
-    for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; i++) {
+    for (size_t i = 0; i < countof(sizes); i++) {
         char told[MD5_HEX + 1];
         char own[MD5_HEX + 1];
         unsigned char digest[MD5_SIZE];
@@ -293,7 +294,7 @@ TEST(urls)
     check_url("a:1", "a:1", "");
     check_url("http://a:1/", "a:1", "");
     check_url("http://[::1]:80/x/y//", "[::1]:80", "/x/y");
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct benchplan plan = {};
         ck_assert_msg(benchplan_url(&plan, bad[i]) != NULL, "%s", bad[i]);
     }

@@ -418,7 +418,7 @@ static void describe_findings(struct buf *out, const struct record *record)
 TEST(files_give_their_findings)
 {
     const struct option_list all = {.items = (char **)(void *)volume_names,
-                                    .count = COUNT(volume_names)};
+                                    .count = countof(volume_names)};
     const struct option_list only_d = {.items = &all.items[all.count - 1], .count = 1};
     struct inventory *inventory;
     OK(inventory_new(&inventory, &all, /*without=*/&only_d));

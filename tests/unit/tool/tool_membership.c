@@ -1,6 +1,7 @@
 /* The membership record and the join token of `larder server`, with seeded random contents. The
  * record describes a machine and its disks, and the token lets another machine join the store. Both
  * are JSON, and must be read back as they were written. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +36,7 @@ static void random_text(char *text)
     static const char *const pieces[] = {"/", "a", " ", "\\", "\"", "\n", "ä", "盘"};
     *text = 0;
     for (unsigned count = random_below(20); count; count--)
-        text = stpcpy(text, pieces[random_below(sizeof pieces / sizeof *pieces)]);
+        text = stpcpy(text, pieces[random_below(countof(pieces))]);
 }
 
 static void random_volumes(struct member_volumes *volumes)

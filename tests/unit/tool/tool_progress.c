@@ -1,6 +1,8 @@
 /* Tests progress lines, and how long a throttle waits. */
 #include "tools/larder/terminal/output.h"
 
+#include <stdcountof.h>
+
 #include "common/base/buf.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/terminal/workers.h"
@@ -62,7 +64,7 @@ TEST(lines_of_progress)
         {{"x", "y", 0, 100, -1, 1000}, "x: 0 of 100 y (0 %), 0/s"},
     };
 
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         struct buf out = {};
         progress_text(&out, &rows[i].figures);
         ck_assert_str_eq(buf_text(&out), rows[i].line);

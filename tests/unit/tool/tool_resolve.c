@@ -9,6 +9,8 @@
  * its rank in the key's order of placement, from FIRST to FOURTH. Each test starts with the key
  * "/key" and no files, adds files to `group`, and finds the result in `got`.
  */
+#include <stdcountof.h>
+
 #include "tests/unit/tool/resolve_fixture.h"
 
 enum { REPLICAS = 3 };
@@ -77,7 +79,7 @@ static void expect_locations(const enum rank *ranks, size_t count)
 #define EXPECT_LOCATIONS(...)                                                                      \
     do {                                                                                           \
         const enum rank ranks[] = {__VA_ARGS__};                                                   \
-        expect_locations(ranks, sizeof ranks / sizeof *ranks);                                     \
+        expect_locations(ranks, countof(ranks));                                                   \
     } while (0)
 
 static bool has_garbage(enum rank rank, uint64_t generation)

@@ -536,7 +536,7 @@ static void describe_notes(struct buf *out, const struct resolution *got, bool h
 static struct inventory *inventory_of(const struct row *row)
 {
     static const struct listed_volume draining = {.now.state = VOLUME_DRAINING};
-    size_t volume_count = COUNT(volume_names);
+    size_t volume_count = countof(volume_names);
     if (row->d_has_left)
         volume_count--;
     const struct option_list all = {(char **)(void *)volume_names, volume_count};
@@ -594,7 +594,7 @@ static void check_row(const struct row *row)
 
 TEST(files_give_their_records)
 {
-    for (size_t i = 0; i < COUNT(rows); i++)
+    for (size_t i = 0; i < countof(rows); i++)
         check_row(&rows[i]);
     ck_assert_uint_eq(wrong_rows, 0);
 }

@@ -1,6 +1,7 @@
 /* Tests the scratch database of a scan, which returns its entries key by key, in order. */
 #include "tools/larder/recovery/scan.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +17,7 @@ static char path[80];
 static struct scan *scan;
 static const struct location locations[] = {
     {0, "a:1"}, {1, "b:1"}, {1, "b:1/sv00"}, {2, "c:1"}, {3, "d:1"}};
-enum { LOCATIONS = sizeof locations / sizeof locations[0] };
+enum { LOCATIONS = countof(locations) };
 
 static void setup(void)
 {

@@ -1,5 +1,7 @@
 /* Tests that a corrupt export of MinIO's users is never misread, and how two policies are
  * compared. */
+#include <stdcountof.h>
+
 #include "tests/fuzz/users_export_checks.h"
 #include "tests/unit/suite.h"
 
@@ -53,7 +55,7 @@ static unsigned write_random_policy(struct buf *text)
         buf_adds(text, "[");
     unsigned set = 0;
     for (unsigned i = 0; i < count; i++) {
-        unsigned action = random_below(sizeof actions / sizeof *actions);
+        unsigned action = random_below(countof(actions));
         set |= 1U << action;
         if (i > 0)
             buf_adds(text, ",");

@@ -7,6 +7,7 @@
  */
 #include "volume/objects/checksums.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -17,10 +18,7 @@ enum { PAGE_BYTES = CHECKSUM_PAGE_BLOCKS * CHECKSUM_BLOCK, LARGEST = 2 * PAGE_BY
 
 static const char md5[] = "0123456789abcdef0123456789abcdef";
 static const size_t boundary_sizes[] = {1, CHECKSUM_BLOCK, PAGE_BYTES - 1, PAGE_BYTES, LARGEST};
-enum {
-    BOUNDARY_RUNS = sizeof boundary_sizes / sizeof boundary_sizes[0],
-    RUNS = BOUNDARY_RUNS + 10
-};
+enum { BOUNDARY_RUNS = countof(boundary_sizes), RUNS = BOUNDARY_RUNS + 10 };
 
 static char object[LARGEST];
 static uint64_t random_state;

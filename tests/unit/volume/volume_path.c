@@ -1,6 +1,7 @@
 /* Tests how a request's path is split into a subvolume and a file. */
 #include "volume/disk/path.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +43,7 @@ TEST(test_good_paths)
         {"/a/sv01/x", "/a/sv01/x", "a/sv01/x", 0, false},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         struct path path;
         ck_assert_msg(parse(&path, cases[i].raw) == ST_OK, "%s", cases[i].raw);
         ck_assert_str_eq(path.text, cases[i].text);
@@ -76,7 +77,7 @@ TEST(test_refused_paths)
 
     char raw[400] = "/";
     struct path path;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         ck_assert_msg(parse(&path, cases[i]) == ST_BAD_REQUEST, "%s", cases[i]);
 
     /* A name may have 255 bytes. */

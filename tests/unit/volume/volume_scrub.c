@@ -1,5 +1,6 @@
 /* Tests the scrub's pace, its position and the quarantine, without threads. */
 #include <inttypes.h>
+#include <stdcountof.h>
 
 #include "common/base/buf.h"
 #include "tests/unit/volume/volume_dir.h"
@@ -34,7 +35,7 @@ START_TEST(test_when_the_wake_hours_are_too_few)
         bool running, behind;
     } cases[] = {{30, 26, true, false},  {30, 0, false, false}, {30, 31, true, true},
                  {30, 31, false, false}, {30, 61, false, true}, {0, 61, true, false}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         ck_assert_msg(scrub_pace_is_behind(cases[i].running, cases[i].age_days * day_ms,
                                            cases[i].period_days * day_ms) == cases[i].behind,
                       "case %zu", i);
@@ -48,7 +49,7 @@ START_TEST(test_the_wake_hours_begin_once_a_day)
         uint64_t beginnings;
     } cases[] = {{0, 0, 1439, 0},    {0, 1439, 1440, 1},  {120, 119, 120, 1},
                  {120, 119, 125, 1}, {120, 120, 1559, 0}, {1439, 0, 2880, 2}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         unsigned start = (unsigned)cases[i].start;
         ck_assert_uint_eq(scrub_pace_day(start, cases[i].to * 60000) -
                               scrub_pace_day(start, cases[i].from * 60000),

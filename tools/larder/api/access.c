@@ -2,6 +2,7 @@
 #include "tools/larder/api/access.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/access/accounts/credentials.h"
@@ -119,7 +120,7 @@ void access_add_facts(struct buf *out, const struct access_report *report,
                                     {"Groups:", report->groups},
                                     {"Limited by:", report->has_own_policy ? "its own policy" : ""},
                                     {"Can also:", buf_text(&powers)}};
-    for (size_t i = 0; i < sizeof facts / sizeof *facts; i++)
+    for (size_t i = 0; i < countof(facts); i++)
         if (*facts[i][1])
             add(out, facts[i][0], facts[i][1]);
 }

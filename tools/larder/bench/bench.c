@@ -18,6 +18,7 @@
  */
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -631,6 +632,6 @@ int bench_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder bench", "[URL] [OPTION]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 0, 1, bench_with, &settings);
 }

@@ -1,4 +1,5 @@
 /* Implements `larder bucket`, which lists, shows, creates, changes and removes buckets. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/json_writer.h"
@@ -504,7 +505,7 @@ static void complete_switches(int argc, char **argv)
         if (has_value)
             continue;
 
-        for (size_t j = 0; j < sizeof forms / sizeof *forms; j++) {
+        for (size_t j = 0; j < countof(forms); j++) {
             size_t name_len = strcspn(forms[j], "=");
             if (strlen(argv[i]) == name_len && !strncmp(argv[i], forms[j], name_len))
                 argv[i] = forms[j];
@@ -564,7 +565,7 @@ int bucket_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder bucket", "[NAME]", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
 
     complete_switches(argc, argv);
     return arguments_run(&program, argc, argv, 0, argc, run, &bucket);

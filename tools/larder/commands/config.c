@@ -3,6 +3,7 @@
  * and request.h). For `larder config set`, see machine/config_set.h. */
 #include <ctype.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -458,7 +459,7 @@ int config_run(int argc, char **argv)
         "  larder config set name s3.example s3-url https://s3.example\n"
         "  # Stop trusting any proxy.\n"
         "  larder config unset trusted-proxy",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

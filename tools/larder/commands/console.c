@@ -7,6 +7,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -335,6 +336,6 @@ int console_run(int argc, char **argv)
         "  larder console\n"
         "  # Serve the console to the network, where users log in with their access keys.\n"
         "  larder console --login --listen 0.0.0.0 --tls-cert console.pem",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 0, 0, run, &settings);
 }

@@ -1,4 +1,6 @@
 /* Implements the command line of `larder follow`. follow_engine.c makes the copy. */
+#include <stdcountof.h>
+
 #include "tools/larder/follow/follow_engine.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -45,6 +47,6 @@ int follow_run(int argc, char **argv)
         "  # Copy one bucket to a local directory, and exit.\n"
         "  export LARDER_TLS_CA=ca.pem LARDER_CREDENTIALS=/etc/larder/reader\n"
         "  larder follow --once -m https://store1:3000 store:photos ./photos-copy",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 2, 2, follow, &given);
 }

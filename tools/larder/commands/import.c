@@ -1,6 +1,7 @@
 /* Implements `larder import`, which copies buckets and users from another S3 store. */
 #include <errno.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -467,6 +468,6 @@ int import_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder import", "URL [BUCKET]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 1, INT_MAX, run, &command);
 }

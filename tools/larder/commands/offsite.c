@@ -1,4 +1,5 @@
 /* Parses the command line of `larder offsite`, and runs its action. */
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/text.h"
@@ -71,7 +72,7 @@ static const struct action *find_action(const struct option_program *program, ch
                                         int count)
 {
     const struct action *action = NULL;
-    for (size_t i = 0; count && i < sizeof actions / sizeof *actions; i++)
+    for (size_t i = 0; count && i < countof(actions); i++)
         if (text_is_one_of(actions[i].words, args[0]))
             action = &actions[i];
     if (!action) {
@@ -193,7 +194,7 @@ int offsite_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder offsite", "ACTION [OPTION]... [ARGUMENT]",
-                                           summary, options, sizeof options / sizeof *options};
+                                           summary, options, countof(options)};
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;

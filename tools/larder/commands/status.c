@@ -3,6 +3,7 @@
  * chooses a layout for them, and decides the exit status.
  */
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -282,6 +283,6 @@ int status_run(int argc, char **argv)
         "  larder status --store data\n"
         "  # Get the status of another store as JSON.\n"
         "  larder status --json -m store1:3000",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 0, 0, show_status, &settings);
 }

@@ -1,4 +1,5 @@
 /* Implements `larder top`, which shows who uses the store, and who is refused. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -156,6 +157,6 @@ int top_run(int argc, char **argv)
         "  larder top\n"
         "  # Show who has uploaded the most in the last hour.\n"
         "  larder top --minutes 60 --sort received",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 0, 0, show_top, &top);
 }

@@ -1,4 +1,5 @@
 /* This file renders the list of access keys, and the pages that change them. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/access/accounts/account_text.h"
@@ -152,7 +153,7 @@ static void add_policies(struct buf *out, const struct json *policies)
  * is "" for an access key with policies. */
 static void add_permissions_field(struct buf *out, const char *chosen)
 {
-    struct choice choices[1 + sizeof permissions / sizeof *permissions] = {
+    struct choice choices[1 + countof(permissions)] = {
         {chosen, *chosen ? chosen : "what its policies allow"}};
     memcpy(choices + 1, permissions, sizeof permissions);
     bool is_usual = false;

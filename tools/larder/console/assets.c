@@ -1,4 +1,5 @@
 /* This file embeds the console's style sheet, scripts and icon in the program. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "tools/larder/console/handlers.h"
@@ -30,7 +31,7 @@ const struct asset *asset_find(const char *path)
         {"/upload.js", "text/javascript; charset=utf-8", (const char *)upload_js},
         {"/icon.svg", "image/svg+xml", (const char *)console_icon},
     };
-    for (size_t i = 0; i < sizeof assets / sizeof *assets; i++)
+    for (size_t i = 0; i < countof(assets); i++)
         if (strcmp(path, assets[i].path) == 0)
             return &assets[i];
     return NULL;

@@ -1,4 +1,5 @@
 /* This file renders the list of buckets, and the settings of one. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -405,7 +406,7 @@ void page_bucket(struct console_page *page, const struct bucket_page *bucket)
          "<section><form id=settings class='card fields' method=post action='/bucket?prefix=$u'>"
          "<input type=hidden name=token value=$t>",
          bucket->folder, page->token);
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
+    for (size_t i = 0; i < countof(settings); i++)
         add_setting(out, bucket, &settings[i]);
     if (bucket->may.settings)
         html(out, "<p class=buttons><button class='primary busy'>Save changes</button></p>");

@@ -2,6 +2,7 @@
  * callback.h. */
 #include "tools/larder/console/callback.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/format/network/address.h"
@@ -14,7 +15,7 @@ bool callback_is_path(const char *path, size_t len)
 {
     if (len && path[len - 1] == '/')
         len--;
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         size_t tail = strlen(paths[i]);
         if (len >= tail && memcmp(path + len - tail, paths[i], tail) == 0)
             return true;

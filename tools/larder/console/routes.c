@@ -17,6 +17,7 @@
  */
 #include "tools/larder/console/routes.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/format/placement/placement.h"
@@ -44,7 +45,7 @@ static const struct change {
     {"/stop-drain", ROUTE_DRAIN "?stop", "stop the drain", "/?stop-drain",
      "The drain is canceled."},
 };
-enum { CHANGES = sizeof changes / sizeof *changes };
+enum { CHANGES = countof(changes) };
 
 /* What the parameter "done" confirms after a redirect. */
 static const char *const notices[][2] = {
@@ -219,7 +220,7 @@ static const char *find_notice(const struct visit *visit)
 {
     char done[16];
     if (visit->request->method == HTTP_GET && visit_parameter(visit, "done", done, sizeof done))
-        for (size_t i = 0; i < sizeof notices / sizeof *notices; i++)
+        for (size_t i = 0; i < countof(notices); i++)
             if (strcmp(done, notices[i][0]) == 0)
                 return notices[i][1];
     return NULL;
@@ -228,7 +229,7 @@ static const char *find_notice(const struct visit *visit)
 static void route(struct visit *visit)
 {
     visit->page.notice = find_notice(visit);
-    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
+    for (size_t i = 0; i < countof(routes); i++)
         if (is_route(visit, routes[i].method, routes[i].path)) {
             visit->page.tab = routes[i].tab;
             routes[i].handle(visit);

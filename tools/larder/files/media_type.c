@@ -4,6 +4,7 @@
  */
 #include "tools/larder/files/media_type.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -79,7 +80,7 @@ static const struct {
 const char *media_type(const char *name)
 {
     const char *dot = strrchr(name, '.');
-    for (size_t i = 0; dot && i < sizeof types / sizeof *types; i++)
+    for (size_t i = 0; dot && i < countof(types); i++)
         if (strcasecmp(dot + 1, types[i].extension) == 0)
             return types[i].type;
     return NULL;

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -198,7 +199,7 @@ static bool flush(struct zip_writer *zip, size_t least)
 static FILE *open_temporary(void)
 {
     const char *const directories[] = {getenv("TMPDIR"), "/var/tmp", "/tmp"};
-    for (size_t i = 0; i < sizeof directories / sizeof *directories; i++) {
+    for (size_t i = 0; i < countof(directories); i++) {
         if (!directories[i])
             continue;
         int fd = open(directories[i], O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);

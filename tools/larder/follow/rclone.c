@@ -1,6 +1,7 @@
 /* Builds rclone's command lines, and interprets its results; see rclone.h. */
 #include "tools/larder/follow/rclone.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,7 +40,7 @@ static void drop_logging_variables(void)
     static const char *const names[] = {"RCLONE_PROGRESS",     "RCLONE_VERBOSE",
                                         "RCLONE_LOG_LEVEL",    "RCLONE_LOG_FILE",
                                         "RCLONE_USE_JSON_LOG", "RCLONE_SYSLOG"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         (void)unsetenv(names[i]);
 }
 

@@ -2,6 +2,7 @@
 #include "tools/larder/import/minio_policy.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/json.h"
@@ -54,7 +55,7 @@ const struct minio_action minio_actions[] = {
     {"s3:PutReplicationConfiguration", NULL},
 };
 
-const size_t minio_action_count = sizeof minio_actions / sizeof *minio_actions;
+const size_t minio_action_count = countof(minio_actions);
 static_assert(sizeof minio_actions <= 64 * sizeof *minio_actions, "a set of actions has 64 bits");
 
 const struct json *policy_item(const struct json *items, size_t i)

@@ -2,6 +2,7 @@
  * policy_refusals.h. */
 #include "tools/larder/import/policy_refusals.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -145,7 +146,7 @@ static bool may_lack_acls(const struct review *review)
         {"s3:PutBucketPolicy", "s3:GetObject", BUCKET, OBJECTS},
     };
 
-    for (const struct need *need = needs; need < needs + sizeof needs / sizeof *needs; need++)
+    for (const struct need *need = needs; need < needs + countof(needs); need++)
         if (review->is_of_user ? may_lack(review, *need, "*")
                                : may_allow(review, need->on_minio, BUCKET))
             return true;

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <stdcountof.h>
 
 #include "common/base/json.h"
 #include "common/format/network/url.h"
@@ -733,7 +734,7 @@ bool import_check_versioning(struct import_job *job)
 
 bool import_settings(struct import_job *job, enum import_phase phase)
 {
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++)
+    for (size_t i = 0; i < countof(settings); i++)
         if (import_is_stopping(job->import) || !copy_setting(job, &settings[i], phase))
             return false;
     return true;

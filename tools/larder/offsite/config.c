@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -27,7 +28,7 @@ enum { CONFIG_FORMAT = 2 };
 static const char *const path_variables[] = {"XDG_CONFIG_HOME", "XDG_STATE_HOME", "RCLONE_CONFIG",
                                              "RCLONE_CA_CERT", "SSL_CERT_FILE"};
 /* These say which of them this process has taken from a configuration. */
-static bool is_restored[sizeof path_variables / sizeof *path_variables];
+static bool is_restored[countof(path_variables)];
 
 const char *offsite_config_path(const char *name, struct buf *path)
 {
@@ -132,7 +133,7 @@ static void load_by_hand(struct offsite_config *config)
 /* Sets those of the path variables that are unset from `saved`, which may be NULL. */
 static void load_environment(struct offsite_config *config, const struct json *saved)
 {
-    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++) {
+    for (size_t i = 0; i < countof(path_variables); i++) {
         const char *value = string_member(saved, path_variables[i]);
         if (*value && !getenv(path_variables[i]))
             is_restored[i] = setenv(path_variables[i], value, 0) == 0;
@@ -146,7 +147,7 @@ static void load_environment(struct offsite_config *config, const struct json *s
 
 void offsite_config_drop_environment(void)
 {
-    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++)
+    for (size_t i = 0; i < countof(path_variables); i++)
         if (is_restored[i])
             (void)unsetenv(path_variables[i]);
 }
@@ -191,7 +192,7 @@ void offsite_config_note_environment(struct offsite_config *config)
 
     buf_clear(&config->environment);
     json_begin(&config->environment);
-    for (size_t i = 0; i < sizeof path_variables / sizeof *path_variables; i++)
+    for (size_t i = 0; i < countof(path_variables); i++)
         if (read_path_variable(path_variables[i], &path))
             json_put_text(&config->environment, path_variables[i], buf_text(&path));
     json_close_object(&config->environment);

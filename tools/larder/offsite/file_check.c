@@ -1,6 +1,8 @@
 /* Judges each file by its size, reads the others in batches, and walks through the states. */
 #include "tools/larder/offsite/file_check.h"
 
+#include <stdcountof.h>
+
 #include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/mirror/old_list.h"
 #include "tools/larder/offsite/no_memory.h"
@@ -235,7 +237,7 @@ bool file_check_summarize(const struct file_check *check)
          "delete such a list, and the changes lists up to the next night."},
     };
 
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+    for (size_t i = 0; i < countof(lines); i++)
         if (lines[i].number)
             progress_print(lines[i].text, &lines[i].number);
     return !check->absent && !check->without_headers && !check->corrupt && !check->broken_states;

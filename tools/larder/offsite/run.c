@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -232,7 +233,7 @@ static int follow_by_hand(const struct offsite_options *options)
                      source,
                      target,
                      NULL};
-    return follow_run(sizeof words / sizeof *words - 1, words);
+    return follow_run(countof(words) - 1, words);
 }
 
 /* Makes attempts until a signal arrives. The caller frees `config`. */

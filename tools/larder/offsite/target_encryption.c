@@ -1,6 +1,7 @@
 /* Puts a crypt remote in front of TARGET, and recognizes a wrong passphrase. */
 #include "tools/larder/offsite/target_encryption.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -54,7 +55,7 @@ bool target_encryption_begin(struct offsite_target *target, const char *passphra
         {REMOTE_SETTING "DIRECTORY_NAME_ENCRYPTION", "true"},
         {REMOTE_SETTING "NO_DATA_ENCRYPTION", "false"},
     };
-    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
+    for (size_t i = 0; i < countof(settings); i++) {
         if (!buf_ok(&folder) || setenv(settings[i][0], settings[i][1], 1)) {
             output_error("out of memory");
             return false;

@@ -19,6 +19,7 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -807,7 +808,7 @@ static bool covers_object(const struct findings *findings, const struct scan_fil
 static bool may_cover_file(const struct examiner *examiner, const struct scan_file *tombstone)
 {
     const struct scan_list *lists[] = {&examiner->fresh.files, &examiner->scanned.quarantined};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
+    for (size_t i = 0; i < countof(lists); i++)
         for (size_t j = 0; j < lists[i]->count; j++)
             if (lists[i]->items[j].generation <= tombstone->generation)
                 return true;

@@ -6,6 +6,7 @@
 #include "tools/larder/recovery/missing_volumes.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,7 +50,7 @@ static struct json *read_list(struct http_fetcher *fetcher, const char *address)
 {
     static const char *const paths[] = {"admin/members", ".larder/members"};
     static const char *const headers[] = {HEADER_INTERNAL ": 1", NULL};
-    for (size_t i = 0; i < sizeof paths / sizeof paths[0]; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         char url[VOLUME_NAME_MAX + 32];
         size_t len;
         (void)snprintf(url, sizeof url, "%s%s/%s", url_scheme(), address, paths[i]);

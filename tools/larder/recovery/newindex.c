@@ -26,6 +26,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -230,7 +231,7 @@ static void clean_up(struct newindex *index)
     if (index->fresh && index->lock >= 0 && lock_is_current(index))
         dir = open(index->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (dir >= 0) {
-        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        for (size_t i = 0; i < countof(names); i++)
             (void)unlinkat(dir, names[i], 0);
         (void)close(dir);
     }

@@ -1,6 +1,7 @@
 /* Decides which files and tombstones of unverified volumes count in a recovery (unverified.h). */
 #include "tools/larder/recovery/unverified.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -65,7 +66,7 @@ static bool confirm(const struct inventory *inventory, const struct record *know
 {
     bool is_confirmed = info_is_visible(known) && has_version(file, known->generation, known->md5);
     const struct scan_list *lists[] = {&group->files, &group->quarantined};
-    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+    for (size_t i = 0; i < countof(lists); i++) {
         for (size_t j = 0; j < lists[i]->count; j++) {
             const struct scan_file *other = &lists[i]->items[j];
             is_confirmed |= !is_doubtful(inventory, other) &&

@@ -1,6 +1,7 @@
 /* Accesses the files in the service's configuration directory; see server_conf.h. */
 #include "tools/larder/service/server_conf.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -186,7 +187,7 @@ static void describe_last_start(const struct service *service, struct buf *text)
                                         "encrypted-disks"};
     struct settings_report report;
     bool has_report = !settings_report_open(&report, buf_text(&service->disk));
-    for (size_t i = 0; has_report && i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; has_report && i < countof(names); i++) {
         struct setting_row row = settings_report_row(&report, names[i]);
         if (row.origin != FROM_DEFAULT && conf_edit_can_put(row.value))
             conf_edit_put(text, names[i], row.value);

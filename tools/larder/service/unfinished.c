@@ -1,6 +1,7 @@
 /* Reads the marks with the option parser, and changes them as the items of its lists. */
 #include "tools/larder/service/unfinished.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -19,7 +20,7 @@ static const struct {
      "Unfinished, so run 'larder secrets replace' again. The secret's fingerprint is "},
 };
 
-enum { KINDS = sizeof kinds / sizeof *kinds };
+enum { KINDS = countof(kinds) };
 
 /* Adds the number of matching marks to `*count`. Returns false after printing an error. */
 static bool count_marks(const struct buf *marks, const char *path, const char *kind,

@@ -6,6 +6,7 @@
  */
 #include "tools/larder/status/figures.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <time.h>
 
@@ -187,7 +188,7 @@ static const char *const formatted[] = {
 static void print_counter(void *arg, const char *name, const struct json *value)
 {
     char indent[] = "  ";
-    for (size_t i = 0; i < sizeof formatted / sizeof formatted[0]; i++)
+    for (size_t i = 0; i < countof(formatted); i++)
         if (strcmp(name, formatted[i]) == 0)
             return;
 

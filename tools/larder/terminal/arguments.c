@@ -5,6 +5,7 @@
  */
 #include "tools/larder/terminal/arguments.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -372,7 +373,7 @@ static enum options_result parse(const struct option_program *program, int argc,
          "LARDER_PROXY)"},
     };
 
-    size_t shared_count = sizeof shared / sizeof *shared;
+    size_t shared_count = countof(shared);
     struct option_program combined = *program;
     combined.count += shared_count;
     struct option_spec *options = calloc(combined.count, sizeof *options);

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -48,7 +49,7 @@ static const struct option_spec options[] = {
     {.name = "offsite", .kind = OPTION_TEXT, .target = &parsed.offsite},
 };
 static const struct option_program program = {
-    .name = "larder", .options = options, .count = sizeof options / sizeof *options};
+    .name = "larder", .options = options, .count = countof(options)};
 
 /* The results. An empty buffer means that there is none. `skipped` is the sentence that
  * local_config_advise() appends, and `has_skipped_file` means that it is about an unusable file. */
@@ -195,7 +196,7 @@ static void prefer_surviving_copy(struct buf *path, const char *dir, const char 
 static void clear_results(void)
 {
     struct buf *results[] = {&master, &own_address, &ca, &secret, &accounts, &s3, &disk};
-    for (size_t i = 0; i < sizeof results / sizeof results[0]; i++)
+    for (size_t i = 0; i < countof(results); i++)
         buf_clear(results[i]);
     from_server = is_service = false;
 }

@@ -8,6 +8,7 @@
  */
 #include "tools/larder/terminal/proxy.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +28,7 @@ static void note_ignored_variable(void)
 {
     static const char *const names[] = {"http_proxy", "https_proxy", "all_proxy",
                                         "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"};
-    for (size_t i = 0; i < sizeof names / sizeof *names && !*advice; i++) {
+    for (size_t i = 0; i < countof(names) && !*advice; i++) {
         const char *value = getenv(names[i]);
         if (value && *value)
             (void)snprintf(advice, sizeof advice,
@@ -40,7 +41,7 @@ static void note_ignored_variable(void)
 static const char *check_scheme(const char *scheme)
 {
     static const char *const schemes[] = {"", "http", "socks4", "socks4a", "socks5", "socks5h"};
-    for (size_t i = 0; i < sizeof schemes / sizeof *schemes; i++)
+    for (size_t i = 0; i < countof(schemes); i++)
         if (strcmp(scheme, schemes[i]) == 0)
             return NULL;
     return strcmp(scheme, "https") == 0

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -78,7 +79,7 @@ static const struct {
 
 static const char *advice_for(const char *word)
 {
-    for (size_t i = 0; i < sizeof equivalents / sizeof *equivalents; i++)
+    for (size_t i = 0; i < countof(equivalents); i++)
         if (text_is_one_of(equivalents[i].words, word))
             return equivalents[i].advice;
     return NULL;

@@ -1,6 +1,7 @@
 /* Tests JSON: strings are written without losing a byte, and the reader copes with any input. */
 #include "common/base/json.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -87,7 +88,7 @@ TEST(names_need_not_be_utf8)
         {"\"\\\\\\uDC80\"", "\\?"}, {"\"\xc3\xa4\"", "\xc3\xa4"}, {"\"\\u0041\xff\"", "A?"},
     };
 
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         struct buf text = {};
         buf_addf(&text, "[%s]", names[i][0]);
         struct json *json = json_parse_names(text.data, text.len, NULL);
@@ -170,7 +171,7 @@ TEST(what_is_no_json_is_refused)
                                       "[1] x",   "'a'", "[\"\n\"]", "{\"a\":1,\"a\":2}", "[01]",
                                       "\"\xff\""};
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         char error[200] = "";
         ck_assert_msg(json_parse(bad[i], strlen(bad[i]), error) == NULL, "accepted '%s'", bad[i]);
         ck_assert_uint_gt(strlen(error), 0);

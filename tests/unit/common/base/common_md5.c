@@ -5,6 +5,7 @@
 #include <openssl/err.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,7 +25,7 @@ static const struct {
     {"12345678901234567890123456789012345678901234567890123456789012345678901234567890",
      "57edf4a22be3c955ac49da2e2107b67a"},
 };
-enum { VECTORS = sizeof vectors / sizeof vectors[0] };
+enum { VECTORS = countof(vectors) };
 
 static void check_digest(const unsigned char digest[MD5_SIZE], const char *expected)
 {
@@ -133,7 +134,7 @@ TEST(refuses_what_is_no_digest)
     };
 
     char hex[MD5_HEX + 1];
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
+    for (size_t i = 0; i < countof(bad); i++)
         ck_assert_msg(md5_parse(bad[i], hex) == -1, "accepted '%s'", bad[i]);
 }
 

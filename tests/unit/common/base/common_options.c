@@ -2,6 +2,7 @@
 #include "common/base/options/options.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,7 +35,7 @@ static const struct option_program program = {
     .synopsis = "--dir DIR [OPTION]...",
     .summary = "A program of this test.",
     .options = specs,
-    .count = sizeof specs / sizeof specs[0],
+    .count = countof(specs),
 };
 
 static FILE *messages;
@@ -118,7 +119,7 @@ TEST(one_dash_two_dashes_and_letters)
     static const char *const lines[] = {"--port 3001 --dir /x", "-port 3001 -dir /x",
                                         "-p 3001 -d /x", "--port=3001 --dir=/x",
                                         "-port=3001 -dir=/x"};
-    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+    for (size_t i = 0; i < countof(lines); i++) {
         port = 0;
         ck_assert_int_eq(parse(lines[i]), OPTIONS_OK);
         ck_assert_uint_eq(port, 3001);
@@ -184,7 +185,7 @@ TEST(durations)
                 {"1 day", 86400000},    {"1 Week", 604800000}, {"0.125 s", 125},
                 {"2\u00a0min", 120000}, {"0.4ms", 1}};
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         ck_assert_msg(set("voltimeout", rows[i].text), "%s", printed());
         ck_assert_uint_eq(timeout_ms, rows[i].ms);
     }
@@ -205,7 +206,7 @@ TEST(durations)
                {"60d", "and 49d"},
                {"99999999999999999d", "too large"}};
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         ck_assert_msg(!set("voltimeout", bad[i].text), "accepted '%s'", bad[i].text);
         ck_assert_msg(strstr(printed(), bad[i].said) && strstr(printed(), bad[i].text),
                       "'%s' said: %s", bad[i].text, printed());
@@ -223,14 +224,14 @@ TEST(sizes)
                 {"5MB", 5ULL << 20},     {"1 GiB", 1ULL << 30}, {"1,5G", 3ULL << 29},
                 {"1.5 gb", 3ULL << 29},  {"100 bytes", 100},    {"7B", 7}};
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         ck_assert_msg(set("max-value", rows[i].text), "%s", printed());
         ck_assert_uint_eq(max_value, rows[i].bytes);
     }
 
     static const char *const bad[] = {
         "x", "-1", "1X", "1Gx", "1,024k", "99999999999999999999", "18446744073709551615k"};
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
+    for (size_t i = 0; i < countof(bad); i++)
         ck_assert_msg(!set("max-value", bad[i]), "accepted '%s'", bad[i]);
 }
 
@@ -258,7 +259,7 @@ TEST(wrong_ones_are_named)
                 {"-x", "x"},
                 {"--config /no/such", "/no/such"}};
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         forget_printed();
         ck_assert_msg(parse(rows[i].line) == OPTIONS_BAD, "accepted '%s'", rows[i].line);
         ck_assert_msg(strstr(printed(), rows[i].said) != NULL, "'%s' said: %s", rows[i].line,
@@ -327,7 +328,7 @@ TEST(config_files_of_all_kinds)
         "port\u00a0=\u00a03005\u00a0\nsync = none\u3000\n",
     };
 
-    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+    for (size_t i = 0; i < countof(lines); i++) {
         port = sync_mode = 0;
         ck_assert_msg(config(lines[i]), "%zu: %s", i, printed());
         ck_assert_msg(port == 3005 && sync_mode == 1, "%zu", i);
@@ -408,7 +409,7 @@ TEST(config_errors_name_the_line)
         "= 1",       "protect=maybe", "no-port",          "sync = some",
         "port 3000", "por t = 1",     "no-protect = true"};
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "# one\nport = 1\n%s\n", bad[i]);
         forget_printed();
@@ -424,7 +425,7 @@ TEST(a_line_without_its_equals_sign_is_not_quoted)
 {
     static const char *const bad[] = {"proxy http://me:hunter2=@host", "password hunter2",
                                       "me:hunter2=x@host", "proxy\thttp://host/?hunter2=1"};
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         forget_printed();
         ck_assert(!config(bad[i]));
         ck_assert_msg(!strstr(printed(), "hunter2"), "%s", printed());

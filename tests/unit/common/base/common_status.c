@@ -2,6 +2,7 @@
 #include "common/base/status.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "tests/unit/suite.h"
@@ -20,7 +21,7 @@ TEST(ok_is_zero)
 
 TEST(every_status_has_a_text_and_an_answer)
 {
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+    for (size_t i = 0; i < countof(all); i++) {
         ck_assert_uint_gt(strlen(status_text(all[i])), 1);
         int http = status_http(all[i]);
         ck_assert(http == 200 || (http >= 400 && http <= 599));
@@ -38,7 +39,7 @@ TEST(client_api_statuses)
                 {ST_CONFLICT, 409},     {ST_TOO_LARGE, 413},    {ST_LENGTH_REQUIRED, 411},
                 {ST_URI_TOO_LONG, 414}, {ST_DIGEST, 422},       {ST_HEAD_TOO_LARGE, 431},
                 {ST_UNAVAILABLE, 503},  {ST_HTTP_VERSION, 505}, {ST_NO_SPACE, 507}};
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
+    for (size_t i = 0; i < countof(rows); i++)
         ck_assert_int_eq(status_http(rows[i].st), rows[i].http);
 }
 

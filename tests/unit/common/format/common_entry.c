@@ -1,6 +1,7 @@
 /* Tests the entries of the cluster's log, base64, and etcd's responses. */
 #include "common/format/entry.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -94,7 +95,7 @@ TEST(numbers_that_make_no_sense)
         uint64_t first;
         uint32_t count;
     } bad[] = {{0, 1}, {1, 0}, {UINT64_MAX, 1}, {UINT64_MAX - 1, 4}};
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct buf out = {};
         struct entry entry = {.first = bad[i].first, .count = bad[i].count, .ops = ""};
         ck_assert_int_eq(entry_encode(&out, &entry), ST_OK);
@@ -120,7 +121,7 @@ TEST(base64_is_strict)
         "", "A", "AA", "AAA", "AB==", "A===", "AA=A", "A\nAA", "AAB=", "AAAA=", "AA*A"};
     char to[8];
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
+    for (size_t i = 0; i < countof(bad); i++)
         ck_assert_msg(base64_decode(to, sizeof to, bad[i], strlen(bad[i])) == -1, "%s", bad[i]);
 
     /* A buffer that is too small is an error. */
@@ -224,7 +225,7 @@ TEST(what_etcd_never_answers)
         "{\"header\":{\"revision\":\"2\"},\"kvs\":[{\"key\":\"YQ==\",\"lease\":\"\"}]}",
     };
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct etcd_response answer;
         ck_assert_msg(parse(&answer, bad[i]) == ST_PEER, "%s", bad[i]);
         etcd_response_free(&answer);

@@ -1,6 +1,7 @@
 /* Keys: opaque bytes, decoded exactly once, never normalized. */
 #include "common/format/objects/key.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,7 +47,7 @@ TEST(broken_paths_are_refused)
                                       "/a%2", "/%zz", "/%g0", "/%0g", "/%00", "/a%00b",
                                       "%2F",  "/%-1", "/%+1", "/% 1"};
     struct key key;
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
+    for (size_t i = 0; i < countof(bad); i++)
         ck_assert_msg(key_from_path(&key, bad[i], strlen(bad[i])) == ST_BAD_REQUEST,
                       "accepted '%s'", bad[i]);
     ck_assert_int_eq(key_from_path(&key, "/a\0b", 4), ST_BAD_REQUEST);
@@ -187,9 +188,9 @@ TEST(a_parameter_is_there_whatever_its_value)
 {
     static const char *const with[] = {"list", "list=", "a&list=1&b", "list=%zz", "=&list"};
     static const char *const without[] = {"", "lists", "mylist", "a=list", "&&=&", "lis", "List"};
-    for (size_t i = 0; i < sizeof with / sizeof *with; i++)
+    for (size_t i = 0; i < countof(with); i++)
         ck_assert_msg(key_query_has(with[i], strlen(with[i]), "list"), "%s", with[i]);
-    for (size_t i = 0; i < sizeof without / sizeof *without; i++)
+    for (size_t i = 0; i < countof(without); i++)
         ck_assert_msg(!key_query_has(without[i], strlen(without[i]), "list"), "%s", without[i]);
 }
 

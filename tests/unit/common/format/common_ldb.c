@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -143,13 +144,13 @@ TEST(iteration_is_in_bytewise_order)
     struct ldb *db = open_db();
     static const char *const keys[] = {"/b", "/a", "/\xff", "/B", "/a/1", "!w/a"};
     static const char *const sorted[] = {"/B", "/a", "/a/1", "/b", "/\xff"};
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+    for (size_t i = 0; i < countof(keys); i++)
         put(db, keys[i], keys[i]);
 
     struct ldb_iter *iter = ldb_iter_new(db);
     ck_assert_ptr_nonnull(iter);
     ldb_iter_seek(iter, "/", 1);
-    for (size_t i = 0; i < sizeof sorted / sizeof sorted[0]; i++) {
+    for (size_t i = 0; i < countof(sorted); i++) {
         size_t len;
         ck_assert(ldb_iter_valid(iter));
         const char *key = ldb_iter_key(iter, &len);

@@ -2,6 +2,7 @@
  * minikeyvalue's names. */
 #include "common/format/objects/name.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -115,7 +116,7 @@ TEST(long_names_are_cut)
     } rows[] = {{189, 0, 1}, {189, 77, 1}, {189, 777, 2}, {190, 0, 2},
                 {378, 0, 2}, {379, 0, 3},  {1024, 0, 6},  {1024, UINT64_MAX, 6}};
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         char *name = name_of(long_key('x', rows[i].len), rows[i].generation);
         ck_assert_uint_eq(check_components(name), rows[i].components);
         free(name);
@@ -241,7 +242,7 @@ TEST(stray_files_are_no_names)
         "nginx.pid",
     };
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct key key;
         uint64_t generation;
         enum naming naming;
@@ -287,7 +288,7 @@ TEST(new_files_have_minikeyvalues_name_where_it_is_safe)
         {"/ab\xff", 0, NAMING_LARDER},       /* L2Fi/w==, and L2Fi is the file of "/ab" */
     };
 
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+    for (size_t i = 0; i < countof(all); i++) {
         struct key key = text_key(all[i].key);
         ck_assert_int_eq(name_choose_naming(&key, all[i].generation), all[i].naming);
     }

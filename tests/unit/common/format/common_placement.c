@@ -1,6 +1,7 @@
 /* Placement as minikeyvalue does it, and the names of volumes. */
 #include "common/format/placement/placement.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -138,7 +139,7 @@ TEST(names_are_normalized)
     };
 
     char name[VOLUME_NAME_MAX + 1];
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         ck_assert_int_eq(placement_volume_name(rows[i].text, strlen(rows[i].text), name), ST_OK);
         ck_assert_str_eq(name, rows[i].name);
     }
@@ -186,7 +187,7 @@ TEST(bad_names_are_refused)
     };
 
     char name[VOLUME_NAME_MAX + 1];
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
+    for (size_t i = 0; i < countof(bad); i++)
         ck_assert_msg(placement_volume_name(bad[i], strlen(bad[i]), name) == ST_BAD_REQUEST,
                       "accepted '%s'", bad[i]);
     ck_assert_int_eq(placement_volume_name("h\0st:80", 7, name), ST_BAD_REQUEST);

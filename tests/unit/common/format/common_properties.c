@@ -1,4 +1,5 @@
 /* Tests the formats of tags, locks and their dates, and the rules for changing a lock. */
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/buf.h"
@@ -13,7 +14,7 @@ static void random_text(struct buf *out, unsigned *seed, size_t characters)
                                            "=", "/", "@", "\xc3\xa4", "\xe2\x82\xac"};
     buf_clear(out);
     while (characters--)
-        buf_adds(out, alphabet[(size_t)rand_r(seed) % (sizeof alphabet / sizeof alphabet[0])]);
+        buf_adds(out, alphabet[(size_t)rand_r(seed) % countof(alphabet)]);
 }
 
 /* tags_add() and tags_add_header() return the reason for a refusal, or NULL. */

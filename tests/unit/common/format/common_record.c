@@ -1,6 +1,7 @@
 /* Tests a key's record in minikeyvalue's format and in larder's, and its work entry. */
 #include "common/format/objects/record.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -200,7 +201,7 @@ START_TEST(the_older_form_where_it_is_true)
         {"/k?k?k?", 0, NAMING_MKV, "HASH" HEX32 "h:1"},
     };
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+    for (size_t i = 0; i < countof(rows); i++) {
         struct record rec;
         record_init(&rec);
         rec.state = KEY_LIVE;
@@ -247,7 +248,7 @@ START_TEST(damaged_values_are_refused)
         "L1 live  1 larder - a",
     };
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct record rec;
         ck_assert_msg(decode(&rec, bad[i], NULL) == ST_CORRUPT, "accepted '%s'", bad[i]);
         record_free(&rec);
@@ -288,7 +289,7 @@ START_TEST(damaged_work_is_refused)
         "due 1\n",
     };
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct record rec;
         ck_assert_msg(decode(&rec, NULL, bad[i]) == ST_CORRUPT, "accepted '%s'", bad[i]);
         record_free(&rec);

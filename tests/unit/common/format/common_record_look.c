@@ -1,4 +1,5 @@
 /* A read-only view of a record has the same content as the decoded record. */
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/format/objects/record.h"
@@ -56,7 +57,7 @@ TEST(a_look_sees_what_a_record_has)
         "L1 live 17 larder - ",
     };
 
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         check_look(texts[i]);
 
     for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)

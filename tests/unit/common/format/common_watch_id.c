@@ -5,6 +5,7 @@
  * means that the client has seen shard 1 up to change 120, and shard 3 up to change 55. If the
  * highest shard, `last`, has left the store, it has no position, and the ID ends like "4.left".
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/buf.h"
@@ -125,7 +126,7 @@ TEST(malformed_ids_are_refused)
         "4294967297.1", /* shard 1 if cut to 32 bits */
     };
     struct watch_id id;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         ck_assert_msg(!watch_id_parse(&id, texts[i]), "%s", texts[i]);
 }
 

@@ -3,6 +3,7 @@
  *
  * Each line of the file is "NAME URL [TOKEN]".
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -93,7 +94,7 @@ static void add_random_text(struct buf *out, unsigned *seed)
     static const char *const pieces[] = {"a",  " ", "+",  "%",  "%41", "/",       "\"",
                                          "\\", "}", "\n", "\r", "\1",  "\xc3\xa9"};
     for (int n = 1 + rand_r(seed) % 8; n > 0; n--)
-        buf_adds(out, pieces[(size_t)rand_r(seed) % (sizeof pieces / sizeof *pieces)]);
+        buf_adds(out, pieces[(size_t)rand_r(seed) % countof(pieces)]);
 }
 
 TEST(any_key_and_rule_name_reach_the_webhook_unchanged)

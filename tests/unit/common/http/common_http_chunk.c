@@ -2,6 +2,7 @@
  * nothing. */
 #include "common/http/http_chunk.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -107,7 +108,7 @@ TEST(bad)
         "0\r\nX: \x7f",
     };
 
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         for (size_t piece = 1; piece < 5; piece++) {
             size_t rest;
             ck_assert_msg(decode(texts[i], strlen(texts[i]), piece, 9, &rest) == HTTP_CHUNK_BAD,

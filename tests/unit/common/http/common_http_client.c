@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -178,7 +179,7 @@ TEST(urls_that_are_none)
         "http://127.0.0.1:1:1/a", "http://[]:1/",
     };
 
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+    for (size_t i = 0; i < countof(bad); i++) {
         struct outcome of = {};
         run(&of, (struct http_call_spec){.method = "GET", .url = bad[i]});
         ck_assert_msg(of.st == ST_BAD_REQUEST, "%s", bad[i]);

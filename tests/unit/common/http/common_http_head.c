@@ -2,6 +2,7 @@
  * Heads arrive at once or in pieces. */
 #include "common/http/http_head.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -48,7 +49,7 @@ static void check_refused(const struct refused *table, size_t count)
     }
 }
 
-#define CHECK_REFUSED(table) check_refused(table, sizeof(table) / sizeof *(table))
+#define CHECK_REFUSED(table) check_refused(table, countof(table))
 
 /* --- Accepted heads --- */
 
@@ -91,7 +92,7 @@ TEST(methods)
                  {"get", HTTP_OTHER},
                  {"G!x-1", HTTP_OTHER}};
 
-    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "%s /" REST "\r\n", table[i].name);
         ck_assert_int_eq(parse(text), ST_OK);
@@ -114,7 +115,7 @@ TEST(targets)
                  {"https://h?b", "/", "b"},
                  {"/http://h/", "/http://h/", ""}};
 
-    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "PUT %s" REST "\r\n", table[i].target);
         ck_assert_int_eq(parse(text), ST_OK);
@@ -170,7 +171,7 @@ TEST(keep_alive)
                  {"GET / HTTP/1.0\r\n\r\n", false},
                  {"GET / HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n", true}};
 
-    for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
+    for (size_t i = 0; i < countof(table); i++) {
         ck_assert_int_eq(parse(table[i].text), ST_OK);
         ck_assert_msg(head.keep_alive == table[i].keep, "%s", table[i].text);
     }
@@ -391,7 +392,7 @@ TEST(byte_by_byte)
         "\r\n\r\n\r\n\r\n\r\nGET",
     };
 
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < countof(texts); i++) {
         enum status whole_refusal;
         size_t whole = http_head_find(texts[i], strlen(texts[i]), NULL, &whole_refusal);
         enum status refusal = ST_OK;

@@ -1,5 +1,6 @@
 /* Tests the HTTP server under pressure: slow clients, too many clients, full sinks, and a drain. */
 #include <poll.h>
+#include <stdcountof.h>
 #include <sys/resource.h>
 #include <time.h>
 
@@ -565,7 +566,7 @@ int main(void)
                                 two_servers_on_a_port, NULL},
          start_patient},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         tcase_add_checked_fixture(suite_case(suite, cases[i].name, cases[i].tests), cases[i].start,
                                   end);
     return suite_run(suite);

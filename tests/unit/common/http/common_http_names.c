@@ -9,6 +9,7 @@
 #include <netdb.h>
 #include <sched.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -172,7 +173,7 @@ TEST(the_second_address_is_used_if_the_first_is_dead)
 TEST(unusual_host_names_are_accepted)
 {
     static const char *const hosts[] = {"[127.0.0.1]", "[name.test]", "a+b", "under_score.test"};
-    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+    for (size_t i = 0; i < countof(hosts); i++) {
         ck_assert_msg(fetch(hosts[i], LONG_WAIT_MS) == ST_OK, "%s", hosts[i]);
         ck_assert_ptr_nonnull(strstr(last_request, hosts[i]));
     }

@@ -2,6 +2,7 @@
  * tests its limits. */
 #include <errno.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <sys/wait.h>
 
 #include "tests/unit/common/http/http_fixture.h"
@@ -78,7 +79,7 @@ START_TEST(head_has_no_body)
 {
     static const char *const paths[] = {"/hello", "/file?0-1000", "/pieces?3", "/status/1"};
 
-    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+    for (size_t i = 0; i < countof(paths); i++) {
         char text[100];
         (void)snprintf(text, sizeof text, "HEAD %s" HOST "\r\n", paths[i]);
         client_send(client, text);
@@ -361,7 +362,7 @@ START_TEST(early_answer_large_rest)
     };
     char *bytes = large_body(LEN);
 
-    for (size_t i = 0; i < sizeof heads / sizeof *heads; i++) {
+    for (size_t i = 0; i < countof(heads); i++) {
         client_send(client, heads[i]);
         client_send_bytes(client, bytes, LEN);
         struct answer answer = client_answer(client);
@@ -476,7 +477,7 @@ START_TEST(pieces_that_break_off)
                                            "GET /starved?end HTTP/1.0\r\n\r\n"};
     log_set_level((enum log_level)(LOG_ERROR + 1)); /* The server rightly logs an error. */
 
-    for (size_t i = 0; i < sizeof requests / sizeof *requests; i++) {
+    for (size_t i = 0; i < countof(requests); i++) {
         client_free(client);
         client = client_new();
         client_send(client, requests[i]);
@@ -524,7 +525,7 @@ int main(void)
          (const TTest *const[]){files, files_that_are_too_short, pieces, pieces_that_break_off,
                                 pieces_to_a_client_that_is_gone, NULL}},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+    for (size_t i = 0; i < countof(cases); i++)
         tcase_add_checked_fixture(suite_case(suite, cases[i].name, cases[i].tests), start, end);
     return suite_run(suite);
 }

@@ -11,6 +11,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -158,7 +159,7 @@ static inline bool answer(int fd, const char *text)
         send_text(fd, "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n");
     static const char *const ends[] = {"/cut ", "/until-end ", "/last ", "/early ",
                                        "/early?close "};
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++)
+    for (size_t i = 0; i < countof(ends); i++)
         if (strncmp(path, ends[i], strlen(ends[i])) == 0)
             return false;
     return true;

@@ -1,5 +1,6 @@
 /* The index over a real LevelDB, with a real loop and committer. */
 #include <errno.h>
+#include <stdcountof.h>
 
 #include "master/index/index_later.h"
 #include "tests/unit/master/index/index_fixture.h"
@@ -321,7 +322,7 @@ static const char *scan_work(const char *start, int most)
 TEST(scans_begin_and_end_where_they_should)
 {
     static const char *const names[] = {"/a", "/b/1", "/b/2", "/b/21", "/b/3", "/b0", "/c"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+    for (size_t i = 0; i < countof(names); i++)
         ck_assert_int_eq(save(names[i], "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/b/0", "", "W1\ngarbage 1 larder v:1\n"), ST_OK);
 

@@ -2,6 +2,7 @@
 #include "master/volumes/volumes.h"
 
 #include <pthread.h>
+#include <stdcountof.h>
 
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
@@ -35,7 +36,7 @@ TEST(what_states_allow)
     } allow[] = {{VOLUME_UNKNOWN, true, true, true}, {VOLUME_UP, true, true, true},
                  {VOLUME_FULL, true, false, true},   {VOLUME_READ_ONLY, true, false, false},
                  {VOLUME_DOWN, false, false, false}, {VOLUME_FOREIGN, false, false, false}};
-    for (size_t i = 0; i < sizeof allow / sizeof allow[0]; i++) {
+    for (size_t i = 0; i < countof(allow); i++) {
         ck_assert_int_eq(volume_readable(allow[i].state), allow[i].readable);
         ck_assert_int_eq(volume_writable(allow[i].state), allow[i].writable);
         ck_assert_int_eq(volume_erasable(allow[i].state), allow[i].erasable);

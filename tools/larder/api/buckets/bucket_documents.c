@@ -2,6 +2,7 @@
 #include "tools/larder/api/buckets/bucket_documents.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -100,7 +101,7 @@ static bool has_item(const struct xml *rule, const char *name, const char *text)
 
 static bool is_simple(const struct xml *rule)
 {
-    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
+    for (size_t i = 0; i < countof(methods); i++)
         if (!has_item(rule, "AllowedMethod", methods[i]))
             return false;
     return has_item(rule, "AllowedHeader", "*");
@@ -162,7 +163,7 @@ static void add_own_rule(struct buf *out, const char *origins)
         buf_adds(out, "</AllowedOrigin>");
     }
 
-    for (size_t i = 0; i < sizeof methods / sizeof *methods; i++)
+    for (size_t i = 0; i < countof(methods); i++)
         buf_addf(out, "<AllowedMethod>%s</AllowedMethod>", methods[i]);
     buf_adds(out, "<AllowedHeader>*</AllowedHeader><ExposeHeader>ETag</ExposeHeader></CORSRule>");
 }

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -252,7 +253,7 @@ static void add_size(struct buf *out, uint64_t bytes)
 {
     static const char *const units[] = {"bytes", "KiB", "MiB", "GiB", "TiB"};
     size_t unit = 0;
-    for (; unit + 1 < sizeof units / sizeof *units && bytes % 1024 == 0; unit++)
+    for (; unit + 1 < countof(units) && bytes % 1024 == 0; unit++)
         bytes /= 1024;
     buf_addf(out, "%" PRIu64 " %s", bytes, !unit && bytes == 1 ? "byte" : units[unit]);
 }

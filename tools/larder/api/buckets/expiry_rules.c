@@ -2,6 +2,7 @@
 #include "tools/larder/api/buckets/expiry_rules.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -83,7 +84,7 @@ static bool stays(const struct xml *rule, enum bucket_field field)
 {
     static const char *const actions[] = {"Expiration", "NoncurrentVersionExpiration",
                                           "AbortIncompleteMultipartUpload"};
-    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+    for (size_t i = 0; i < countof(actions); i++) {
         const struct xml *action = xml_child(rule, actions[i]);
         if (action && !is_replaced(rule, action, field))
             return true;

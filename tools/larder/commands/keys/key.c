@@ -2,6 +2,7 @@
  * Implements the command line of `larder key`, which adds, changes, lists and removes accounts.
  * key_command.h defines the terms, and key_store.h says where the accounts are.
  */
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -282,7 +283,7 @@ static int refuse_verb(const char *word)
                                               {"info|stat", "show NAME"},
                                               {"rm|delete", "remove NAME"}};
     SCOPED_BUF hint = {};
-    for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
+    for (size_t i = 0; i < countof(synonyms); i++)
         if (text_is_one_of(synonyms[i][0], word))
             buf_addf(&hint, ". Did you mean 'larder key %s'?", synonyms[i][1]);
 
@@ -306,7 +307,7 @@ static key_action *find_action(const char *verb)
         {"import", import_accounts},    {"show", show_account},
     };
 
-    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
+    for (size_t i = 0; i < countof(actions); i++)
         if (strcmp(verb, actions[i].verb) == 0)
             return actions[i].action;
     return NULL;
@@ -449,7 +450,7 @@ int key_run(int argc, char **argv)
         "  larder key show gallery\n"
         "  # Create a read-only access key that expires in 90 days.\n"
         "  larder key add auditor --permissions read --expires 90d",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
 
     int rest = 0;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

@@ -11,6 +11,7 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <libgen.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -353,7 +354,7 @@ static void add_unchanged(const struct rotation *rotation, bool json, struct buf
             add_advice(out, json, &of_file, name);
     }
 
-    for (size_t i = 0; i < sizeof unchanged / sizeof *unchanged; i++) {
+    for (size_t i = 0; i < countof(unchanged); i++) {
         const char *detail = json_text(json_member(rotation->response, unchanged[i].kind));
         /* Skip the TLS key that `larder server` has generated, and replaces along with its CA. */
         bool is_named = detail ? fnmatch("*/security*/server.pem", detail, 0) != 0

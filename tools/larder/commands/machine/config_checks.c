@@ -2,6 +2,7 @@
 #include "tools/larder/commands/machine/config_checks.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -121,7 +122,7 @@ static bool check_ports(const struct job *job, const struct settings_report *rep
                                    {"s3", .count = 1},
                                    {"console", .count = 1},
                                    {"volume-port", .count = disks}};
-    const size_t count = sizeof ports / sizeof *ports;
+    const size_t count = countof(ports);
 
     for (struct port_setting *setting = ports; setting < ports + count; setting++) {
         const struct new_setting *change = new_settings_find(settings, setting->name);

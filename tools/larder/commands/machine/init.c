@@ -8,6 +8,7 @@
  * If the directories have a store that the system disk has forgotten, the command reopens it
  * (reopen.h).
  */
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -143,7 +144,7 @@ static bool edit_conf(struct job *job, struct standards standards)
         {"secrets-dir", present->settings[SETTING_SECRETS_DIR],
          init->has_secrets_dir ? SERVICE_SECRETS_DIR : NULL, standards.secrets_dir},
     };
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+    for (size_t i = 0; i < countof(lines); i++)
         if (!add_line(job, lines[i].name, lines[i].present, lines[i].given, lines[i].standard))
             return false;
     return true;
@@ -563,7 +564,7 @@ int init_run(int argc, char **argv)
          "accept a DIR that shares its disk with the system or with another DIR"},
     };
     const struct option_program program = {"larder init", "[OPTION]... DIR...", summary, options,
-                                           sizeof options / sizeof *options};
+                                           countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

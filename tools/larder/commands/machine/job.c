@@ -3,6 +3,7 @@
 #include "tools/larder/commands/machine/job.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -138,7 +139,7 @@ static bool check_environment(const struct job *job, const char *store)
     static const char *const names[] = {"LARDER_MASTER",      "LARDER_TLS_CA", "LARDER_SECRET_FILE",
                                         "LARDER_CREDENTIALS", "LARDER_PROXY",  "LARDER_ACCESS_KEY",
                                         "LARDER_SECRET_KEY"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         (void)unsetenv(names[i]);
 
     if (*store && !job_knows(job, store))

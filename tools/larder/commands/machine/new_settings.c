@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -64,7 +65,7 @@ const char *new_setting_other_job(const struct setting_spec *spec)
     if (spec->scope == SCOPE_OWN_FILE)
         return "Write it into the file that 'volume-config' names, without the prefix";
 
-    const char *job = find_remark(other_jobs, sizeof other_jobs / sizeof *other_jobs, spec->name);
+    const char *job = find_remark(other_jobs, countof(other_jobs), spec->name);
     if (!job && spec->scope == SCOPE_ACTION)
         return "It is meant for a single start of 'larder server'";
     return job;
@@ -108,7 +109,7 @@ const char *new_setting_risk(const struct new_setting *setting, unsigned replica
     bool links_machines = spec->links_machines || text_is_one_of("port|volume-port", spec->name);
     if (links_machines && has_other_machines)
         return "The other machines depend on this setting, and may no longer reach this machine.";
-    return find_remark(risks, sizeof risks / sizeof *risks, spec->name);
+    return find_remark(risks, countof(risks), spec->name);
 }
 
 /* --- Parsing --- */

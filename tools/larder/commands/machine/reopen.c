@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -144,7 +145,7 @@ static bool write_secrets(const struct disk *dir, const struct secrets_copy *cop
         {"security/ca.pem", &copy->token.ca, has_own_ca, FILE_PUBLIC},
         {"security/token", &token, true, FILE_PRIVATE},
     };
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    for (size_t i = 0; i < countof(files); i++)
         if (files[i].is_wanted &&
             !files_write(dir, files[i].name, files[i].content, files[i].access))
             return false;

@@ -15,6 +15,7 @@
 #include "tools/larder/commands/machine/secrets.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
@@ -185,7 +186,7 @@ static bool read_last_token(const struct job *job, struct token *token)
     static const char *const names[] = {"security/token", "security-copy/token"};
     const char *secrets_at = job->survey.members->secrets_at;
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         const char *dir = *secrets_at ? secrets_at : disk_survey_find_file(&job->survey, names[i]);
         SCOPED_BUF path = {};
         if (!dir)
@@ -735,7 +736,7 @@ int secrets_run(int argc, char **argv)
          "continue without asking, even if a machine does not respond"},
     };
     const struct option_program program = {"larder secrets", "replace [OPTION]... FILE", summary,
-                                           options, sizeof options / sizeof *options};
+                                           options, countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

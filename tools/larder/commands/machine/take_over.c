@@ -13,6 +13,7 @@
  */
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -605,7 +606,7 @@ int take_over_run(int argc, char **argv)
         JOB_STORE_OPTION(o),
     };
     const struct option_program program = {"larder take-over", "[OPTION]...", summary, options,
-                                           sizeof options / sizeof *options};
+                                           countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

@@ -24,6 +24,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -709,7 +710,7 @@ int backup_run(int argc, char **argv)
         "  larder backup index.backup\n"
         "  # Compress the backup while it is written.\n"
         "  larder backup - | gzip >index.backup.gz",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
 
     int result = arguments_run(&program, argc, argv, 1, 1, back_up, &master);
     return output_flush() ? result : EXIT_FAILED;
@@ -745,7 +746,7 @@ int restore_run(int argc, char **argv)
         "  larder restore /var/backups/larder/index\n"
         "  # Restore the index of shard 2 from the backup of a store with shards.\n"
         "  larder restore index.backup --db new-index --shard 2",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
 
     int result = arguments_run(&program, argc, argv, 1, 1, restore_all, &given);
     return output_flush() ? result : EXIT_FAILED;

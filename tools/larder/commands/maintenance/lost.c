@@ -7,6 +7,7 @@
  * A `home` is a key that names one version of an object (recovery/history.h).
  */
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -275,6 +276,6 @@ int lost_run(int argc, char **argv)
          "take keys literally, instead of decoding %XX as in a URL"},
     };
     const struct option_program program = {"larder lost", "[OPTION]... [KEY]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 0, INT_MAX, resolve_urls, &task);
 }

@@ -8,6 +8,7 @@
  *    were uploaded during the other steps.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "common/base/buf.h"
@@ -276,6 +277,6 @@ int ok_to_stop_run(int argc, char **argv)
          "run a scrub if erasure coding calls for one; --no-scrub skips it (default: on)"},
     };
     const struct option_program program = {"larder ok-to-stop", "[OPTION]... MACHINE", summary,
-                                           options, sizeof options / sizeof options[0]};
+                                           options, countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, run, &check);
 }

@@ -11,6 +11,7 @@
  * objects that are already in place.
  */
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -520,6 +521,6 @@ int rebalance_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder rebalance", "[OPTION]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 0, 0, rebalance_all, &rebalance);
 }

@@ -14,6 +14,7 @@
  *
  * Without --db, machine/new_index.h makes `larder server` run these steps at its next start.
  */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -690,7 +691,7 @@ int rebuild_run(int argc, char **argv)
          "directories to list at a time (default: 2 per disk, at least 16)"},
     };
     const struct option_program program = {"larder rebuild", "[OPTION]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
 
     char **words = volumes_option_repeat(&argc, argv);
     if (!words) {

@@ -15,6 +15,7 @@
  * or deleted. A `home` is the key under which one version is examined (recovery/history.h).
  */
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -447,6 +448,6 @@ int recover_run(int argc, char **argv)
          "directory for the scratch database (default: TMPDIR or /tmp)"},
     };
     const struct option_program program = {"larder recover", "[OPTION]... OLD_DIR...", summary,
-                                           options, sizeof options / sizeof options[0]};
+                                           options, countof(options)};
     return arguments_run(&program, argc, argv, 1, INT_MAX, run, &recover);
 }

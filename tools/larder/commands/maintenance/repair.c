@@ -17,6 +17,7 @@
 #include "tools/larder/commands/maintenance/repair.h"
 
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -621,8 +622,7 @@ static int run(bool scrubs, const char *summary, int argc, char **argv)
     };
 
     const struct option_program program = {scrubs ? "larder scrub" : "larder repair", "[OPTION]...",
-                                           summary, options,
-                                           sizeof options / sizeof options[0] - (scrubs ? 0 : 2)};
+                                           summary, options, countof(options) - (scrubs ? 0 : 2)};
     return arguments_run(&program, argc, argv, 0, 0, run_work, &task);
 }
 

@@ -5,6 +5,7 @@
  * shard.
  */
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -271,6 +272,6 @@ int remove_shard_run(int argc, char **argv)
         "  larder remove-shard 2\n"
         "  # Remove the shard whose master is at this URL.\n"
         "  larder remove-shard http://index2:3000",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, run, &removal);
 }

@@ -26,6 +26,7 @@
 #include <limits.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -1017,6 +1018,6 @@ int verify_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder verify", "[OPTION]... [--old-disk DIR...]",
-                                           summary, options, sizeof options / sizeof options[0]};
+                                           summary, options, countof(options)};
     return arguments_run(&program, argc, argv, 0, INT_MAX, verify_all, &verify);
 }

@@ -11,6 +11,7 @@
  * confirmed (evacuation.h) and no last replica is left.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -953,7 +954,7 @@ int add_volume_run(int argc, char **argv)
         "  larder add-volume --zone rack2 --weight 8T vol4:3001\n"
         "  # Accept and refill a volume whose disk you have replaced.\n"
         "  larder add-volume --replace vol2:3001",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
 
@@ -989,7 +990,7 @@ int remove_volume_run(int argc, char **argv)
         "  larder remove-volume vol4:3001\n"
         "  # Give up all volumes of a machine that will not come back.\n"
         "  larder remove-volume --lost store3",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
 
@@ -1025,7 +1026,7 @@ int drain_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder drain", "[OPTION]... VOLUME", drain_summary,
-                                           options, sizeof options / sizeof options[0]};
+                                           options, countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }
 
@@ -1052,6 +1053,6 @@ int retire_run(int argc, char **argv)
         YES_OPTION(change.yes),
     };
     const struct option_program program = {"larder retire", "[OPTION]... MACHINE", retire_summary,
-                                           options, sizeof options / sizeof options[0]};
+                                           options, countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, run, &change);
 }

@@ -4,6 +4,7 @@
  * afterwards only if the ETag is unchanged.
  */
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -489,7 +490,7 @@ static int run(bool moves, const char *synopsis, const char *summary, int argc, 
     };
     /* Only cp has the last option. */
     const struct option_program program = {moves ? "larder mv" : "larder cp", synopsis, summary,
-                                           options, sizeof options / sizeof options[0] - moves};
+                                           options, countof(options) - moves};
     return arguments_run(&program, argc, argv, 2, argc, resolve_urls, &copy);
 }
 

@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -282,6 +283,6 @@ int decrypt_run(int argc, char **argv)
          "label of the object, or 'none' (default: from the file's attributes)"},
     };
     const struct option_program program = {"larder decrypt", "KEYFILE FILE...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 2, INT_MAX, decrypt, &job);
 }

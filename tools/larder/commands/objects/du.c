@@ -6,6 +6,7 @@
  * one folder has to be summed at a time.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/json.h"
@@ -283,6 +284,6 @@ int du_run(int argc, char **argv)
         "  larder du\n"
         "  # Show the folders of one bucket, including their old versions.\n"
         "  larder du --versions docs/",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 0, 1, resolve_url, &du);
 }

@@ -6,6 +6,7 @@
  */
 #include <inttypes.h>
 #include <limits.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -424,7 +425,7 @@ int find_run(int argc, char **argv)
          "like --raw, with a NUL after each key (for xargs -0)"},
     };
     const struct option_program program = {"larder find", "[PREFIX/] [OPTION]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
 
     static char help[] = "--help";
     if (argc == 2 && strcmp(argv[1], "-h") == 0) /* On its own, -h abbreviates --help. */

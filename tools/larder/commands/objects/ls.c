@@ -8,6 +8,7 @@
  * By default, each key is printed percent-encoded on its own line, so that spaces and newlines in
  * keys cannot confuse a script.
  */
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -261,7 +262,7 @@ int ls_run(int argc, char **argv)
     };
 
     const struct option_program program = {"larder ls", "[PREFIX] [OPTION]...", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
 
     static char help[] = "--help";
     if (argc == 2 && strcmp(argv[1], "-h") == 0) /* On its own, -h abbreviates --help. */

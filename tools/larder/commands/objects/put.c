@@ -4,6 +4,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -564,7 +565,7 @@ int put_run(int argc, char **argv)
         "  larder put -r photos docs/photos/\n"
         "  # Store the output of a program.\n"
         "  tar -cz photos | larder put docs/photos.tar.gz",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 1, argc, put_objects, &put);
 }
 
@@ -592,6 +593,6 @@ int sync_run(int argc, char **argv)
         "  larder sync --dry-run photos docs/photos/\n"
         "  # Store those files.\n"
         "  larder sync photos docs/photos/",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 2, 2, put_in_folder, &put);
 }

@@ -3,6 +3,7 @@
  * for all keys under a prefix. The two commands differ only in the HTTP method and in their
  * messages.
  */
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -226,7 +227,7 @@ static int run(const struct verb *verb, const char *summary, int argc, char **ar
 
     const struct option_program program = {
         verb->command, "KEY... | -r PREFIX/...", summary, options,
-        sizeof options / sizeof options[0] - (verb->takes_version ? 0 : VERSION_OPTIONS)};
+        countof(options) - (verb->takes_version ? 0 : VERSION_OPTIONS)};
     return arguments_run(&program, argc, argv, 1, argc, delete_all, &deletion);
 }
 

@@ -2,6 +2,7 @@
  * lasting links. */
 #include "tools/larder/api/share.h"
 
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -251,6 +252,6 @@ int share_run(int argc, char **argv)
         VERSION_OPTION(command.version, "share this version instead of the current one"),
     };
     const struct option_program program = {"larder share", "KEY | --list | --revoke NAME", summary,
-                                           options, sizeof options / sizeof options[0]};
+                                           options, countof(options)};
     return arguments_run(&program, argc, argv, 0, 1, choose_action, &command);
 }

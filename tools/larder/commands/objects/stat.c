@@ -5,6 +5,7 @@
  * as corrupt, or if its size or recorded MD5 is wrong. Fragments are treated like replicas.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -493,6 +494,6 @@ int stat_run(int argc, char **argv)
         VERSION_OPTION(stat_options.version, "show this version of KEY"),
     };
     const struct option_program program = {"larder stat", "KEY", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, resolve_url, &stat_options);
 }

@@ -1,5 +1,7 @@
 /* Implements `larder undo`, which brings back deleted, overwritten or unlinked objects. */
 
+#include <stdcountof.h>
+
 #include "common/base/loop.h"
 #include "common/format/past_time.h"
 #include "tools/larder/api/batch.h"
@@ -212,6 +214,6 @@ int undo_run(int argc, char **argv)
         VERSION_OPTION(undo.version_text, "bring back this version instead of the previous one"),
     };
     const struct option_program program = {"larder undo", "KEY | -r PREFIX/", summary, options,
-                                           sizeof options / sizeof options[0]};
+                                           countof(options)};
     return arguments_run(&program, argc, argv, 1, 1, undo_any, &undo);
 }

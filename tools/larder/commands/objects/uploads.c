@@ -1,5 +1,6 @@
 /* Implements `larder uploads`, which lists or aborts the multipart uploads that are still open. */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <time.h>
 
@@ -182,6 +183,6 @@ int uploads_run(int argc, char **argv)
         "  larder uploads docs\n"
         "  # Free the space of all uploads that have been idle for a day.\n"
         "  larder uploads --abort --older 1d",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
     return arguments_run(&program, argc, argv, 0, 1, check_options, &command);
 }

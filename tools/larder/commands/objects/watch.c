@@ -1,5 +1,6 @@
 /* Implements `larder watch`, which prints a line for each change to a key. */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 
 #include "common/base/buf.h"
@@ -140,7 +141,7 @@ int watch_run(int argc, char **argv)
         "  larder watch docs/\n"
         "  # Wait for one change, and print it as JSON.\n"
         "  larder watch --count 1 --json docs/",
-        options, sizeof options / sizeof options[0]};
+        options, countof(options)};
 
     int result = arguments_run(&program, argc, argv, 0, 1, resolve_url, &watcher);
     return output_flush() ? result : EXIT_FAILED;

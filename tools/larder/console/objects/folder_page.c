@@ -1,6 +1,7 @@
 /* This file renders the Objects page. The note on ids in pages.c applies here too. In all
  * functions, `above` is the length of the folder's prefix through its last slash, which is the part
  * of a key that the page does not show. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -299,7 +300,7 @@ static bool add_own_prefixes(struct buf *out, const struct folder *folder, size_
         html(out, "<tr><td><a class=folder href='/keys?prefix=$u'>$t</a><td>", key.bytes,
              key.bytes + above);
 
-        for (size_t n = 0; n < sizeof words / sizeof *words; n++)
+        for (size_t n = 0; n < countof(words); n++)
             if (is_allowed[n]) {
                 html(out, "$t$t", separator, words[n]);
                 separator = ", ";

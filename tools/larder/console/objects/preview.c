@@ -2,6 +2,7 @@
 #include "tools/larder/console/objects/preview.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <strings.h>
 
@@ -25,7 +26,7 @@ static const struct preview_format *find_format(const char *type)
         {"video/webm", PREVIEW_VIDEO},   {"video/x-matroska", PREVIEW_VIDEO},
         {"application/pdf", PREVIEW_PDF}};
     size_t len = type ? strcspn(type, "; ") : 0;
-    for (size_t i = 0; len && i < sizeof formats / sizeof *formats; i++)
+    for (size_t i = 0; len && i < countof(formats); i++)
         if (strlen(formats[i].type) == len && strncasecmp(type, formats[i].type, len) == 0)
             return &formats[i];
     return NULL;

@@ -1,6 +1,7 @@
 /* Holds a key's lines, and converts them to and from JSON. */
 #include "tools/larder/offsite/copy/line.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 
 #include "common/base/json.h"
@@ -17,7 +18,7 @@ bool key_lines_add(struct key_lines *lines, const struct line *line)
     *added = *line;
     const char **texts[] = {&added->version.key, &added->version.version, &added->version.md5,
                             &added->version.headers, &added->file};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         *texts[i] = *texts[i] && **texts[i] ? wire_copy(&lines->memory, *texts[i]) : "";
     return !lines->memory.failed;
 }

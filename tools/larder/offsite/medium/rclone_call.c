@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -37,7 +38,7 @@ void rclone_call_prepare(struct rclone_call *call, const char *verb)
         "--sftp-disable-hashcheck", "--sftp-set-modtime=false", "--local-no-set-modtime"};
 
     child_set_path(&call->child, "rclone", "env");
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+    for (size_t i = 0; i < countof(words); i++)
         child_add(&call->child, "%s", words[i]);
     child_add(&call->child, "%s", verb);
 }

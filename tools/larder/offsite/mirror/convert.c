@@ -11,6 +11,7 @@
 #include "tools/larder/offsite/mirror/convert.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 
 #include "common/base/json.h"
 #include "common/base/text.h"
@@ -140,7 +141,7 @@ static bool delete_old_files(struct copy *copy)
                                         MIRROR_SETTINGS, MIRROR_NEXT_SETTINGS,
                                         MIRROR_SEAL,     MIRROR_SEAL ".next"};
     SCOPED_BUF names = {};
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++)
+    for (size_t i = 0; i < countof(files); i++)
         medium_add_name(&names, files[i], 0);
     if (!medium_list(copy->medium, MIRROR_CHANGES, medium_add_name, &names))
         return false;

@@ -2,6 +2,7 @@
  * apply them. */
 #include "tools/larder/offsite/restore/store_settings.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -95,7 +96,7 @@ void store_settings_plan(struct store_settings *settings, const struct backup_se
 {
     /* In this order, `replicas` is planned before `min-replicas`, which depends on it. */
     static const enum setting_step order[] = {STEP_BEFORE_BUCKETS, STEP_AFTER_BUCKETS, STEP_KEEP};
-    for (size_t n = 0; n < sizeof order / sizeof *order; n++)
+    for (size_t n = 0; n < countof(order); n++)
         for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
             if (store_rules_setting(i, settings->saved.values[i], present->values[i]) == order[n])
                 plan_setting(settings, i, order[n]);

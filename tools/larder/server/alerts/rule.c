@@ -1,6 +1,8 @@
 /* Follows each problem from one check to the next, and applies the rule of rule.h. */
 #include "tools/larder/server/alerts/rule.h"
 
+#include <stdcountof.h>
+
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 
@@ -14,7 +16,7 @@ static struct alert_entry *find_entry(struct alert_history *history, uint64_t id
 
 static void add_entry(struct alert_history *history, struct alert_entry entry)
 {
-    if (history->count < sizeof history->entries / sizeof *history->entries)
+    if (history->count < countof(history->entries))
         history->entries[history->count++] = entry;
 }
 

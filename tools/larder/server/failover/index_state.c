@@ -2,6 +2,7 @@
 #include "tools/larder/server/failover/index_state.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "tools/larder/server/failover/role.h"
@@ -60,7 +61,7 @@ static void check_transition(const struct membership *members, enum event event,
 {
     enum index_state to = index_state_of(members);
     bool is_allowed = to == from;
-    for (size_t i = 0; i < sizeof transitions / sizeof *transitions; i++)
+    for (size_t i = 0; i < countof(transitions); i++)
         is_allowed |=
             transitions[i].event == event && transitions[i].from & from && transitions[i].to & to;
     assert(is_allowed);

@@ -7,6 +7,7 @@
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -235,7 +236,7 @@ static bool is_guest_bridge(const char *name, const char *default_interface)
 {
     static const char *const patterns[] = {"docker*", "br-????????????", "podman*", "cni*",
                                            "virbr*",  "lx[cd]br*",       "incusbr*"};
-    for (size_t i = 0; i < sizeof patterns / sizeof *patterns; i++)
+    for (size_t i = 0; i < countof(patterns); i++)
         if (fnmatch(patterns[i], name, 0) == 0)
             return strcmp(name, default_interface) != 0;
     return false;

@@ -8,6 +8,7 @@
 #include "tools/larder/server/options/minio_openid.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -136,13 +137,13 @@ static const char *why_unused(const struct minio_openid *openid,
         return "it must begin with https:// or http://, and have no quotes";
 
     for (size_t provider = 0; provider < openid->providers.count; provider++)
-        for (size_t i = 0; i < sizeof used / sizeof *used; i++)
+        for (size_t i = 0; i < countof(used); i++)
             if (value_of(openid, provider, used[i].setting) == variable->value)
                 return provider != CONSOLE && used[i].is_for_console
                            ? "the console has only one provider, and this one serves only workloads"
                            : NULL;
 
-    for (size_t i = 0; i < sizeof unused / sizeof *unused; i++)
+    for (size_t i = 0; i < countof(unused); i++)
         if (fnmatch(unused[i][0], variable->name, 0) == 0)
             return unused[i][1];
     return "larder has no such setting for an enabled provider";

@@ -2,6 +2,7 @@
  * refuse is ignored with a warning, so that the store still starts. */
 #include "tools/larder/server/options/minio_options.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -44,7 +45,7 @@ static const struct mapping {
     {SHARED_S3_DOMAIN, "'s3-domain' in the file of --config", origin_domain},
     {SHARED_S3_URL, "--s3-url", normalize_url},
 };
-enum { MAPPINGS = sizeof mappings / sizeof *mappings };
+enum { MAPPINGS = countof(mappings) };
 
 static const struct setting_spec *setting_of(const struct mapping *mapping)
 {

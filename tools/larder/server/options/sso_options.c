@@ -1,6 +1,7 @@
 /* Chooses between the --oidc options and MinIO's variables, and checks the result. */
 #include "tools/larder/server/options/sso_options.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -21,7 +22,7 @@ struct option_spec sso_options_find(struct oidc_options *oidc, const char *name)
 {
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(*oidc)};
     size_t i = 0;
-    while (i + 1 < sizeof specs / sizeof *specs && strcmp(specs[i].name, name) != 0)
+    while (i + 1 < countof(specs) && strcmp(specs[i].name, name) != 0)
         i++;
     return specs[i];
 }
@@ -57,7 +58,7 @@ bool sso_options_check_lines(const struct buf *text, const char *path)
     struct oidc_options oidc = {};
     const struct option_spec specs[] = {OIDC_OPTION_SPECS(oidc)};
     const struct option_program program = {
-        .name = "larder", .options = specs, .count = sizeof specs / sizeof *specs};
+        .name = "larder", .options = specs, .count = countof(specs)};
     SCOPED_BUF why = {};
 
     bool ok = options_config_subset(&program, buf_text(text), text->len, path) &&

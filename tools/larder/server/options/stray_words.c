@@ -2,6 +2,7 @@
 #include "tools/larder/server/options/stray_words.h"
 
 #include <errno.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -31,7 +32,7 @@ static const struct list_option *find_list(const char *argument)
 {
     const char *name = argument + strspn(argument, "-");
     size_t len = strcspn(name, "=");
-    for (size_t i = 0; i < sizeof lists / sizeof *lists && name > argument; i++)
+    for (size_t i = 0; i < countof(lists) && name > argument; i++)
         if (len >= lists[i].abbreviation_min && strncmp(name, lists[i].name, len) == 0)
             return &lists[i];
     return NULL;

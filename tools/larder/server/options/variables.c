@@ -2,6 +2,7 @@
 #include "tools/larder/server/options/variables.h"
 
 #include <fnmatch.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -33,7 +34,7 @@ static void clear_client_variables(void)
     static const char *const names[] = {
         "LARDER_MASTER", "LARDER_STORE",      "LARDER_TLS_CA",     "LARDER_CREDENTIALS",
         "LARDER_PROXY",  "LARDER_ACCESS_KEY", "LARDER_SECRET_KEY", "LARDER_SECRET_FILE"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+    for (size_t i = 0; i < countof(names); i++)
         (void)unsetenv(names[i]);
     (void)setenv("LARDER_CONFIG_DIR", "", 1);
 }
@@ -122,7 +123,7 @@ static const char *advice_for(const char *name)
         {"MINIO_AUDIT_*", "see larder-access-log(7)"},
     };
 
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+    for (size_t i = 0; i < countof(known); i++)
         if (fnmatch(known[i].pattern, name, 0) == 0)
             return known[i].advice;
     return "see larder-server(8), 'Variables of MinIO'";

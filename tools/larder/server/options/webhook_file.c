@@ -1,6 +1,7 @@
 /* Checks the operator's file of webhook targets, or writes one from MinIO's variables. */
 #include "tools/larder/server/options/webhook_file.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -73,7 +74,7 @@ static bool add_target(struct webhook_targets *targets, const char *suffix)
     if (why)
         output_error(WEBHOOK "ENDPOINT%s: %s", suffix, why);
 
-    for (size_t i = 0; i < sizeof storage / sizeof *storage; i++)
+    for (size_t i = 0; i < countof(storage); i++)
         buf_free(&storage[i]);
     return !why;
 }

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -163,7 +164,7 @@ static void reload(const struct processes *processes, const siginfo_t *hangup)
 static void handle_signals(struct processes *processes)
 {
     static const int numbers[] = {SIGINT, SIGTERM, SIGHUP, SIGCHLD};
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    for (size_t i = 0; i < countof(numbers); i++) {
         sigset_t one;
         siginfo_t info;
         (void)sigemptyset(&one);

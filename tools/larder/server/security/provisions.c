@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -55,7 +56,7 @@ static const struct permission *split(const char *entry, size_t len, char name[N
     size_t name_len = colon ? (size_t)(colon - entry) : len;
     (void)snprintf(name, NAME_SIZE, "%.*s", (int)name_len, entry);
 
-    for (size_t i = 0; i < sizeof permissions / sizeof *permissions; i++)
+    for (size_t i = 0; i < countof(permissions); i++)
         if (strlen(permissions[i].suffix) == len - name_len &&
             !memcmp(permissions[i].suffix, entry + name_len, len - name_len))
             return &permissions[i];

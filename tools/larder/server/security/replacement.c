@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -90,7 +91,7 @@ static bool delete_in(const struct machine *machine, const char *dir, const char
                  {"credentials", has_old_token, set_aside},
                  {"token", has_old_token && !stored_token_is_lost(machine), unlink}};
 
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, files[i].name);
         if (files[i].is_revoked && files[i].remove(path) && errno != ENOENT) {
             output_error("cannot delete %s, which has a revoked secret: %s. If a data disk has "
@@ -162,7 +163,7 @@ bool replacement_apply(struct machine *machine, const struct token *last)
     read_file(disk->path, secrets_folder_of(machine, disk), "ca.pem", &on_disk);
     const struct buf *formers[] = {&last->ca, &token->ca, &stored, &on_disk};
     revocations_add(revoked, &last->secret, &token->secret);
-    for (size_t i = 0; i < sizeof formers / sizeof formers[0]; i++)
+    for (size_t i = 0; i < countof(formers); i++)
         if (certificates_is_store_ca(formers[i]) || (issues && formers[i] == &stored))
             revocations_add_ca(revoked, formers[i], &ca);
 

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -187,7 +188,7 @@ bool secrets_copy_open(const struct membership *members, const char *password,
     if (!read_latest(members, &latest))
         return false;
 
-    for (size_t n = 0; n < sizeof names / sizeof *names; n++)
+    for (size_t n = 0; n < countof(names); n++)
         for (size_t i = 0; i < members->disk_count; i++) {
             SCOPED_BUF file = {}, content = {};
             if (!secrets_copy_read(&members->disks[i], names[n], &file) ||

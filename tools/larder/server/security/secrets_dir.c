@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <linux/magic.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -144,7 +145,7 @@ static bool check_own_files(const struct machine *machine)
     bool is_leaving = members->secrets_at[0] && strcmp(members->secrets_at, wanted) != 0;
     (void)snprintf(former, sizeof former, "%s/security", members->secrets_at);
 
-    for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
+    for (size_t i = 0; i < countof(files); i++) {
         if (!files[i].path || files_make_absolute(files[i].path, false, path))
             continue;
         if (is_leaving && is_inside(path, former)) {
@@ -388,7 +389,7 @@ static size_t clear(const struct machine *machine, const struct disk *dir)
     static const char *const folders[] = {"security", "security-copy", "."};
     struct source source = {machine, dir, NULL, 0};
     bool ok = true;
-    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++) {
+    for (size_t i = 0; i < countof(folders); i++) {
         source.folder = folders[i];
         ok = visit_files(&source, delete_file) && ok;
     }

@@ -1,6 +1,7 @@
 /* Lists the settings whose values have a form, with the parser for each. */
 #include "tools/larder/server/settings/check.h"
 
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/quantity.h"
@@ -110,7 +111,7 @@ static bool check_list(const struct form *form, const char *value)
 
 bool check_values(const struct given *list)
 {
-    for (const struct form *form = forms; form < forms + sizeof forms / sizeof *forms; form++) {
+    for (const struct form *form = forms; form < forms + countof(forms); form++) {
         const char *value = given_text(list, form->name);
 
         /* An empty value stands for none, but erasure has the word "off" for that. */

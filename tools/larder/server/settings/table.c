@@ -3,6 +3,7 @@
 #include "tools/larder/server/settings/table.h"
 
 #include <assert.h>
+#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/options/options_groups.h"
@@ -288,7 +289,7 @@ static const struct setting_spec rows[] = {
      .scope = SCOPE_OWN_FILE, .to = TO_VOLUMES},
     {.name = NULL},
 };
-static_assert(sizeof rows / sizeof *rows <= SETTING_SPECS_MAX, "the parser has too few rows");
+static_assert(countof(rows) <= SETTING_SPECS_MAX, "the parser has too few rows");
 
 const struct setting_spec *settings_table(void)
 {

@@ -1,6 +1,8 @@
 /* Parses the command line of `larder disk`, and runs its job. */
 #include "tools/larder/commands/machine/disks/disk.h"
 
+#include <stdcountof.h>
+
 #include "common/base/text.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -47,7 +49,7 @@ static const char summary[] =
 
 static int run(struct job_options *options, char *const *args, int count)
 {
-    for (size_t i = 0; count && i < sizeof actions / sizeof *actions; i++) {
+    for (size_t i = 0; count && i < countof(actions); i++) {
         if (!text_is_one_of(actions[i].words, args[0]))
             continue;
 
@@ -79,7 +81,7 @@ int disk_run(int argc, char **argv)
         JOB_STORE_OPTION(o),
     };
     const struct option_program program = {"larder disk", "add|replace|remove [OPTION]... DIR...",
-                                           summary, options, sizeof options / sizeof *options};
+                                           summary, options, countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

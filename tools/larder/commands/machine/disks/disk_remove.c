@@ -6,6 +6,7 @@
  * service starts with that file both before and after it has forgotten the disk.
  */
 #include <errno.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -410,7 +411,7 @@ static bool say_needed_files(const struct job *job, const char *dir)
         "root-password-file",      "previous-secret", "webhooks",
         "oidc-client-secret-file", "oidc-ca",         "master-config",
         "volume-config",           "access-log-dir"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         char *file = NULL;
         const struct option_spec spec = {
             .name = names[i], .kind = OPTION_TEXT, .target = (void *)&file};

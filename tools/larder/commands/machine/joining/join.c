@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -188,7 +189,7 @@ int join_run(int argc, char **argv)
         JOB_OPTIONS(o),
     };
     const struct option_program program = {"larder join", "[OPTION]... [DIR]...", summary, options,
-                                           sizeof options / sizeof *options};
+                                           countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);

@@ -1,4 +1,6 @@
 /* Implements `larder token`. Standard output goes to `larder join`, so it gets only the token. */
+#include <stdcountof.h>
+
 #include "common/format/network/address.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/offsite/renewal.h"
@@ -81,7 +83,7 @@ static bool print_token(const struct job *job)
     static const char *const names[] = {"security/token", "security-copy/token"};
     const struct membership *members = job->survey.members;
 
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (size_t i = 0; i < countof(names); i++) {
         const char *dir = members->secrets_at[0] ? members->secrets_at
                                                  : disk_survey_find_file(&job->survey, names[i]);
         SCOPED_BUF path = {}, text = {};
@@ -167,7 +169,7 @@ int token_run(int argc, char **argv)
          "only check, and say what would happen"},
     };
     const struct option_program program = {"larder token", "[OPTION]...", summary, options,
-                                           sizeof options / sizeof *options};
+                                           countof(options)};
 
     int rest = argc;
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
