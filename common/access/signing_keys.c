@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 
 enum { SLOTS = 4096 };
 
@@ -57,8 +58,7 @@ bool signing_keys_find(const struct signing_key_id *id, unsigned char key[SHA256
 void signing_keys_add(const struct signing_key_id *id, const unsigned char key[SHA256_SIZE])
 {
     struct slot *slot = slot_of(id);
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     slot->id = *id;
     memcpy(slot->key, key, SHA256_SIZE);
-    (void)pthread_mutex_unlock(&lock);
 }

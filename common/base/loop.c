@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/nanoseconds.h"
 
@@ -250,9 +251,8 @@ void loop_run(struct loop *loop)
         run_later(loop);
     }
 
-    (void)pthread_mutex_lock(&loop->lock);
+    SCOPED_LOCK(&loop->lock);
     loop->stopping = false; /* Allow the loop to be run again. */
-    (void)pthread_mutex_unlock(&loop->lock);
 }
 
 /* Wakes the loop. EAGAIN can be ignored: it means that the eventfd's counter is at its maximum, so

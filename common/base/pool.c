@@ -21,6 +21,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "common/base/lock.h"
 #include "common/base/thread.h"
 
 struct pool {
@@ -200,8 +201,6 @@ void pool_continue(struct pool *pool, struct pool_job *job)
 
 size_t pool_queued(struct pool *pool)
 {
-    (void)pthread_mutex_lock(&pool->lock);
-    size_t queued = pool->queued;
-    (void)pthread_mutex_unlock(&pool->lock);
-    return queued;
+    SCOPED_LOCK(&pool->lock);
+    return pool->queued;
 }

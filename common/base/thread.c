@@ -4,6 +4,8 @@
 #include <signal.h>
 #include <time.h>
 
+#include "common/base/lock.h"
+
 bool thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg)
 {
     sigset_t all;
@@ -66,31 +68,26 @@ void thread_stop(struct thread *thread)
 
 bool thread_is_stopping(struct thread *thread)
 {
-    (void)pthread_mutex_lock(&thread->lock);
-    bool ending = thread->stopping;
-    (void)pthread_mutex_unlock(&thread->lock);
-    return ending;
+    SCOPED_LOCK(&thread->lock);
+    return thread->stopping;
 }
 
 bool thread_pause(struct thread *thread, unsigned ms)
 {
     const struct timespec until = thread_deadline(ms);
-    (void)pthread_mutex_lock(&thread->lock);
+    SCOPED_LOCK(&thread->lock);
     while (!thread->stopping && !thread->woken &&
            thread_wait(&thread->changed, &thread->lock, &until))
         continue;
     thread->woken = false;
-    bool ending = thread->stopping;
-    (void)pthread_mutex_unlock(&thread->lock);
-    return ending;
+    return thread->stopping;
 }
 
 void thread_wake(struct thread *thread)
 {
-    (void)pthread_mutex_lock(&thread->lock);
+    SCOPED_LOCK(&thread->lock);
     thread->woken = true;
     (void)pthread_cond_signal(&thread->changed);
-    (void)pthread_mutex_unlock(&thread->lock);
 }
 
 void thread_release(struct thread *thread)

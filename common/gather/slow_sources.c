@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/format/erasure/gather_plan.h"
 
@@ -64,7 +65,7 @@ void slow_sources_note_wait(struct slow_sources *slow, const char *address, uint
 
     uint64_t hash = hash_of(address);
     struct waits *waits = &slow->slots[hash % SLOTS];
-    (void)pthread_mutex_lock(&slow->lock);
+    SCOPED_LOCK(&slow->lock);
     if (!is_recent(waits, hash, now_ms))
         *waits = (struct waits){.hash = hash, .average_ms = wait_ms};
     waits->average_ms = (waits->average_ms + wait_ms) / 2;
@@ -75,19 +76,17 @@ void slow_sources_note_wait(struct slow_sources *slow, const char *address, uint
         waits->last_long_ms = now_ms;
         waits->streak++;
     }
-    (void)pthread_mutex_unlock(&slow->lock);
 }
 
 void slow_sources_note_response(struct slow_sources *slow, const char *address, uint64_t longest_ms)
 {
     uint64_t hash = hash_of(address);
     struct waits *waits = &slow->slots[hash % SLOTS];
-    (void)pthread_mutex_lock(&slow->lock);
+    SCOPED_LOCK(&slow->lock);
     if (waits->hash == hash && longest_ms < LONG_WAIT_MS)
         waits->streak = 0;
     if (waits->hash == hash && longest_ms < SHORT_WAIT_MS)
         waits->average_ms /= 2;
-    (void)pthread_mutex_unlock(&slow->lock);
 }
 
 unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *plan,

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <time.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/format/iso_time.h"
 
@@ -23,10 +24,9 @@ void tls_expiry_add(struct tls_expiry *chain, int64_t not_before, int64_t not_af
 
 void tls_expiry_set(struct tls_expiry chain)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     presented = chain;
     next_log = chain.warns_from;
-    (void)pthread_mutex_unlock(&lock);
 }
 
 uint64_t tls_expiry_announced(void)

@@ -17,6 +17,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
@@ -317,10 +318,9 @@ void access_log_finish(void)
         return;
 
     const struct timespec until = thread_deadline(FINISH_MS);
-    (void)pthread_mutex_lock(&queue.lock);
+    SCOPED_LOCK(&queue.lock);
     queue.is_urgent = true;
     (void)pthread_cond_signal(&queue.work);
     while (queue.is_busy && thread_wait(&queue.idle, &queue.lock, &until))
         continue;
-    (void)pthread_mutex_unlock(&queue.lock);
 }

@@ -10,6 +10,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/control_characters.h"
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
@@ -128,12 +129,11 @@ void traffic_count(const struct traffic_request *request, uint64_t now_ms)
     size_t len = strnlen(request->access_key, NAME_BYTES);
     uint64_t minute = now_ms / MINUTE_MS;
 
-    (void)pthread_mutex_lock(&tables_lock);
+    SCOPED_LOCK(&tables_lock);
     count_in(&tables[TRAFFIC_BY_ACCESS_KEY], request->access_key, len, true, request->figures,
              minute);
     count_in(&tables[TRAFFIC_BY_BUCKET], request->bucket, request->bucket_len,
              request->proves_bucket, request->figures, minute);
-    (void)pthread_mutex_unlock(&tables_lock);
 }
 
 /* --- Copying texts for a report --- */
@@ -225,14 +225,13 @@ void traffic_note_refusal(const struct access_entry *entry, uint64_t now_ms)
 static void read_refusals(struct traffic_report *report)
 {
     report->refusals = wire_allocate(&report->memory, TRAFFIC_REFUSALS, sizeof *report->refusals);
-    (void)pthread_mutex_lock(&refusals_lock);
+    SCOPED_LOCK(&refusals_lock);
     for (size_t i = 0; report->refusals && i < TRAFFIC_REFUSALS && refusals[i].refusal.count; i++) {
         struct traffic_refusal *copy = &report->refusals[report->refusal_count++];
         *copy = refusals[i].refusal;
         for (size_t n = 0; n < REFUSED_TEXTS; n++)
             copy->texts[n] = wire_copy(&report->memory, copy->texts[n]);
     }
-    (void)pthread_mutex_unlock(&refusals_lock);
 }
 
 /* --- Reports --- */
@@ -260,7 +259,7 @@ static void read_rows(struct traffic_report *report, enum traffic_group group, u
     struct traffic_rows *rows = &report->groups[group];
     bool is_bucket = group == TRAFFIC_BY_BUCKET;
 
-    (void)pthread_mutex_lock(&tables_lock);
+    SCOPED_LOCK(&tables_lock);
     rows->list = wire_allocate(&report->memory, table->count + 1, sizeof *rows->list);
     for (size_t i = 0; rows->list && i <= table->count; i++) {
         const struct row *row = &table->rows[i];
@@ -279,7 +278,6 @@ static void read_rows(struct traffic_report *report, enum traffic_group group, u
             sum.name = copy_printable(&report->memory, row->name, row->len);
         rows->list[rows->count++] = sum;
     }
-    (void)pthread_mutex_unlock(&tables_lock);
 }
 
 void traffic_read(struct traffic_report *report, unsigned minutes, uint64_t now_ms)

@@ -19,6 +19,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "master/buckets/encrypted_accounts.h"
@@ -135,13 +136,12 @@ void accounts_name_slips(const struct master *master, enum account_slip kind, st
     if (!accounts)
         return;
 
-    (void)pthread_mutex_lock(&accounts->lock);
+    SCOPED_LOCK(&accounts->lock);
     const struct account_entry *slip = accounts->slips.lines[kind].first;
     for (; slip && names->len < SLIP_NAMES_MAX; slip = slip->next)
         buf_addf(names, "%s'%.128s'", names->len ? ", " : "", slip->name);
     if (slip)
         buf_adds(names, " and others");
-    (void)pthread_mutex_unlock(&accounts->lock);
 }
 
 /* --- The file --- */
@@ -234,10 +234,8 @@ static enum status merge_file(const struct master *master, struct account_table 
 
 enum status accounts_merge_file(const struct master *master, struct account_table *table)
 {
-    (void)pthread_mutex_lock(&master->accounts->lock);
-    enum status st = merge_file(master, table);
-    (void)pthread_mutex_unlock(&master->accounts->lock);
-    return st;
+    SCOPED_LOCK(&master->accounts->lock);
+    return merge_file(master, table);
 }
 
 /* --- The stored accounts --- */
@@ -421,7 +419,7 @@ void accounts_refresh(struct master *master)
     if (accounts->inputs == current_inputs(master))
         return;
 
-    (void)pthread_mutex_lock(&accounts->lock);
+    SCOPED_LOCK(&accounts->lock);
     uint64_t inputs = current_inputs(master);
     if (accounts->inputs != inputs) {
         bool ok = compute(master);
@@ -431,7 +429,6 @@ void accounts_refresh(struct master *master)
          * again. */
         accounts->inputs = ok && inputs == current_inputs(master) ? inputs : 0;
     }
-    (void)pthread_mutex_unlock(&accounts->lock);
 }
 
 bool accounts_confirm(struct master *master, const struct account *account)

@@ -5,6 +5,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/hashes/block_digest.h"
+#include "common/base/lock.h"
 #include "common/format/erasure/form.h"
 #include "common/format/index_keys.h"
 #include "common/format/objects/meta.h"
@@ -51,7 +52,7 @@ static enum holding with_file(enum holding holding, struct volumes *volumes, con
 uint64_t last_replicas_existing(struct volumes *volumes, const struct record *rec)
 {
     uint64_t files = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const char *disk;
         const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
@@ -61,7 +62,6 @@ uint64_t last_replicas_existing(struct volumes *volumes, const struct record *re
         if (!(rec->bad.missing & file_bit(i)) || (report && report->quarantined))
             files |= file_bit(i);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return files;
 }
 

@@ -26,6 +26,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/entry.h"
@@ -115,23 +116,21 @@ static bool acquire_lease(const struct http_request *req)
     const char *name = repair_id(req);
     uint64_t now = loop_now_ms();
 
-    (void)pthread_mutex_lock(&lease.lock);
+    SCOPED_LOCK(&lease.lock);
     bool granted = strlen(name) <= NAME_MAX_LEN &&
                    (!lease.name[0] || strcmp(lease.name, name) == 0 || now >= lease.until_ms);
     if (granted) {
         memcpy(lease.name, name, strlen(name) + 1);
         lease.until_ms = now + LEASE_MS;
     }
-    (void)pthread_mutex_unlock(&lease.lock);
     return granted;
 }
 
 static void release_lease(const struct http_request *req)
 {
-    (void)pthread_mutex_lock(&lease.lock);
+    SCOPED_LOCK(&lease.lock);
     if (strcmp(lease.name, repair_id(req)) == 0)
         lease.name[0] = 0;
-    (void)pthread_mutex_unlock(&lease.lock);
 }
 
 /* --- ?begin and ?end --- */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -152,7 +153,7 @@ enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
 enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct snapshot **taken)
 {
     enum status st = ST_GONE;
-    (void)pthread_mutex_lock(&snapshots->lock);
+    SCOPED_LOCK(&snapshots->lock);
     for (size_t i = 0; i < SNAPSHOTS_MAX && st == ST_GONE; i++) {
         struct snapshot *snapshot = snapshots->table[i];
         if (!snapshot || snapshot->finished || strcmp(snapshot->header.id, id) != 0 ||
@@ -165,7 +166,6 @@ enum status snapshots_resume(struct snapshots *snapshots, const char *id, struct
             *taken = snapshot;
         }
     }
-    (void)pthread_mutex_unlock(&snapshots->lock);
     return st;
 }
 

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
@@ -437,14 +438,13 @@ bool cluster_is_starting(struct cluster *cluster)
  */
 bool cluster_leader(struct cluster *cluster, char address[CLUSTER_ADDRESS_MAX])
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     bool is_refused = cluster->awaits_upgrade || (cluster->worst_release == RELEASE_REFUSED &&
                                                   !strcmp(cluster->leader, cluster->worst_master));
     bool known = cluster->leader[0] && strcmp(cluster->leader, cluster->address) != 0 &&
                  cluster_reaches_etcd(cluster) && !is_refused;
     if (known)
         memcpy(address, cluster->leader, CLUSTER_ADDRESS_MAX);
-    (void)pthread_mutex_unlock(&cluster->lock);
     return known;
 }
 

@@ -13,6 +13,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -106,29 +107,24 @@ void etcd_note_managed(void)
 
 void etcd_note_emptied(bool is_emptied)
 {
-    (void)pthread_mutex_lock(&trouble_lock);
+    SCOPED_LOCK(&trouble_lock);
     if (is_emptied && !emptied)
         log_event(LOG_ERROR, "etcd", "event=log-gone error=\"" ETCD_EMPTIED "\" advice=\"%s\"",
                   managed ? "Restart this master. If none serves then, " ETCD_MANAGED_ADVICE
                           : ETCD_EMPTIED_ADVICE);
     emptied = is_emptied;
-    (void)pthread_mutex_unlock(&trouble_lock);
 }
 
 bool etcd_is_emptied(void)
 {
-    (void)pthread_mutex_lock(&trouble_lock);
-    bool is_emptied = emptied && !*outage;
-    (void)pthread_mutex_unlock(&trouble_lock);
-    return is_emptied;
+    SCOPED_LOCK(&trouble_lock);
+    return emptied && !*outage;
 }
 
 bool etcd_is_full(void)
 {
-    (void)pthread_mutex_lock(&trouble_lock);
-    bool is_full = *full;
-    (void)pthread_mutex_unlock(&trouble_lock);
-    return is_full;
+    SCOPED_LOCK(&trouble_lock);
+    return *full;
 }
 
 bool etcd_problem(char text[ETCD_PROBLEM_MAX])
@@ -166,7 +162,7 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
     if (kind == READ_LOCAL)
         return;
 
-    (void)pthread_mutex_lock(&trouble_lock);
+    SCOPED_LOCK(&trouble_lock);
     bool was_full = *full;
     enum trouble trouble = NO_TROUBLE;
     if (failed)
@@ -201,7 +197,6 @@ static void note_result(const char *endpoint, enum request kind, enum status st,
                   "event=refused-by-etcd error=\"%s\" doing=\"reads only\" advice=\"%s\"", full,
                   managed ? "wait while the masters free up space"
                           : "free space with etcdctl compact, defrag and alarm disarm");
-    (void)pthread_mutex_unlock(&trouble_lock);
 }
 
 /* Sets the error message for an endpoint that did not respond, or whose response did not come from

@@ -16,6 +16,7 @@
 #include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
@@ -262,19 +263,16 @@ void etcd_health_free(struct cluster *cluster)
 
 bool etcd_health_leads_others(struct cluster *cluster, size_t i)
 {
-    (void)pthread_mutex_lock(&cluster->lock);
-    bool leads = probe_count(cluster) > 1 && cluster->probes[i].leads;
-    (void)pthread_mutex_unlock(&cluster->lock);
-    return leads;
+    SCOPED_LOCK(&cluster->lock);
+    return probe_count(cluster) > 1 && cluster->probes[i].leads;
 }
 
 bool cluster_etcd_member(struct cluster *cluster, size_t i, struct cluster_etcd *member)
 {
     if (i >= probe_count(cluster))
         return false;
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     *member = cluster->probes[i].member;
-    (void)pthread_mutex_unlock(&cluster->lock);
     return true;
 }
 

@@ -11,6 +11,7 @@
  * One thread makes one such request for all the writes that are waiting. The list stays short,
  * because each request adds at most one write, and the number of connections is limited.
  */
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
@@ -140,10 +141,9 @@ static bool release(struct cluster *cluster, struct read_index_wait *list, bool 
 
 static struct read_index_wait *take_all(struct cluster *cluster)
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     struct read_index_wait *list = cluster->awaiting_leader;
     cluster->awaiting_leader = NULL;
-    (void)pthread_mutex_unlock(&cluster->lock);
     return list;
 }
 

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
@@ -36,7 +37,7 @@ struct log_gc {
  * collection when it becomes the leader. */
 void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     cluster->unsynced_bytes += bytes;
     cluster->unmarked_bytes += bytes;
     if (cluster->unmarked_bytes >= cluster->config->log_retain_bytes / (LOG_MARKS - 1)) {
@@ -44,7 +45,6 @@ void log_gc_count(struct cluster *cluster, uint64_t last, size_t bytes)
         cluster->oldest_mark = (cluster->oldest_mark + 1) % LOG_MARKS;
         cluster->unmarked_bytes = 0;
     }
-    (void)pthread_mutex_unlock(&cluster->lock);
 }
 
 /* --- syncing --- */

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/member.h"
 #include "master/cluster/positions.h"
@@ -153,11 +154,10 @@ static int64_t read_releases(struct publisher *publisher)
 
 bool cluster_known_master(struct cluster *cluster, size_t i, char address[CLUSTER_ADDRESS_MAX])
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     bool exists = i < cluster->known_masters.len / CLUSTER_ADDRESS_MAX;
     if (exists)
         memcpy(address, cluster->known_masters.data + i * CLUSTER_ADDRESS_MAX, CLUSTER_ADDRESS_MAX);
-    (void)pthread_mutex_unlock(&cluster->lock);
     return exists;
 }
 
@@ -167,10 +167,9 @@ enum release cluster_worst_release(struct cluster *cluster, char address[CLUSTER
     if (!cluster)
         return RELEASE_CURRENT;
 
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     enum release release = cluster->worst_release;
     memcpy(address, cluster->worst_master, CLUSTER_ADDRESS_MAX);
-    (void)pthread_mutex_unlock(&cluster->lock);
     return release;
 }
 

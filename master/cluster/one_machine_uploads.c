@@ -6,6 +6,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
@@ -53,11 +54,10 @@ static _Atomic uint64_t warned_until_ms, failing_since_ms;
 static bool has_volume(struct volumes *volumes, const char *address)
 {
     bool found = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count && !found; i++)
         found = !volumes->list[i]->facts.removed &&
                 address_same_host(volumes->list[i]->facts.address, address);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
@@ -83,14 +83,13 @@ static bool find_holder(struct volumes *volumes, const char *const *locations, s
 {
     bool is_alone = count > 0;
     const char *disk;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < count && is_alone; i++) {
         const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
         is_alone = volume && (!i || address_same_host(holder, volume->facts.address));
         if (is_alone)
             memcpy(holder, volume->facts.address, HOLDER_MAX);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return is_alone;
 }
 
@@ -105,12 +104,11 @@ static uint64_t fingerprint_of(struct volumes *volumes, const char *const *locat
 {
     uint64_t fingerprint = 0;
     const char *disk;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
         const struct volume *volume = volumes_by_location(volumes, locations[i], &disk);
         fingerprint = fingerprint * 31 + (volume ? disks_fingerprint(volume) : 0);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return fingerprint;
 }
 
@@ -145,12 +143,11 @@ static bool keep_warning(const char holder[HOLDER_MAX])
  * warning has lasted for FAILING_MS. */
 static bool is_noticed(const char *holder)
 {
-    (void)pthread_mutex_lock(&warning.lock);
+    SCOPED_LOCK(&warning.lock);
     uint64_t now = loop_now_ms();
     bool noticed =
         warning.has_reply ? now < warning.noticed_until_ms : now - warning.since_ms >= FAILING_MS;
     noticed = noticed && address_same_host(warning.holder, holder);
-    (void)pthread_mutex_unlock(&warning.lock);
     return noticed;
 }
 
@@ -193,10 +190,9 @@ enum one_machine_verdict one_machine_judge(const struct master *master,
 
 void one_machine_release(void)
 {
-    (void)pthread_mutex_lock(&warning.lock);
+    SCOPED_LOCK(&warning.lock);
     warning.uploads--;
     warning.until_ms = loop_now_ms() + WARNING_MS;
-    (void)pthread_mutex_unlock(&warning.lock);
 }
 
 bool one_machine_warns(const struct master *master, const char *address)
@@ -211,11 +207,10 @@ bool one_machine_warns(const struct master *master, const char *address)
 
 void one_machine_note_reply(uint64_t failing_ms)
 {
-    (void)pthread_mutex_lock(&warning.lock);
+    SCOPED_LOCK(&warning.lock);
     warning.has_reply = true;
     if (failing_ms >= FAILING_MS)
         warning.noticed_until_ms = loop_now_ms() + REPLY_MS;
-    (void)pthread_mutex_unlock(&warning.lock);
 }
 
 void one_machine_note_warning(void)

@@ -23,6 +23,7 @@
 #include "common/base/attr.h"
 #include "common/base/beat.h"
 #include "common/base/idle.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -81,21 +82,19 @@ struct peer_check {
 static void share_results(struct peer_check *check)
 {
     struct cluster *cluster = check->cluster;
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     buf_clear(&cluster->unreachable);
     for (const struct peer *peer = check->peers; peer; peer = peer->next)
         if (peer->is_unreachable)
             buf_add(&cluster->unreachable, peer->address, sizeof peer->address);
-    (void)pthread_mutex_unlock(&cluster->lock);
 }
 
 static bool is_listed(struct cluster *cluster, const struct buf *list, const char *address)
 {
     bool found = false;
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     for (size_t at = 0; at < list->len && !found; at += CLUSTER_ADDRESS_MAX)
         found = strcmp(list->data + at, address) == 0;
-    (void)pthread_mutex_unlock(&cluster->lock);
     return found;
 }
 

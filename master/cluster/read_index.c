@@ -26,6 +26,7 @@
 #include <string.h>
 
 #include "common/base/idle.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/headers.h"
@@ -101,10 +102,9 @@ static void finish_ready(struct cluster *cluster, uint64_t sequence)
 void read_index_applied(void *arg, uint64_t sequence)
 {
     struct cluster *cluster = arg;
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     if (cluster->awaiting_index)
         finish_ready(cluster, sequence);
-    (void)pthread_mutex_unlock(&cluster->lock);
 }
 
 /* The lock must be held. */
@@ -171,10 +171,9 @@ static void enqueue(struct cluster *cluster, struct read_index_wait *wait,
 
 static struct read_index_wait *take_all(struct cluster *cluster, struct read_index_wait **list)
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     struct read_index_wait *taken = *list;
     *list = NULL;
-    (void)pthread_mutex_unlock(&cluster->lock);
     return taken;
 }
 
@@ -209,12 +208,11 @@ void read_index_reach(struct cluster *cluster, struct read_index_wait *wait, uin
 
 void read_index_end(struct cluster *cluster)
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     fail_all(cluster->awaiting_slot);
     fail_all(cluster->awaiting_head);
     fail_all(cluster->awaiting_index);
     cluster->awaiting_slot = cluster->awaiting_head = cluster->awaiting_index = NULL;
-    (void)pthread_mutex_unlock(&cluster->lock);
 }
 
 /* The lease shows that the response comes from the leader of this log, and not from another master
@@ -352,7 +350,7 @@ static enum status ask_etcd(struct cluster *cluster, uint64_t *probed_ms, uint64
 static void retry(struct cluster *cluster, struct read_index_wait *list)
 {
     uint64_t polled_ms = cluster->polled_ms, now = loop_now_ms();
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     while (list) {
         struct read_index_wait *wait = list;
         list = wait->next;
@@ -361,7 +359,6 @@ static void retry(struct cluster *cluster, struct read_index_wait *list)
         else
             read_index_finish(wait, ST_LAGGING);
     }
-    (void)pthread_mutex_unlock(&cluster->lock);
 }
 
 /* Returns the thread's next pause, and records whether a new read must wake it. A busy master polls

@@ -8,6 +8,7 @@
 
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/http/tls_expiry.h"
 #include "master/cluster/etcd.h"
@@ -242,11 +243,10 @@ bool cluster_running_master(struct cluster *cluster, size_t i, struct cluster_ma
 {
     if (!cluster)
         return false;
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     bool exists = i < cluster->masters.len / sizeof *master;
     if (exists)
         memcpy(master, cluster->masters.data + i * sizeof *master, sizeof *master);
-    (void)pthread_mutex_unlock(&cluster->lock);
     return exists;
 }
 

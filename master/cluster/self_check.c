@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
 #include "master/cluster/cluster.h"
@@ -214,10 +215,8 @@ struct sickness self_check_result(struct self_check *check)
     uint64_t probing_ms = check->probing_ms;
     if (probing_ms && loop_now_ms() - probing_ms >= sickness_onset_ms(check->master->config))
         return sickness_of(SICK_DISK_HANGS, 0);
-    (void)pthread_mutex_lock(&check->thread.lock);
-    struct sickness sickness = check->sickness;
-    (void)pthread_mutex_unlock(&check->thread.lock);
-    return sickness;
+    SCOPED_LOCK(&check->thread.lock);
+    return check->sickness;
 }
 
 struct self_check *self_check_start(struct master *master)

@@ -16,6 +16,7 @@
 
 #include "common/access/accounts/account_space.h"
 #include "common/access/accounts/credentials.h"
+#include "common/base/lock.h"
 #include "common/base/options/options.h"
 #include "common/format/iso_time.h"
 #include "common/http/http_tls.h"
@@ -688,7 +689,7 @@ static void append_why(phrase text, const struct volume *volume)
 
 static void summarize_volumes(struct volume_summary *summary, struct volumes *volumes)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
@@ -720,7 +721,6 @@ static void summarize_volumes(struct volume_summary *summary, struct volumes *vo
         else
             add_name(&summary->volumes[state], shown_name(volume), "");
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* Appends a clause such as "2 volumes are down (a:1, b:1)", if the group is not empty. */
@@ -873,7 +873,7 @@ static void report_warnings(const struct volume_summary *summary, struct health 
 static void report_layout(struct volumes *volumes, struct health *health)
 {
     size_t reported = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count && reported < NAMES_MAX; i++) {
         const struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < LAYOUT_WARNINGS && !volume->facts.removed; j++) {
@@ -884,7 +884,6 @@ static void report_layout(struct volumes *volumes, struct health *health)
             reported++;
         }
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void health_of_draining(const struct master *master, struct health *health)
@@ -946,7 +945,7 @@ static void check_volumes(struct master *master, struct health *health)
 static bool any_is_down(struct volumes *volumes)
 {
     bool down = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
@@ -955,7 +954,6 @@ static bool any_is_down(struct volumes *volumes)
         for (size_t j = 0; j < volume->subvolume_count; j++)
             down = down || group_of(volume, &volume->subvolumes[j]) == VOLUME_DOWN;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return down;
 }
 

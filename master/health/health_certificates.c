@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/format/iso_time.h"
 #include "common/http/tls_expiry.h"
 #include "master/cluster/cluster.h"
@@ -54,13 +55,12 @@ static void add_masters(struct expiring *expiring, const struct master *master)
 
 static void add_volumes(struct expiring *expiring, struct volumes *volumes)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (!volume->facts.removed)
             add_server(expiring, volume->certificate_expires, "the volume ", volume->name);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void health_of_certificates(struct master *master, struct health *health)

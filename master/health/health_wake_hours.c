@@ -1,6 +1,7 @@
 /* Adds the findings about --wake-hours to the health summary. None of them refuses a request. */
 #include <stdio.h>
 
+#include "common/base/lock.h"
 #include "common/protocol/reports/store_status.h"
 #include "master/context.h"
 #include "master/health/health.h"
@@ -17,7 +18,7 @@ static void check_volumes(struct volumes *volumes, struct wake_hours audit, stru
     const struct volume *behind = NULL, *different = NULL;
     size_t behind_count = 0;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         const struct wake_hours hours = volume->wake_hours;
@@ -46,7 +47,6 @@ static void check_volumes(struct volumes *volumes, struct wake_hours audit, stru
             "Give all servers the same --wake-hours, and check their time zones",
             "the --wake-hours of %s differ from the hours in which the audit wakes its disks",
             different->name);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void health_of_wake_hours(struct master *master, struct health *health)

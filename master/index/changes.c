@@ -13,6 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
+#include "common/base/lock.h"
 #include "common/format/objects/key.h"
 
 enum {
@@ -177,13 +178,12 @@ static void add_md5(struct changes *changes, const char *key, size_t key_len, co
         if (is_about(event, key, key_len))
             latest = event;
 
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     for (size_t i = changes->count; i && !latest; i--)
         if (is_about(event_at(changes, i - 1), key, key_len))
             latest = event_at(changes, i - 1);
     if (latest && latest->item.has_size && !latest->md5[0])
         memcpy(latest->md5, md5, sizeof latest->md5);
-    (void)pthread_mutex_unlock(&changes->lock);
 }
 
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
@@ -292,18 +292,15 @@ void changes_reset(struct changes *changes, uint64_t sequence)
 
 void changes_range(struct changes *changes, uint64_t *oldest, uint64_t *newest)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     *oldest = changes->oldest;
     *newest = changes->newest;
-    (void)pthread_mutex_unlock(&changes->lock);
 }
 
 uint64_t changes_last_removal(struct changes *changes)
 {
-    (void)pthread_mutex_lock(&changes->lock);
-    uint64_t sequence = changes->last_removal;
-    (void)pthread_mutex_unlock(&changes->lock);
-    return sequence;
+    SCOPED_LOCK(&changes->lock);
+    return changes->last_removal;
 }
 
 /* Returns the position of the first event whose number is greater than `sequence`. */
@@ -348,7 +345,7 @@ enum status changes_read(struct changes *changes, struct changes_watcher *watche
 
 bool changes_wait(struct changes *changes, struct changes_watcher *watcher)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     bool waits = watcher->seen == changes->newest && !changes->stopped;
     if (waits) {
         watcher->prev = NULL;
@@ -358,56 +355,48 @@ bool changes_wait(struct changes *changes, struct changes_watcher *watcher)
         changes->waiting = watcher;
         watcher->waiting = true;
     }
-    (void)pthread_mutex_unlock(&changes->lock);
     return waits;
 }
 
 bool changes_cancel(struct changes *changes, struct changes_watcher *watcher)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     bool waited = watcher->waiting;
     if (waited)
         stop_waiting(changes, watcher);
-    (void)pthread_mutex_unlock(&changes->lock);
     return waited;
 }
 
 bool changes_admit(struct changes *changes, unsigned limit)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     bool admitted = changes->watchers < limit && !changes->stopped;
     changes->watchers += admitted;
-    (void)pthread_mutex_unlock(&changes->lock);
     return admitted;
 }
 
 void changes_leave(struct changes *changes)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     changes->watchers--;
-    (void)pthread_mutex_unlock(&changes->lock);
 }
 
 void changes_sizes(struct changes *changes, uint64_t *objects, uint64_t *bytes)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     *objects = changes->objects;
     *bytes = changes->bytes;
-    (void)pthread_mutex_unlock(&changes->lock);
 }
 
 void changes_stop(struct changes *changes)
 {
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     changes->stopped = true;
     wake(changes, NULL);
-    (void)pthread_mutex_unlock(&changes->lock);
 }
 
 bool changes_stopped(struct changes *changes)
 {
-    (void)pthread_mutex_lock(&changes->lock);
-    bool stopped = changes->stopped;
-    (void)pthread_mutex_unlock(&changes->lock);
-    return stopped;
+    SCOPED_LOCK(&changes->lock);
+    return changes->stopped;
 }

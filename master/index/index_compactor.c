@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/base/thread.h"
 #include "master/index/index_state.h"
@@ -78,11 +79,10 @@ void index_compactor_note(struct index_compactor *compactor, const char *key, si
 static bool take_samples(struct index_compactor *compactor)
 {
     struct samples *noted = &compactor->noted, *taken = &compactor->taken;
-    (void)pthread_mutex_lock(&compactor->thread.lock);
+    SCOPED_LOCK(&compactor->thread.lock);
     bool found = noted->count > 0;
     while (noted->count && taken->count < SAMPLES_MAX)
         taken->keys[taken->count++] = noted->keys[--noted->count];
-    (void)pthread_mutex_unlock(&compactor->thread.lock);
     return found;
 }
 
@@ -149,7 +149,7 @@ static bool urge_window(struct index *index, const char *prefix, char *const key
     if (!buf_ok(&from) || !buf_ok(&to) || !index_has_spare(index, SPARE_BYTES))
         return false;
 
-    (void)pthread_rwlock_rdlock(&index->db_lock);
+    SCOPED_READ_LOCK(&index->db_lock);
     bool needed = index->db && is_mostly_deleted(index->db, buf_text(&from), buf_text(&to));
 
     /* ldb_urge_compaction() needs a key that was never stored, so a NUL is appended to each. */
@@ -159,7 +159,6 @@ static bool urge_window(struct index *index, const char *prefix, char *const key
         buf_addc(&missing, '\0');
         ldb_urge_compaction(index->db, buf_text(&missing), missing.len);
     }
-    (void)pthread_rwlock_unlock(&index->db_lock);
     return needed;
 }
 
@@ -167,12 +166,10 @@ static bool urge_window(struct index *index, const char *prefix, char *const key
 static bool rest(struct thread *thread, unsigned ms)
 {
     const struct timespec until = thread_deadline(ms);
-    (void)pthread_mutex_lock(&thread->lock);
+    SCOPED_LOCK(&thread->lock);
     while (!thread->stopping && thread_wait(&thread->changed, &thread->lock, &until))
         continue;
-    bool stopping = thread->stopping;
-    (void)pthread_mutex_unlock(&thread->lock);
-    return stopping;
+    return thread->stopping;
 }
 
 /* Compacts the entries under `prefix`, window by window. Each window overlaps half of the previous
@@ -217,10 +214,8 @@ static void compact(struct index_compactor *compactor)
  * entries that a snapshot can see. */
 static bool has_snapshots(struct index *index)
 {
-    (void)pthread_mutex_lock(&index->snapshots_lock);
-    bool found = index->snapshots != NULL;
-    (void)pthread_mutex_unlock(&index->snapshots_lock);
-    return found;
+    SCOPED_LOCK(&index->snapshots_lock);
+    return index->snapshots != NULL;
 }
 
 static void *run(void *arg)

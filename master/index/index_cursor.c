@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "master/index/index_state.h"
 
@@ -96,7 +97,7 @@ static enum status read_page(struct index_cursor *cursor)
     const struct index_snapshot *snapshot = cursor->snapshot;
     enum status st = ST_NO_MEMORY;
 
-    (void)pthread_rwlock_rdlock(&index->db_lock);
+    SCOPED_READ_LOCK(&index->db_lock);
     bool open = index->db && (!snapshot || snapshot->ldb);
     struct ldb_iter *iter = NULL;
     if (open)
@@ -109,7 +110,6 @@ static enum status read_page(struct index_cursor *cursor)
         st = ldb_iter_status(iter);
     }
     ldb_iter_free(iter);
-    (void)pthread_rwlock_unlock(&index->db_lock);
     return st;
 }
 

@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/format/format_marks.h"
 #include "common/format/placement/placement.h"
@@ -249,23 +250,21 @@ void index_note_shutdown(struct index *index)
 
 void index_hold_epoch(struct index *index, const char *id, uint64_t term)
 {
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     if (strcmp(index->epoch, id) == 0 && index->term == term)
         index->epoch_term = term;
-    (void)pthread_mutex_unlock(&index->lock);
 }
 
 /* In a cluster, every applied change is durable, because it is in the log. */
 bool index_epoch(struct index *index, struct epoch *epoch)
 {
     bool shared = index->options.log != NULL;
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     bool held = !shared || (index->term && index->epoch_term == index->term);
     if (held) {
         memcpy(epoch->id, index->epoch, sizeof epoch->id);
         epoch->number = shared ? index->sequence : index->durable;
     }
-    (void)pthread_mutex_unlock(&index->lock);
     return held;
 }
 
@@ -321,14 +320,13 @@ enum status index_save_local(struct index *index, const char *prefix, const char
     bool ending = index->ending;
     (void)pthread_mutex_unlock(&index->lock);
 
-    (void)pthread_mutex_lock(&index->write_lock);
+    SCOPED_LOCK(&index->write_lock);
     enum status st = ending || index->broken || !index->db ? ST_UNAVAILABLE : ST_OK;
     (void)load_text(index, key, &stored, &st);
     if (!st && strcmp(buf_text(&stored), value) != 0) {
         index_put_text(index, key, value);
         st = index_write(index, sync && index->options.sync);
     }
-    (void)pthread_mutex_unlock(&index->write_lock);
     return st;
 }
 
@@ -336,16 +334,14 @@ enum status index_save_local(struct index *index, const char *prefix, const char
 
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1])
 {
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     memcpy(id, index->store[0] ? index->store : index->id, IDENTITY_SIZE + 1);
-    (void)pthread_mutex_unlock(&index->lock);
 }
 
 void index_id(struct index *index, char id[IDENTITY_SIZE + 1])
 {
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     memcpy(id, index->id, IDENTITY_SIZE + 1);
-    (void)pthread_mutex_unlock(&index->lock);
 }
 
 uint64_t index_created_ms(const struct index *index)

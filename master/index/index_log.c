@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/format/entry.h"
 #include "master/index/index_cursor.h"
@@ -45,19 +46,17 @@ static void set_term(struct index *index, uint64_t term)
 
 void index_begin_term(struct index *index, uint64_t term)
 {
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     set_term(index, term);
-    (void)pthread_mutex_unlock(&index->lock);
 }
 
 /* This call can come late. By the time that the committer gets the result of an append, this
  * master's next term may have begun. */
 void index_end_term(struct index *index, uint64_t term)
 {
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     if (index->term == term)
         set_term(index, 0);
-    (void)pthread_mutex_unlock(&index->lock);
 }
 
 /* --- Applying entries --- */
@@ -244,11 +243,8 @@ bool index_is_blank(struct index *index)
 bool index_follows_log(struct index *index)
 {
     SCOPED_BUF text = {};
-    (void)pthread_mutex_lock(&index->write_lock);
-    bool follows =
-        index->db && ldb_get(index->db, INDEX_CLUSTER, strlen(INDEX_CLUSTER), &text) == ST_OK;
-    (void)pthread_mutex_unlock(&index->write_lock);
-    return follows;
+    SCOPED_LOCK(&index->write_lock);
+    return index->db && ldb_get(index->db, INDEX_CLUSTER, strlen(INDEX_CLUSTER), &text) == ST_OK;
 }
 
 enum status index_note_log(struct index *index)
@@ -264,7 +260,7 @@ enum status index_note_log(struct index *index)
     /* This also makes the lazy changes of a single master durable. */
     enum status st = index_flush(index, &synced);
 
-    (void)pthread_mutex_lock(&index->write_lock);
+    SCOPED_LOCK(&index->write_lock);
     /* Write INDEX_SYNCED even if there was nothing to flush, for the reason given in
      * index_adopt(). */
     if (!st) {
@@ -272,7 +268,6 @@ enum status index_note_log(struct index *index)
         ldb_batch_delete(index->batch, INDEX_ENTRY, strlen(INDEX_ENTRY));
         st = note_following(index, synced);
     }
-    (void)pthread_mutex_unlock(&index->write_lock);
     return st;
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/text.h"
 #include "common/format/entry.h"
 #include "master/index/index_state.h"
@@ -55,11 +56,10 @@ void index_change_remove_notification(struct index_change *change, const char *t
 
 void index_skip_to(struct index *index, uint64_t sequence)
 {
-    (void)pthread_mutex_lock(&index->lock);
+    SCOPED_LOCK(&index->lock);
     /* A corrupt number must not make NUMBER overflow. */
     if (sequence > index->skip_to && sequence < INT64_MAX / INDEX_NOTIFICATIONS_PER_CHANGE)
         index->skip_to = sequence;
-    (void)pthread_mutex_unlock(&index->lock);
 }
 
 uint64_t index_notifications_revision(const struct index *index)

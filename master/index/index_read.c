@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/base/hashes/md5.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "master/index/index_cursor.h"
@@ -26,13 +27,12 @@
  * suppresses a log line. */
 static bool remember_corrupt(struct index *index, uint64_t hash)
 {
-    (void)pthread_mutex_lock(&index->corrupt_lock);
+    SCOPED_LOCK(&index->corrupt_lock);
     bool is_new = index->corrupt_count < INDEX_CORRUPT_MAX;
     for (size_t i = 0; i < index->corrupt_count && is_new; i++)
         is_new = index->corrupt_keys[i] != hash;
     if (is_new)
         index->corrupt_keys[index->corrupt_count++] = hash;
-    (void)pthread_mutex_unlock(&index->corrupt_lock);
     return is_new;
 }
 
@@ -70,10 +70,8 @@ void index_note_corrupt_files(struct index *index)
 
 uint64_t index_corrupt_count(struct index *index)
 {
-    (void)pthread_mutex_lock(&index->corrupt_lock);
-    uint64_t count = index->corrupt_count;
-    (void)pthread_mutex_unlock(&index->corrupt_lock);
-    return count;
+    SCOPED_LOCK(&index->corrupt_lock);
+    return index->corrupt_count;
 }
 
 /* --- Reading one key --- */
@@ -158,10 +156,8 @@ enum status index_get_all(struct index *index, const struct key *key, struct rec
 
 enum status index_get_text(struct index *index, const char *key, struct buf *text)
 {
-    (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st = index->db ? ldb_get(index->db, key, strlen(key), text) : ST_IO;
-    (void)pthread_rwlock_unlock(&index->db_lock);
-    return st;
+    SCOPED_READ_LOCK(&index->db_lock);
+    return index->db ? ldb_get(index->db, key, strlen(key), text) : ST_IO;
 }
 
 enum status index_get_roster(struct index *index, struct buf *text)

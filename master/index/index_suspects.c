@@ -13,6 +13,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"
@@ -84,12 +85,11 @@ void index_recheck_suspects(struct index *index)
     if (index_cursor_end(&entry))
         return;
 
-    (void)pthread_mutex_lock(&index->write_lock);
+    SCOPED_LOCK(&index->write_lock);
     if (index->suspicions == before) { /* Otherwise the scan may have missed a key. */
         for (size_t i = 0; i < INDEX_SUSPECT_WORDS; i++)
             index->suspects[i] = words[i];
         if (!found)
             index->suspicions_cleared = before;
     }
-    (void)pthread_mutex_unlock(&index->write_lock);
 }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 
 enum { BUCKETS = 4096 };
@@ -180,17 +181,14 @@ void keylock_release(struct keylock *locks, const struct key *key)
 void keylock_each(struct keylock *locks, void (*fn)(void *arg, const char *key, size_t len),
                   void *arg)
 {
-    (void)pthread_mutex_lock(&locks->lock);
+    SCOPED_LOCK(&locks->lock);
     for (size_t i = 0; i < BUCKETS; i++)
         for (const struct held *held = locks->buckets[i]; held; held = held->next)
             fn(arg, held->bytes, held->len);
-    (void)pthread_mutex_unlock(&locks->lock);
 }
 
 size_t keylock_count(struct keylock *locks)
 {
-    (void)pthread_mutex_lock(&locks->lock);
-    size_t count = locks->count;
-    (void)pthread_mutex_unlock(&locks->lock);
-    return count;
+    SCOPED_LOCK(&locks->lock);
+    return locks->count;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "master/config.h"
@@ -96,7 +97,7 @@ static void run_refresh(void *arg)
     else if (!problem.len && (issuer->problem.len || !issuer->tried_ms))
         log_event(LOG_INFO, "oidc", "event=issuer-read issuer=%s", issuer->options->issuer);
 
-    (void)pthread_rwlock_wrlock(&issuer->lock);
+    SCOPED_WRITE_LOCK(&issuer->lock);
     issuer->tried_ms = clock_boot_ms();
     buf_free(&issuer->problem);
     issuer->problem = problem;
@@ -106,7 +107,6 @@ static void run_refresh(void *arg)
         issuer->discovery = discovery;
         issuer->fetched_ms = issuer->tried_ms;
     }
-    (void)pthread_rwlock_unlock(&issuer->lock);
 }
 
 static void refreshed(void *arg)
@@ -256,27 +256,23 @@ static bool is_current(const struct issuer *issuer)
 
 bool issuer_discovery(struct issuer *issuer, struct discovery *discovery)
 {
-    (void)pthread_rwlock_rdlock(&issuer->lock);
+    SCOPED_READ_LOCK(&issuer->lock);
     bool ok = is_current(issuer);
     *discovery = issuer->discovery;
-    (void)pthread_rwlock_unlock(&issuer->lock);
     return ok;
 }
 
 enum jws_result issuer_verify(struct issuer *issuer, const struct jws *jws)
 {
-    (void)pthread_rwlock_rdlock(&issuer->lock);
-    enum jws_result result = jws_verify(jws, is_current(issuer) ? issuer->keys : NULL);
-    (void)pthread_rwlock_unlock(&issuer->lock);
-    return result;
+    SCOPED_READ_LOCK(&issuer->lock);
+    return jws_verify(jws, is_current(issuer) ? issuer->keys : NULL);
 }
 
 bool issuer_add_problem(struct issuer *issuer, struct buf *why)
 {
-    (void)pthread_rwlock_rdlock(&issuer->lock);
+    SCOPED_READ_LOCK(&issuer->lock);
     bool has_problem = issuer->problem.len;
     buf_adds(why, buf_text(&issuer->problem));
-    (void)pthread_rwlock_unlock(&issuer->lock);
     return has_problem;
 }
 

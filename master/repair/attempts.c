@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/format/objects/key.h"
 
@@ -138,7 +139,7 @@ void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attem
     attempt->failures = failed ? (uint8_t)MIN(attempt->failures + 1, ATTEMPTS_MAX) : 0;
     attempt->result = (uint8_t)result;
 
-    (void)pthread_mutex_lock(&attempts->lock);
+    SCOPED_LOCK(&attempts->lock);
 
     /* A successful probe changes the fingerprints of all attempts, which ends every wait. */
     attempts->successes += attempt->is_probe && !failed;
@@ -155,17 +156,15 @@ void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attem
         slot = add(attempts, attempt->id);
     if (slot)
         *slot = *attempt;
-    (void)pthread_mutex_unlock(&attempts->lock);
 }
 
 void attempts_begin_round(struct attempts *attempts, uint64_t now)
 {
-    (void)pthread_mutex_lock(&attempts->lock);
+    SCOPED_LOCK(&attempts->lock);
     for (size_t i = 0; i < ATTEMPT_PROGRESS; i++) {
         attempts->probes[i].is_due = now >= attempts->probes[i].due_ms;
         attempts->probes[i].seen = 0;
     }
-    (void)pthread_mutex_unlock(&attempts->lock);
 }
 
 /* Dropping the keys that were not offered means rebuilding the table. That is done only if they are
@@ -174,7 +173,7 @@ void attempts_end_round(struct attempts *attempts)
 {
     size_t current = 0, capacity = SLOTS_MIN;
 
-    (void)pthread_mutex_lock(&attempts->lock);
+    SCOPED_LOCK(&attempts->lock);
     for (size_t i = 0; i < ATTEMPT_PROGRESS; i++) {
         struct probes *probes = &attempts->probes[i];
         probes->is_due = false;
@@ -190,25 +189,22 @@ void attempts_end_round(struct attempts *attempts)
 
     for (size_t i = 0; i < attempts->capacity; i++)
         attempts->slots[i].is_current = false;
-    (void)pthread_mutex_unlock(&attempts->lock);
 }
 
 void attempts_retry(struct attempts *attempts, const struct key *key)
 {
-    (void)pthread_mutex_lock(&attempts->lock);
+    SCOPED_LOCK(&attempts->lock);
     struct attempt *last = find(attempts, id_of(attempts, key, ATTEMPT_REPAIR));
     if (last)
         last->failures = 0;
-    (void)pthread_mutex_unlock(&attempts->lock);
 }
 
 void attempts_clear(struct attempts *attempts)
 {
-    (void)pthread_mutex_lock(&attempts->lock);
+    SCOPED_LOCK(&attempts->lock);
     free(attempts->slots);
     attempts->slots = NULL;
     attempts->capacity = attempts->count = 0;
-    (void)pthread_mutex_unlock(&attempts->lock);
 }
 
 struct attempts *attempts_new(void)

@@ -18,6 +18,7 @@
 #include <sys/param.h>
 
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/encryption/cipher_label.h"
@@ -509,12 +510,11 @@ static bool request_job(struct late_md5 *late, const struct key *key, unsigned l
                         bool (*add)(struct late_md5 *late, struct slot *slot, const struct key *key,
                                     unsigned limit))
 {
-    (void)pthread_mutex_lock(&late->lock);
+    SCOPED_LOCK(&late->lock);
     struct slot *slot = find_slot(late, key);
     bool coming = !late->stopped;
     if (coming && slot && !slot->running)
         coming = add(late, slot, key, limit);
-    (void)pthread_mutex_unlock(&late->lock);
     return coming;
 }
 
@@ -606,9 +606,8 @@ struct late_md5 *late_md5_new(struct worker *worker,
 void late_md5_stop(void *job)
 {
     struct late_md5 *late = job;
-    (void)pthread_mutex_lock(&late->lock);
+    SCOPED_LOCK(&late->lock);
     late->stopped = true;
-    (void)pthread_mutex_unlock(&late->lock);
 }
 
 bool late_md5_idle(const void *job)

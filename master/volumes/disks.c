@@ -31,6 +31,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "master/volumes/volumes_state.h"
@@ -85,12 +86,11 @@ size_t disks_find(struct volumes *volumes, const char *text, char name[VOLUME_NA
 bool disks_is_down(struct volumes *volumes, const char *name, size_t number)
 {
     bool down = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
     for (size_t i = 0; volume && i < volume->subvolume_count; i++)
         if (disks_number(volume->subvolumes[i].name) == number)
             down = volume->subvolumes[i].state == VOLUME_DOWN;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return down;
 }
 
@@ -242,19 +242,18 @@ static enum declaration current_declaration(const struct volume *volume)
 bool disks_any_undeclared(struct volumes *volumes)
 {
     bool found = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count && !found; i++) {
         const struct volume *volume = volumes->list[i];
         found = !volume->facts.removed && current_declaration(volume) == DECLARATION_ABSENT;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
 bool disks_learn(struct volumes *volumes, const char *name)
 {
     bool changed = false;
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     struct volume *volume = volumes_by_name(volumes, name);
     for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
         if (is_newly_replaced(volume, &volume->facts, i))
@@ -277,7 +276,6 @@ bool disks_learn(struct volumes *volumes, const char *name)
         volume->declaration = current_declaration(volume);
         changed = true;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return changed;
 }
 
@@ -333,7 +331,7 @@ bool volumes_in_doubt(struct volumes *volumes, const char *location, uint64_t su
 {
     const char *disk;
     bool doubt = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume) {
         size_t slot = slot_of(disk);
@@ -342,7 +340,6 @@ bool volumes_in_doubt(struct volumes *volumes, const char *location, uint64_t su
             disks_is_in_doubt(volume, disk) ||
             (suspect_ms && (suspect_ms <= disks[0].swept_ms || suspect_ms <= disks[slot].swept_ms));
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return doubt;
 }
 
@@ -357,19 +354,17 @@ bool disks_await_sweep(const struct volume *volume)
 bool volumes_await_sweep(struct volumes *volumes)
 {
     bool awaits = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         if (!awaits && !volumes->list[i]->facts.removed)
             awaits = disks_await_sweep(volumes->list[i]);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return awaits;
 }
 
 void volumes_swept(struct volumes *volumes, uint64_t loss_count)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     volumes->swept_loss_count = loss_count;
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* --- JSON --- */
@@ -482,12 +477,11 @@ static void read_memory(void *arg, const char *name, const struct json *json)
 void disks_read_memory(struct volumes *volumes, const char *name, const char *text)
 {
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     struct volume *volume = volumes_by_name(volumes, name);
     if (volume)
         json_each(json, read_memory, volume);
     volumes_update_encrypted(volumes);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 static void read_disk(void *arg, const char *name, const struct json *json)

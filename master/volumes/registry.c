@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 
 struct registry {
     struct index *index;
@@ -84,7 +85,7 @@ static enum status start_change(struct registry *registry, struct registry_chang
  * returns NULL. */
 static struct registry_change *next_change(struct registry *registry)
 {
-    (void)pthread_mutex_lock(&registry->lock);
+    SCOPED_LOCK(&registry->lock);
     struct registry_change *change = registry->first;
     if (change) {
         registry->first = change->next;
@@ -92,7 +93,6 @@ static struct registry_change *next_change(struct registry *registry)
             registry->end = &registry->first;
     }
     registry->busy = change != NULL;
-    (void)pthread_mutex_unlock(&registry->lock);
     return change;
 }
 

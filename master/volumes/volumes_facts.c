@@ -13,6 +13,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "common/format/placement/shares.h"
@@ -226,19 +227,15 @@ static const struct volume *by_address(const struct volumes *volumes, const char
 /* Names take precedence, because the address of one volume may be the name of another. */
 bool volumes_find(struct volumes *volumes, const char *text, char name[VOLUME_NAME_MAX + 1])
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = copy_name(volumes_by_name(volumes, text), name) ||
-                 copy_name(by_address(volumes, text), name);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return found;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return copy_name(volumes_by_name(volumes, text), name) ||
+           copy_name(by_address(volumes, text), name);
 }
 
 bool volumes_at(struct volumes *volumes, const char *address, char name[VOLUME_NAME_MAX + 1])
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = copy_name(by_address(volumes, address), name);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return found;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return copy_name(by_address(volumes, address), name);
 }
 
 /* A linear search is enough, because there are only tens of volumes. */
@@ -256,18 +253,14 @@ const struct volume *volumes_by_id(const struct volumes *volumes, const char *id
 
 bool volumes_with_id(struct volumes *volumes, const char *id, char name[VOLUME_NAME_MAX + 1])
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = copy_name(volumes_by_id(volumes, id, false, NULL), name);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return found;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return copy_name(volumes_by_id(volumes, id, false, NULL), name);
 }
 
 bool volumes_removed_id(struct volumes *volumes, const char *id)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool found = volumes_by_id(volumes, id, true, NULL) != NULL;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return found;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return volumes_by_id(volumes, id, true, NULL) != NULL;
 }
 
 void volumes_write_address(const struct volume *volume, const char *location, struct buf *out)
@@ -280,9 +273,8 @@ void volumes_write_address(const struct volume *volume, const char *location, st
 void volumes_add_address(struct volumes *volumes, const char *location, struct buf *out)
 {
     const char *rest;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     volumes_write_address(volumes_by_location(volumes, location, &rest), location, out);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 const char *volumes_reach(struct volumes *volumes, const char *location, struct buf *out,

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "master/volumes/disks.h"
@@ -28,11 +29,9 @@ static bool is_lagging(const struct volume *volume)
 bool volumes_lagging(struct volumes *volumes, const char *location)
 {
     const char *disk;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
-    bool lagging = volume && is_lagging(volume);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return lagging;
+    return volume && is_lagging(volume);
 }
 
 /* Fills in `replica`, and appends its address to `text`. The caller holds the lock. */
@@ -126,9 +125,8 @@ uint64_t volumes_balance_memo(struct volumes *volumes, const struct key *key, si
                               const char *const *locations, size_t count)
 {
     uint64_t memo = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     (void)check_balance(volumes, key, wanted, locations, count, &memo);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return memo;
 }
 
@@ -136,15 +134,13 @@ bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wante
                     const char *const *locations, size_t count, struct buf *text,
                     struct replica_status *replicas, uint64_t *memo)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < count; i++) {
         if (i)
             buf_addc(text, ',');
         describe_replica(volumes, locations[i], text, &replicas[i]);
     }
-    bool balanced = check_balance(volumes, key, wanted, locations, count, memo);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return balanced;
+    return check_balance(volumes, key, wanted, locations, count, memo);
 }
 
 /* Returns the bits of volumes_nearest(), even if no location is remote. The caller has the lock. */
@@ -183,10 +179,7 @@ uint64_t volumes_on_same_host(struct volumes *volumes, const char *location,
 {
     const char *disk;
     bool any_remote = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
-    uint64_t beside =
-        volume ? find_on_host(volumes, volume->facts.address, locations, count, &any_remote) : 0;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return beside;
+    return volume ? find_on_host(volumes, volume->facts.address, locations, count, &any_remote) : 0;
 }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/protocol/volume_list.h"
 #include "master/volumes/disks.h"
@@ -15,7 +16,7 @@
 void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *checked, size_t *full)
 {
     *writable = *checked = *full = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         *checked += !volumes_is_settling(volume);
@@ -26,7 +27,6 @@ void volumes_count_states(struct volumes *volumes, size_t *writable, size_t *che
             any_full = any_full || volume->subvolumes[j].state == VOLUME_FULL;
         *full += any_full;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void volumes_each_owner(struct volumes *volumes,
@@ -34,7 +34,7 @@ void volumes_each_owner(struct volumes *volumes,
                                    bool heard),
                         void *arg)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < volume->subvolume_count && !volume->facts.removed; j++) {
@@ -45,7 +45,6 @@ void volumes_each_owner(struct volumes *volumes,
                 fn(arg, volume->name, &disk->owner, is_active);
         }
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* Returns the state shown to operators, which includes "draining" and "lost". A volume with a
@@ -124,19 +123,18 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
 void volumes_json(struct volumes *volumes, bool needs_encryption, struct buf *out)
 {
     SCOPED_VOLUME_LIST list = {.needs_encryption = needs_encryption};
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     list.items = wire_allocate(&list.memory, volumes->count, sizeof *list.items);
     for (size_t i = 0; list.items && i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed)
             list.items[list.count++] =
                 list_volume(volumes->list[i], volumes->subvolumes, &list.memory);
     volume_list_json(out, &list);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void volumes_metrics(struct volumes *volumes, struct buf *out)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     buf_adds(out, "# HELP larder_volume_up 1 if the volume passes its health check.\n"
                   "# TYPE larder_volume_up gauge\n");
     for (size_t i = 0; i < volumes->count; i++)
@@ -150,5 +148,4 @@ void volumes_metrics(struct volumes *volumes, struct buf *out)
         if (!volumes->list[i]->facts.removed)
             buf_addf(out, "larder_volume_errors_total{volume=\"%s\"} %" PRIu64 "\n",
                      volumes->list[i]->name, volumes->list[i]->errors);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/table.h"
@@ -103,36 +104,32 @@ struct volume *volumes_by_location(const struct volumes *volumes, const char *lo
 
 size_t volumes_count(struct volumes *volumes)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    size_t count = volumes->count;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return count;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return volumes->count;
 }
 
 size_t volumes_members(struct volumes *volumes)
 {
     size_t count = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         count += !volumes->list[i]->facts.removed;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return count;
 }
 
 size_t volumes_responding(struct volumes *volumes)
 {
     size_t count = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         count += !volumes->list[i]->facts.removed && volumes->list[i]->state != VOLUME_DOWN;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return count;
 }
 
 size_t volumes_with_slow_disks(struct volumes *volumes, size_t except)
 {
     size_t count = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         bool is_slow = false;
@@ -140,15 +137,13 @@ size_t volumes_with_slow_disks(struct volumes *volumes, size_t except)
             is_slow = is_slow || volume->subvolumes[j].slow;
         count += is_slow && i != except && !volume->facts.removed;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return count;
 }
 
 const char *volumes_name(struct volumes *volumes, size_t i)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const char *name = volumes->list[i]->name; /* A name is never changed or freed. */
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return name;
 }
 
@@ -234,10 +229,9 @@ unsigned volumes_spin_up_ms(struct volumes *volumes, const char *location)
     if (!ms || !location)
         return ms;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     ms = volume ? wake_hours_spin_up_ms(volume->wake_hours) : 0;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return ms;
 }
 
@@ -249,10 +243,9 @@ bool volumes_all_encrypted(struct volumes *volumes)
 bool volumes_any_encrypted(struct volumes *volumes)
 {
     bool found = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count && !found; i++)
         found = volumes->list[i]->encrypted && !volumes->list[i]->facts.removed;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
@@ -272,7 +265,7 @@ static struct location_status status_of(struct volumes *volumes, const char *loc
     struct location_status status = {.state = VOLUME_UNKNOWN, .kind = VOLUME_WEBDAV, .keeps = true};
     const char *disk;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume)
         status = (struct location_status){
@@ -286,7 +279,6 @@ static struct location_status status_of(struct volumes *volumes, const char *loc
             .unresponsive = volume->missed_checks >= 2,
             .settled = !volume->recent && volume->up_since_ms &&
                        loop_now_ms() - volume->up_since_ms >= SETTLED_MS};
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return status;
 }
 
@@ -333,12 +325,10 @@ bool volumes_unresponsive(struct volumes *volumes, const char *location)
 bool volumes_stalled(struct volumes *volumes, const char *location)
 {
     const char *name;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &name);
     const struct subvolume_report *disk = volume ? volumes_disk_report(volume, name) : NULL;
-    bool stalled = disk && disk->stalled_ms;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return stalled;
+    return disk && disk->stalled_ms;
 }
 
 bool volumes_settled(struct volumes *volumes, const char *location)
@@ -408,10 +398,8 @@ static enum status list_ranked(const struct volumes *volumes, const struct key *
 enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
                          size_t *count)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    enum status st = list_ranked(volumes, key, list, count);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return st;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return list_ranked(volumes, key, list, count);
 }
 
 static enum spread_fit fits_if_kept(const void *, const struct ranked *location)
@@ -440,10 +428,8 @@ enum status volumes_choose(const struct volumes *volumes, const struct key *key,
 enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
                            struct ranked **list, size_t *count)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    enum status st = volumes_choose(volumes, key, wanted, list, count);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return st;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return volumes_choose(volumes, key, wanted, list, count);
 }
 
 /* The fingerprint is an FNV-1a hash of which volumes and disks are unreadable, and which disks were
@@ -451,7 +437,7 @@ enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_
 uint64_t volumes_reach_fingerprint(struct volumes *volumes)
 {
     uint64_t fingerprint = 14695981039346656037ULL;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         fingerprint = (fingerprint ^ (2U + volume_readable(volumes_state_of(volume, NULL)))) *
@@ -462,17 +448,15 @@ uint64_t volumes_reach_fingerprint(struct volumes *volumes)
                               1099511628211ULL;
         fingerprint = (fingerprint ^ disks_fingerprint(volume)) * 1099511628211ULL;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return fingerprint;
 }
 
 size_t volumes_keeping(struct volumes *volumes)
 {
     size_t count = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         count += volumes_keeps_replicas(volumes->list[i], NULL);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return count;
 }
 
@@ -492,7 +476,7 @@ static bool becomes_lost(struct volumes *volumes, const struct volume *volume, c
 
 uint64_t volumes_loss_count(struct volumes *volumes)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     /* The clock is read under the lock, so that no volume can have gone down after `now`. */
     uint64_t now = loop_now_ms();
     for (size_t i = 0; i < volumes->count; i++) {
@@ -508,9 +492,7 @@ uint64_t volumes_loss_count(struct volumes *volumes)
     }
 
     volumes->loss_count += volumes_zone_opened(volumes);
-    uint64_t loss_count = volumes->loss_count;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return loss_count;
+    return volumes->loss_count;
 }
 
 void volumes_set_state(struct volume *volume, enum volume_state state, const char *why)
@@ -532,7 +514,7 @@ void volumes_set_state(struct volume *volume, enum volume_state state, const cha
 void volumes_failed(struct volumes *volumes, const char *location)
 {
     const char *name;
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     struct volume *volume = volumes_by_location(volumes, location, &name);
     if (volume) {
         const struct subvolume_report *disk = volumes_disk_report(volume, name);
@@ -540,7 +522,6 @@ void volumes_failed(struct volumes *volumes, const char *location)
         if (volume->state != VOLUME_FOREIGN && !(disk && disk->stalled_ms))
             volumes_set_state(volume, VOLUME_DOWN, "a request got no response");
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* Returns true if a writable disk lacks the space for `size` bytes. `usable` leaves out the reserve
@@ -555,24 +536,21 @@ static bool lacks_space(const struct volume *volume, const char *name, uint64_t 
 bool volumes_lack_space(struct volumes *volumes, const char *location, uint64_t size)
 {
     const char *name;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &name);
-    bool lacks = volume && lacks_space(volume, name, size);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return lacks;
+    return volume && lacks_space(volume, name, size);
 }
 
 void volumes_await_space(struct volumes *volumes, const char *location, uint64_t size)
 {
     const char *name;
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     struct volume *volume = volumes_by_location(volumes, location, &name);
     if (volume) {
         (void)snprintf(volume->awaited.disk, sizeof volume->awaited.disk, "%s", name);
         volume->awaited.size = size;
         volume->awaited.at_ms = loop_now_ms();
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 bool volumes_holds_up_repair(const struct volume *volume)
@@ -583,35 +561,31 @@ bool volumes_holds_up_repair(const struct volume *volume)
 
 bool volumes_are_claimed(struct volumes *volumes, const char *name)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
-    bool claimed = !volume || (volume->state != VOLUME_UNKNOWN && volume->state != VOLUME_FOREIGN &&
-                               !volumes_is_settling(volume));
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return claimed;
+    return !volume || (volume->state != VOLUME_UNKNOWN && volume->state != VOLUME_FOREIGN &&
+                       !volumes_is_settling(volume));
 }
 
 bool volumes_refused(struct volumes *volumes, const char *name, char why[VOLUMES_WHY])
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
     bool refused = volume && volume->refused && volume->state == VOLUME_FOREIGN;
     memcpy(why, refused ? volume->why : "", refused ? VOLUMES_WHY : 1);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return refused;
 }
 
 bool volumes_lack_shards(struct volumes *volumes, char name[VOLUME_NAME_MAX + 1])
 {
     bool found = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count && !found; i++) {
         const struct volume *volume = volumes->list[i];
         found = volume->lacks_shards && !volume->facts.removed;
         if (found)
             memcpy(name, volume->name, sizeof volume->name);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
@@ -645,7 +619,7 @@ bool volumes_settling(struct volumes *volumes, unsigned enough)
 
 void volumes_will_be_claimed(struct volumes *volumes)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         struct volume *volume = volumes->list[i];
         volume->waits = volume_readable(volume->state);
@@ -654,14 +628,12 @@ void volumes_will_be_claimed(struct volumes *volumes)
         volume->claims = volume->waits;
         volume->claims_since_ms = loop_now_ms();
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void volumes_check_started(struct volumes *volumes, size_t i)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     volumes->list[i]->check_started_ms = loop_now_ms();
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started_ms)
@@ -828,7 +800,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
 bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *report)
 {
     bool first = false;
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     struct volume *volume = volumes->list[i];
     if (report->responded)
         volume->reported_ms = volume->check_started_ms;
@@ -842,6 +814,5 @@ bool volumes_checked(struct volumes *volumes, size_t i, struct volume_report *re
         volume->checked = true;
         volumes_update_digest(volumes, volume);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return first;
 }

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/format/network/address.h"
 #include "common/format/objects/record.h"
 #include "common/format/placement/shares.h"
@@ -91,26 +92,22 @@ void volumes_apply_zoning(struct volumes *volumes)
 
 void volumes_set_replicas(struct volumes *volumes, unsigned replicas)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     volumes->replicas = replicas;
     volumes_apply_zoning(volumes);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 void volumes_set_code(struct volumes *volumes, struct code code)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     volumes->code = code;
     volumes_apply_zoning(volumes);
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 bool volumes_forgo_host_zones(struct volumes *volumes)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
-    bool is_unfit = volumes->host_zones == HOST_ZONES_UNFIT;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return is_unfit;
+    SCOPED_READ_LOCK(&volumes->lock);
+    return volumes->host_zones == HOST_ZONES_UNFIT;
 }
 
 /* --- Spreading replicas over zones --- */
@@ -220,13 +217,12 @@ bool volumes_lack_zones(struct volumes *volumes, const char *const *locations, s
     struct holders holders;
     bool lacks = false;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
     if (holders.most > 1 && holders.zones < wanted)
         for (size_t i = 0; i < volumes->count && !lacks; i++)
             lacks = keeps_replicas(volumes->list[i]) &&
                     !holders_in_zone(&holders, volumes->list[i]->zone);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return lacks;
 }
 

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/http/http_tls.h"
 #include "master/context.h"
 #include "master/index/index_notifications.h"
@@ -83,25 +84,21 @@ uint64_t webhooks_version(struct webhooks *webhooks)
 
 void webhooks_copy_targets(struct webhooks *webhooks, struct webhook_targets *to)
 {
-    (void)pthread_mutex_lock(&webhooks->lock);
+    SCOPED_LOCK(&webhooks->lock);
     *to = webhooks->targets;
-    (void)pthread_mutex_unlock(&webhooks->lock);
 }
 
 bool webhooks_has_target(struct webhooks *webhooks, const char *name)
 {
-    (void)pthread_mutex_lock(&webhooks->lock);
-    bool found = webhook_targets_find(&webhooks->targets, name) != NULL;
-    (void)pthread_mutex_unlock(&webhooks->lock);
-    return found;
+    SCOPED_LOCK(&webhooks->lock);
+    return webhook_targets_find(&webhooks->targets, name) != NULL;
 }
 
 void webhooks_list_names(struct webhooks *webhooks, const char *separator, struct buf *out)
 {
-    (void)pthread_mutex_lock(&webhooks->lock);
+    SCOPED_LOCK(&webhooks->lock);
     for (size_t i = 0; i < webhooks->targets.count; i++)
         buf_addf(out, "%s%s", i ? separator : "", webhooks->targets.list[i].name);
-    (void)pthread_mutex_unlock(&webhooks->lock);
 }
 
 /* --- The queues --- */
@@ -109,10 +106,9 @@ void webhooks_list_names(struct webhooks *webhooks, const char *separator, struc
 static void copy_reports(struct webhooks *webhooks, struct webhook_reports *to,
                          const struct webhook_reports *from)
 {
-    (void)pthread_mutex_lock(&webhooks->lock);
+    SCOPED_LOCK(&webhooks->lock);
     to->count = from->count;
     memcpy(to->list, from->list, from->count * sizeof *from->list);
-    (void)pthread_mutex_unlock(&webhooks->lock);
 }
 
 void webhooks_publish(struct webhooks *webhooks, const struct webhook_reports *reports)

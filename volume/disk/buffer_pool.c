@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "volume/disk/huge_pages.h"
 
 struct buffer_pool {
@@ -98,12 +99,11 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 void *buffer_pool_take_cached(struct buffer_pool *pool)
 {
     void *buffer = NULL;
-    (void)pthread_mutex_lock(&pool->lock);
+    SCOPED_LOCK(&pool->lock);
     if (pool->count && pool->buffer_size <= pool->available)
         buffer = take_cached(pool);
     if (buffer)
         pool->available -= pool->buffer_size;
-    (void)pthread_mutex_unlock(&pool->lock);
     return buffer;
 }
 

@@ -24,6 +24,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
@@ -234,9 +235,8 @@ static enum status change_owner(struct disk_owner *owners, int root, unsigned sh
     if (st && (st != ST_NO_SPACE || !even_full))
         return st;
 
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     st = set_owner(&owners->first, shard, owner);
-    (void)pthread_mutex_unlock(&owners->lock);
     return st;
 }
 
@@ -333,11 +333,10 @@ static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struc
         return 0;
 
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     const struct shard_owner *entry = find_epoch(owners, epoch);
     unsigned shard = entry ? entry->shard : 0;
     *owner = entry ? entry->owner : nobody;
-    (void)pthread_mutex_unlock(&owners->lock);
     return shard;
 }
 
@@ -346,13 +345,11 @@ static unsigned owned_by(struct subvolume *sub, const struct epoch *epoch, struc
 static bool note_request(struct subvolume *sub, const struct epoch *epoch)
 {
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     struct shard_owner *entry = find_epoch(owners, epoch);
     if (entry)
         note_seen(entry, epoch);
-    bool allowed = entry || !owners->first;
-    (void)pthread_mutex_unlock(&owners->lock);
-    return allowed;
+    return entry || !owners->first;
 }
 
 /* A request also passes if its epoch owns the volume's own directory (subvolume 0), and its shard
@@ -395,11 +392,10 @@ static void discount_stall(void *arg, struct subvolume *sub)
 {
     const uint64_t *stall_ms = arg;
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     uint64_t now = loop_now_ms();
     for (struct shard_owner *entry = owners->first; entry; entry = entry->next)
         entry->seen_ms = now - entry->seen_ms > *stall_ms ? entry->seen_ms + *stall_ms : now;
-    (void)pthread_mutex_unlock(&owners->lock);
 }
 
 void owners_tick(struct subvolumes *disks)
@@ -439,10 +435,9 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
         return;
 
     struct disk_owner *owners = subvolume_owner(sub);
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     for (const struct shard_owner *entry = owners->first; entry; entry = entry->next)
         fn(arg, entry, is_active(entry));
-    (void)pthread_mutex_unlock(&owners->lock);
 }
 
 /* --- Finding objects on a disk without an owner --- */
@@ -544,7 +539,7 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
     if ((size_t)added >= space)
         return ST_INTERNAL;
 
-    (void)pthread_rwlock_wrlock(&owners->changes);
+    SCOPED_WRITE_LOCK(&owners->changes);
     enum status st = ST_OK;
     if (!find_shard(owners, shard)) {
         /*
@@ -557,7 +552,6 @@ static enum status inherit_owner(const struct owners_change *change, struct disk
         else
             st = ST_NOT_LEADER;
     }
-    (void)pthread_rwlock_unlock(&owners->changes);
     return st;
 }
 
@@ -878,7 +872,7 @@ static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_le
 {
     unsigned shard = 0;
     bool used = false;
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     for (const struct shard_owner *entry = owners->first; entry && !used; entry = entry->next)
         used = is_active(entry) && !has_left(arg, entry->owner.store, entry->shard);
 
@@ -890,7 +884,6 @@ static unsigned find_departed(struct disk_owner *owners, owners_has_left *has_le
             (void)snprintf(next->master, sizeof next->master, OWNER_RELEASED);
         }
 
-    (void)pthread_mutex_unlock(&owners->lock);
     return shard;
 }
 

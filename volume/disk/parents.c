@@ -36,6 +36,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
 #include "common/base/planted.h"
 #include "common/base/thread.h"
 #include "volume/disk/disk.h"
@@ -93,16 +94,14 @@ static void join(struct handles *list, struct parents *p)
 
 static void join_users(struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     join(&users, p);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 static void leave_users(struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     LIST_REMOVE(p, link);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 /* Returns true if an operation in the list is at or below the directory of `p`. The caller holds
@@ -119,20 +118,18 @@ static bool is_needed_by(const struct handles *list, const struct parents *p)
  * to remove the directory when it has finished. */
 static bool join_removers(struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     bool may = !is_needed_by(&users, p) && !is_needed_by(&removers, p);
     if (may)
         join(&removers, p);
-    (void)pthread_mutex_unlock(&lock);
     return may;
 }
 
 static void leave_removers(struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     LIST_REMOVE(p, link);
     (void)pthread_cond_broadcast(&remover_done);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 /* --- Creators --- */
@@ -141,26 +138,24 @@ static void leave_removers(struct parents *p)
  * also sees its creator. */
 static void join_creators(struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     p->number = ++last_number;
     p->next = creators;
     creators = p;
     p->creating = true;
-    (void)pthread_mutex_unlock(&lock);
 }
 
 /* Removes `p` from the list. All waiters are woken, because it is not recorded which ones wait for
  * `p`. */
 static void leave_creators(struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     struct parents **link = &creators;
     while (*link != p)
         link = &(*link)->next;
     *link = p->next;
     p->creating = false;
     (void)pthread_cond_broadcast(&creator_done);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 /* Returns true if a creator with a number up to `last` may be creating part of the path of `p`.
@@ -180,13 +175,12 @@ static bool others_are_creating(const struct parents *p, uint64_t last)
  * Each wait has a timeout because glibc before 2.41 can lose a wakeup (glibc bug 25847). */
 static void wait_for_others(const struct parents *p)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     uint64_t last = last_number;
     while (others_are_creating(p, last)) {
         const struct timespec until = thread_deadline(RECHECK_MS);
         (void)pthread_cond_clockwait(&creator_done, &lock, CLOCK_MONOTONIC, &until);
     }
-    (void)pthread_mutex_unlock(&lock);
 }
 
 /* Opens the directory named by the first `len` bytes of the path, or the subvolume's directory if

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "volume/disk/disk_queue.h"
@@ -114,9 +115,8 @@ int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEM
 /* If memory runs out, the file stays until the next start. */
 void subvolume_remove_temp_later(struct subvolume *sub, const char *name)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     buf_add(&sub->leftovers, name, strlen(name) + 1);
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 void subvolume_lock(struct subvolume *sub)
@@ -131,9 +131,8 @@ void subvolume_unlock(struct subvolume *sub)
 
 void subvolume_add_quarantined(struct subvolume *sub)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     sub->quarantined++;
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 void subvolume_note_use(struct subvolume *sub)
@@ -192,18 +191,14 @@ enum subvolume_state subvolume_state_now(struct subvolume *sub)
 
 enum subvolume_state subvolume_state(struct subvolume *sub)
 {
-    (void)pthread_mutex_lock(&sub->lock);
-    enum subvolume_state state = subvolume_state_now(sub);
-    (void)pthread_mutex_unlock(&sub->lock);
-    return state;
+    SCOPED_LOCK(&sub->lock);
+    return subvolume_state_now(sub);
 }
 
 bool subvolume_failed(struct subvolume *sub)
 {
-    (void)pthread_mutex_lock(&sub->lock);
-    bool failed = sub->failed;
-    (void)pthread_mutex_unlock(&sub->lock);
-    return failed;
+    SCOPED_LOCK(&sub->lock);
+    return sub->failed;
 }
 
 void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
@@ -236,9 +231,8 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
 
 dev_t subvolume_device(struct subvolume *sub)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     dev_t device = sub->device;
-    (void)pthread_mutex_unlock(&sub->lock);
     return device;
 }
 
@@ -253,13 +247,12 @@ void subvolume_note_error(struct subvolume *sub, const char *request, const char
               sub->name, doing, path, strerror(err),
               failed ? " advice=\"check the disk; it is read-only until a restart\"" : "");
 
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     sub->failed = sub->failed || failed;
     sub->full = sub->full || no_space;
     sub->mounted_read_only = sub->mounted_read_only || err == EROFS;
     sub->errors += failed || !no_space;
     subvolume_evaluate(sub);
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 /* EFBIG means that the object exceeds a limit of the file system or of the process. */
@@ -366,11 +359,10 @@ static int open_directory(struct subvolume *sub, enum subvolume_use use, const c
  * has an identity. */
 static bool is_known(struct subvolume *sub, const struct stat *directory, bool *has_id)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     bool known =
         sub->present && sub->device == directory->st_dev && sub->inode == directory->st_ino;
     *has_id = sub->id[0] != '\0';
-    (void)pthread_mutex_unlock(&sub->lock);
     return known;
 }
 

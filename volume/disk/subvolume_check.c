@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/nanoseconds.h"
 #include "volume/disk/disk_queue.h"
@@ -236,10 +237,9 @@ static uint64_t count_quarantined(int fd, uint64_t if_unreadable)
 void subvolume_recount_quarantined(struct subvolume *sub, int root)
 {
     uint64_t count = count_quarantined(root, UINT64_MAX);
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     if (count != UINT64_MAX)
         sub->quarantined = count;
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 /* Publishes the result of a check that found the disk missing, unusable or unreadable. If the
@@ -249,7 +249,7 @@ static void publish_absent(struct subvolume *sub, const struct check *check)
 {
     bool unreadable = check->result == IDENTITY_UNREADABLE;
 
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     sub->present = sub->unreadable = false;
     sub->refused = check->refused;
     sub->problem_logged = check->refused || sub->id[0] || sub->was_present;
@@ -262,7 +262,6 @@ static void publish_absent(struct subvolume *sub, const struct check *check)
         sub->was_present = false; /* without an identity, a removed directory is no loss */
 
     subvolume_evaluate(sub);
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 void subvolume_note_letter_case(struct subvolume *sub, bool ignores_case, bool new_disk)
@@ -322,7 +321,7 @@ static void publish(struct subvolume *sub, const struct check *check)
     const struct statvfs *fs = &check->fs;
     atomic_store(&sub->queue, disk_queue_of(sub->home->queues, check->directory.st_dev));
 
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     memcpy(sub->id, check->id, sizeof sub->id);
     sub->present = sub->was_present = true;
     sub->refused = sub->problem_logged = false;
@@ -349,7 +348,6 @@ static void publish(struct subvolume *sub, const struct check *check)
         sub->quarantined = check->quarantined;
 
     subvolume_evaluate(sub);
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 /* Logs that the check could not run. The previous state remains in effect. */
@@ -559,7 +557,7 @@ static void write_pending(struct subvolume *sub)
  */
 static void publish_read_test(struct subvolume *sub, const struct shared_read_test *test)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     if (test->failed && !sub->unreadable) {
         log_event(LOG_ERROR, "subvolume",
                   "subvolume=\"%s\" error=\"the disk fails every read\" advice=\"check the kernel "
@@ -572,7 +570,6 @@ static void publish_read_test(struct subvolume *sub, const struct shared_read_te
     sub->unreadable = test->failed;
     sub->tested_ms = test->began_ms;
     subvolume_evaluate(sub);
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 /* Tests the disk, unless another subvolume on it has just done so. The caller holds check_lock. */
@@ -609,9 +606,8 @@ static void test_reads(struct subvolume *sub, struct disk_queue *queue)
 void subvolume_check(struct subvolume *sub)
 {
     struct disk_queue *queue = subvolume_queue(sub);
-    (void)pthread_mutex_lock(&sub->check_lock);
+    SCOPED_LOCK(&sub->check_lock);
     check_disk(sub, queue, false);
-    (void)pthread_mutex_unlock(&sub->check_lock);
 }
 
 /* A disk whose check is already slow is skipped, so that a second thread does not get stuck. */

@@ -1,6 +1,7 @@
 /* Accounts for a subvolume's free space and its reserve, and decides which operations to admit. */
 #include "volume/disk/subvolume_state.h"
 
+#include "common/base/lock.h"
 #include "common/base/quantity.h"
 
 enum { BLOCK = 4096 }; /* the unit in which files take up space */
@@ -62,30 +63,26 @@ uint64_t subvolume_usable_space(const struct subvolume *sub)
 void subvolume_note_written(struct subvolume *sub, uint64_t bytes)
 {
     uint64_t taken = (bytes + BLOCK - 1) / BLOCK * BLOCK;
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     sub->writes++;
     sub->free = sub->free > taken ? sub->free - taken : 0;
     if (sub->present && subvolume_is_full(sub, sub->free)) {
         sub->full = true;
         subvolume_evaluate(sub);
     }
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 void subvolume_add_reclaimable(struct subvolume *sub, int64_t bytes)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     sub->reclaimable += (uint64_t)bytes;
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes)
 {
-    (void)pthread_mutex_lock(&sub->lock);
-    bool spare = subvolume_state_now(sub) == SUBVOLUME_UP && bytes <= sub->free &&
-                 sub->free - bytes >= reserve_of(sub) + reserve_of(sub) / 16;
-    (void)pthread_mutex_unlock(&sub->lock);
-    return spare;
+    SCOPED_LOCK(&sub->lock);
+    return subvolume_state_now(sub) == SUBVOLUME_UP && bytes <= sub->free &&
+           sub->free - bytes >= reserve_of(sub) + reserve_of(sub) / 16;
 }
 
 /* Returns ST_OK if the disk can be used for `use` and has space for `bytes` (see
@@ -140,9 +137,8 @@ enum status subvolume_reserve_space(struct subvolume *sub, enum subvolume_use us
 
 void subvolume_release_space(struct subvolume *sub, uint64_t bytes)
 {
-    (void)pthread_mutex_lock(&sub->lock);
+    SCOPED_LOCK(&sub->lock);
     sub->reserved -= bytes;
-    (void)pthread_mutex_unlock(&sub->lock);
 }
 
 enum status subvolume_admit_again(struct subvolume *sub, enum subvolume_use use)

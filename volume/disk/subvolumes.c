@@ -26,6 +26,7 @@
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/files/file_advice.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/nanoseconds.h"
 #include "volume/disk/disk.h"
@@ -346,11 +347,10 @@ struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
     if (sub || index >= PATH_SUBVOLUMES)
         return sub;
 
-    (void)pthread_mutex_lock(&disks->lock);
+    SCOPED_LOCK(&disks->lock);
     sub = atomic_load(&disks->table[index]);
     if (!sub)
         sub = add(disks, index, "");
-    (void)pthread_mutex_unlock(&disks->lock);
     return sub;
 }
 

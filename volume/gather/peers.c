@@ -8,6 +8,7 @@
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "volume/disk/path.h"
 
 struct peers {
@@ -54,10 +55,9 @@ enum status peers_set(struct peers *peers, const struct buf *list)
         return ST_NO_MEMORY;
     }
 
-    (void)pthread_mutex_lock(&peers->lock);
+    SCOPED_LOCK(&peers->lock);
     buf_free(&peers->addresses);
     peers->addresses = addresses;
-    (void)pthread_mutex_unlock(&peers->lock);
     return ST_OK;
 }
 
@@ -74,13 +74,12 @@ static bool is_at(const char *location, const char *address, size_t len)
 bool peers_include(struct peers *peers, const char *location)
 {
     bool found = false;
-    (void)pthread_mutex_lock(&peers->lock);
+    SCOPED_LOCK(&peers->lock);
     for (size_t at = 0; at < peers->addresses.len && !found;) {
         const char *address = peers->addresses.data + at;
         size_t len = strlen(address);
         found = is_at(location, address, len);
         at += len + 1;
     }
-    (void)pthread_mutex_unlock(&peers->lock);
     return found;
 }

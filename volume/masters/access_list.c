@@ -20,6 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/options/options.h"
@@ -130,13 +131,12 @@ static bool belongs_to(const struct access_list *masters, const char *address, s
  * replaced. */
 static void remember(struct access_list *masters, const char *address, size_t index)
 {
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     if (!belongs_to(masters, address, index)) {
         struct known *known = &masters->known[masters->next++ % KNOWN_MAX];
         (void)snprintf(known->address, ADDRESS_SIZE, "%s", address);
         known->index = index;
     }
-    (void)pthread_mutex_unlock(&masters->lock);
 }
 
 /* Returns the shard master with this name, or NULL. The caller holds the lock. */
@@ -150,35 +150,31 @@ static struct shard_master *find_shard_master(const struct access_list *masters,
 
 static void remember_for_shard(struct access_list *masters, const char *address, const char *name)
 {
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     struct shard_master *master = find_shard_master(masters, name);
     if (master && !has_address(master, address))
         (void)snprintf(master->addresses[master->next++ % SHARD_ADDRESSES], ADDRESS_SIZE, "%s",
                        address);
-    (void)pthread_mutex_unlock(&masters->lock);
 }
 
 /* --- Resolving names --- */
 
 size_t access_list_count(struct access_list *masters)
 {
-    (void)pthread_mutex_lock(&masters->lock);
-    size_t count = masters->list->count + masters->shard_count;
-    (void)pthread_mutex_unlock(&masters->lock);
-    return count;
+    SCOPED_LOCK(&masters->lock);
+    return masters->list->count + masters->shard_count;
 }
 
 void access_list_master(struct access_list *masters, size_t i, char address[ACCESS_LIST_ADDRESS])
 {
     const char *name = "";
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     size_t listed = masters->list->count, count = listed + masters->shard_count;
     if (count) {
         i %= count;
         name = i < listed ? masters->list->items[i] : masters->shards[i - listed].name;
     }
     (void)snprintf(address, ACCESS_LIST_ADDRESS, "%s", name);
-    (void)pthread_mutex_unlock(&masters->lock);
 }
 
 /* Remembers all addresses of master number `index`. A failure is ignored, because the name is
@@ -218,10 +214,8 @@ static bool is_due(const struct access_list *masters)
 
 bool access_list_may_resolve(struct access_list *masters)
 {
-    (void)pthread_mutex_lock(&masters->lock);
-    bool due = is_due(masters);
-    (void)pthread_mutex_unlock(&masters->lock);
-    return due;
+    SCOPED_LOCK(&masters->lock);
+    return is_due(masters);
 }
 
 /* Resolves all names if that is due. If another thread is already resolving them, this function
@@ -251,10 +245,8 @@ bool access_list_contains(struct access_list *masters, const char *peer)
     if (!peer_address(peer, address))
         return false;
 
-    (void)pthread_mutex_lock(&masters->lock);
-    bool known = is_known(masters, address);
-    (void)pthread_mutex_unlock(&masters->lock);
-    return known;
+    SCOPED_LOCK(&masters->lock);
+    return is_known(masters, address);
 }
 
 bool access_list_resolve_peer(struct access_list *masters, const char *peer)
@@ -320,7 +312,7 @@ void access_list_note_check(struct access_list *masters, const char *peer, const
     if (!peer_address(peer, address) || !is_safe_address(advertised))
         return;
 
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     for (size_t i = 0; i < masters->list->count; i++)
         if (matches_listed(masters, i, address, advertised)) {
             masters->seen_ms[i] = now;
@@ -345,7 +337,6 @@ void access_list_note_check(struct access_list *masters, const char *peer, const
             (void)snprintf(masters->unlisted, sizeof masters->unlisted, "%s", advertised);
         masters->unlisted_ms = now;
     }
-    (void)pthread_mutex_unlock(&masters->lock);
 }
 
 bool access_list_live_master(struct access_list *masters, char address[ACCESS_LIST_ADDRESS])
@@ -353,7 +344,7 @@ bool access_list_live_master(struct access_list *masters, char address[ACCESS_LI
     const struct option_list *list = masters->list;
     const char *found = NULL;
 
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     /* The clock is read under the lock, so that no master can have been seen after `now`. */
     uint64_t now = loop_now_ms();
     for (size_t i = 0; i < list->count && !found; i++)
@@ -366,7 +357,6 @@ bool access_list_live_master(struct access_list *masters, char address[ACCESS_LI
         found = list->items[0];
 
     (void)snprintf(address, ACCESS_LIST_ADDRESS, "%s", found ? found : "");
-    (void)pthread_mutex_unlock(&masters->lock);
     return found;
 }
 
@@ -411,10 +401,9 @@ void access_list_trust_first(struct access_list *masters, const char *peer)
     if (is_master || access_list_count(masters))
         return;
 
-    (void)pthread_mutex_lock(&masters->save_lock);
+    SCOPED_LOCK(&masters->save_lock);
     if (!atomic_load(&masters->saved))
         save_first_master(masters, address);
-    (void)pthread_mutex_unlock(&masters->save_lock);
 }
 
 /* --- The masters of shards --- */
@@ -430,7 +419,7 @@ static enum status parse_shards(struct access_list *masters, const char *text)
     if (!shards)
         return ST_NO_MEMORY;
 
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     for (size_t len; *text && count < max; text += len + (text[len] == ',')) {
         struct shard_master *master = &shards[count];
         len = strcspn(text, ",");
@@ -446,7 +435,6 @@ static enum status parse_shards(struct access_list *masters, const char *text)
     masters->shards = shards;
     masters->shard_count = count;
     masters->resolved_ms = 0;
-    (void)pthread_mutex_unlock(&masters->lock);
     return ST_OK;
 }
 
@@ -511,13 +499,12 @@ void access_list_free(struct access_list *masters)
 static bool note_refusal(struct access_list *masters, const char *address)
 {
     bool first = true;
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     for (unsigned i = 0; i < masters->refused_count && first; i++)
         first = strcmp(masters->refused[i], address) != 0;
     first = first && masters->refused_count < REFUSED_MAX;
     if (first)
         (void)snprintf(masters->refused[masters->refused_count++], ADDRESS_SIZE, "%s", address);
-    (void)pthread_mutex_unlock(&masters->lock);
     return first;
 }
 

@@ -16,6 +16,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/format/objects/meta.h"
@@ -87,9 +88,8 @@ void lookups_free(struct lookups *lookups)
 
 static void skip(struct lookups *lookups, uint64_t hash, unsigned ms, int status)
 {
-    (void)pthread_mutex_lock(&lookups->lock);
+    SCOPED_LOCK(&lookups->lock);
     lookups->skips[hash % SKIPS] = (struct skip){hash, loop_now_ms() + ms, status};
-    (void)pthread_mutex_unlock(&lookups->lock);
 }
 
 static bool is_skipped(struct lookups *lookups, uint64_t hash, int *status)

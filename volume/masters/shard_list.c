@@ -23,6 +23,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/masters/access_list.h"
@@ -72,12 +73,10 @@ void shard_list_free(struct shard_list *shards)
 
 bool shard_list_get(struct shard_list *shards, struct buf *out)
 {
-    (void)pthread_mutex_lock(&shards->lock);
+    SCOPED_LOCK(&shards->lock);
     if (shards->list.count)
         owner_write_list(&shards->list, out);
-    bool untrusted = shards->list.number && !shards->trusted;
-    (void)pthread_mutex_unlock(&shards->lock);
-    return untrusted;
+    return shards->list.number && !shards->trusted;
 }
 
 /* --- Shards that have left --- */
@@ -85,10 +84,8 @@ bool shard_list_get(struct shard_list *shards, struct buf *out)
 static bool has_left(void *arg, const char *store, unsigned shard)
 {
     struct shard_list *shards = arg;
-    (void)pthread_mutex_lock(&shards->lock);
-    bool left = strcmp(shards->list.store, store) == 0 && owner_has_left(&shards->list, shard);
-    (void)pthread_mutex_unlock(&shards->lock);
-    return left;
+    SCOPED_LOCK(&shards->lock);
+    return strcmp(shards->list.store, store) == 0 && owner_has_left(&shards->list, shard);
 }
 
 void shard_list_enforce(struct shard_list *shards)

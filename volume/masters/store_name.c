@@ -8,6 +8,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 
 #define FILE_NAME "name"
@@ -62,9 +63,8 @@ void store_name_free(struct store_name *stored)
 
 void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1])
 {
-    (void)pthread_mutex_lock(&stored->lock);
+    SCOPED_LOCK(&stored->lock);
     memcpy(name, stored->name, sizeof stored->name);
-    (void)pthread_mutex_unlock(&stored->lock);
 }
 
 /* The file is written before the name in memory changes, so that a health report never shows a name

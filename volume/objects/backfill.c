@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
@@ -96,7 +97,7 @@ struct backfill *backfill_join(struct backfills *all, const struct store_object 
 {
     const struct verified_file file = store_identify(object);
 
-    (void)pthread_mutex_lock(&all->lock);
+    SCOPED_LOCK(&all->lock);
     struct backfill **link = &all->first;
     while (*link && memcmp(&(*link)->file, &file, sizeof file) != 0)
         link = &(*link)->next;
@@ -112,7 +113,6 @@ struct backfill *backfill_join(struct backfills *all, const struct store_object 
         backfill->next = all->first;
         all->first = backfill;
     }
-    (void)pthread_mutex_unlock(&all->lock);
     return backfill;
 }
 
@@ -145,11 +145,10 @@ void backfill_leave(struct backfill *backfill)
         return;
 
     struct backfills *all = backfill->all;
-    (void)pthread_mutex_lock(&all->lock);
+    SCOPED_LOCK(&all->lock);
     backfill->users--;
     if (backfill->users == 0)
         free_unused(all);
-    (void)pthread_mutex_unlock(&all->lock);
 }
 
 /* Finishes an object whose MD5 is pending. It keeps the computed MD5, and checks the block

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/pool.h"
 #include "common/protocol/features.h"
@@ -58,14 +59,13 @@ static struct entry *unlist(struct deposits *deposits, struct entry **link, uint
 static struct entry *unlist_by_id(struct deposits *deposits, const char *id, unsigned subvolume,
                                   uint64_t *outcome)
 {
-    (void)pthread_mutex_lock(&deposits->lock);
+    SCOPED_LOCK(&deposits->lock);
     struct entry **link = &deposits->first;
     while (*link && ((*link)->op.subvolume != subvolume || strcmp((*link)->id, id) != 0))
         link = &(*link)->next;
     struct entry *entry = NULL;
     if (*link)
         entry = unlist(deposits, link, outcome);
-    (void)pthread_mutex_unlock(&deposits->lock);
     return entry;
 }
 
@@ -140,20 +140,17 @@ void deposits_discard(struct deposits *deposits, const char *id, unsigned subvol
 
 void deposits_expire(struct deposits *deposits, uint64_t now_ms)
 {
-    (void)pthread_mutex_lock(&deposits->lock);
+    SCOPED_LOCK(&deposits->lock);
     for (struct entry **link = &deposits->first; *link;) {
         if (now_ms < (*link)->until_ms)
             link = &(*link)->next;
         else
             remove_later(unlist(deposits, link, &deposits->counts.expired));
     }
-    (void)pthread_mutex_unlock(&deposits->lock);
 }
 
 struct deposit_counts deposits_count(struct deposits *deposits)
 {
-    (void)pthread_mutex_lock(&deposits->lock);
-    struct deposit_counts counts = deposits->counts;
-    (void)pthread_mutex_unlock(&deposits->lock);
-    return counts;
+    SCOPED_LOCK(&deposits->lock);
+    return deposits->counts;
 }

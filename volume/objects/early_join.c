@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/base/thread.h"
@@ -258,13 +259,12 @@ struct early_joins *early_joins_new(struct backfills *backfills)
 
 void early_joins_stop(struct early_joins *joins)
 {
-    (void)pthread_mutex_lock(&joins->lock);
+    SCOPED_LOCK(&joins->lock);
     joins->stopped = true;
     for (size_t i = 0; i < JOINS; i++)
         if (joins->slots[i])
             joins->slots[i]->dropped = true;
     (void)pthread_cond_broadcast(&joins->changed);
-    (void)pthread_mutex_unlock(&joins->lock);
 }
 
 /* Returns whether an early join has yet to end. The caller holds the lock. */
@@ -279,12 +279,10 @@ static bool has_thread(const struct early_joins *joins)
 bool early_joins_wait(struct early_joins *joins, unsigned timeout_ms)
 {
     uint64_t until = loop_now_ms() + timeout_ms;
-    (void)pthread_mutex_lock(&joins->lock);
+    SCOPED_LOCK(&joins->lock);
     while (has_thread(joins) && loop_now_ms() < until)
         wait_briefly(joins);
-    bool ended = !has_thread(joins);
-    (void)pthread_mutex_unlock(&joins->lock);
-    return ended;
+    return !has_thread(joins);
 }
 
 static void clear_slot(struct early_joins *joins, size_t slot)
@@ -366,10 +364,8 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
  * objects need not be decoded. */
 static bool any_running(struct early_joins *joins)
 {
-    (void)pthread_mutex_lock(&joins->lock);
-    bool running = has_thread(joins);
-    (void)pthread_mutex_unlock(&joins->lock);
-    return running;
+    SCOPED_LOCK(&joins->lock);
+    return has_thread(joins);
 }
 
 void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
@@ -383,7 +379,7 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
     if (!number || (is_placed && number == 1))
         return;
 
-    (void)pthread_mutex_lock(&joins->lock);
+    SCOPED_LOCK(&joins->lock);
     struct early_join *join = find(joins, path->subvolume, &upload);
     if (!join && may_start && number <= FIRST && !joins->stopped)
         join = start(joins, disks, path->subvolume, &upload);
@@ -401,7 +397,6 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
             *file = strdup(path->file);
         (void)pthread_cond_broadcast(&joins->changed);
     }
-    (void)pthread_mutex_unlock(&joins->lock);
 }
 
 void early_joins_note_delete(struct early_joins *joins, const struct path *path)
@@ -410,13 +405,12 @@ void early_joins_note_delete(struct early_joins *joins, const struct path *path)
     if (!any_running(joins) || !parse_part(path, &upload))
         return;
 
-    (void)pthread_mutex_lock(&joins->lock);
+    SCOPED_LOCK(&joins->lock);
     struct early_join *join = find(joins, path->subvolume, &upload);
     if (join) {
         join->dropped = true;
         (void)pthread_cond_broadcast(&joins->changed);
     }
-    (void)pthread_mutex_unlock(&joins->lock);
 }
 
 struct writing *early_joins_take(struct early_joins *joins, const struct store_op *op,

@@ -6,6 +6,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
+#include "common/base/lock.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "volume/disk/owner.h"
@@ -29,13 +30,12 @@ static void write_file(void *arg)
     static pthread_mutex_t writing = PTHREAD_MUTEX_INITIALIZER;
     struct flow *flow = arg;
 
-    (void)pthread_mutex_lock(&writing);
+    SCOPED_LOCK(&writing);
     /* The peers come first, so that a full or read-only disk can still gather. */
     flow->result = peers_set(flow->service->peers, &flow->body);
     if (!flow->result)
         flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), PEERS_FILE,
                                      buf_text(&flow->body), flow->body.len);
-    (void)pthread_mutex_unlock(&writing);
 }
 
 static void respond(void *arg)

@@ -62,6 +62,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/hashes/md5.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/format/erasure/gather_plan.h"
@@ -192,9 +193,8 @@ struct pulls *pulls_new(void)
 
 void pulls_stop(struct pulls *pulls)
 {
-    (void)pthread_mutex_lock(&pulls->lock);
+    SCOPED_LOCK(&pulls->lock);
     pulls->stopped = true;
-    (void)pthread_mutex_unlock(&pulls->lock);
 }
 
 void pulls_free(struct pulls *pulls)
@@ -232,7 +232,7 @@ bool pull_cancel(const struct flow *flow)
     struct pulls *pulls = flow->service->pulls;
     bool cancelled = true;
 
-    (void)pthread_mutex_lock(&pulls->lock);
+    SCOPED_LOCK(&pulls->lock);
     for (struct pull *pull = pulls->first; pull; pull = pull->next) {
         if (pull->flow.op.subvolume != flow->op.subvolume ||
             strcmp(pull->flow.op.file, flow->op.file) != 0)
@@ -242,7 +242,6 @@ bool pull_cancel(const struct flow *flow)
             pull->state = PULL_CANCELLED;
         cancelled = cancelled && pull->state == PULL_CANCELLED;
     }
-    (void)pthread_mutex_unlock(&pulls->lock);
     return cancelled;
 }
 
@@ -253,7 +252,7 @@ void pull_note_trouble(const struct flow *gather, enum gather_trouble trouble)
     const char *query = http_request_query(gather->req, &len);
     const char *name = gather->path->file;
 
-    (void)pthread_mutex_lock(&pulls->lock);
+    SCOPED_LOCK(&pulls->lock);
     for (struct pull *pull = pulls->first; pull; pull = pull->next) {
         const char *plan = pull->plan;
         bool has_plan = plan && strlen(plan) == len && memcmp(plan, query, len) == 0;
@@ -261,7 +260,6 @@ void pull_note_trouble(const struct flow *gather, enum gather_trouble trouble)
         if (has_plan && strncmp(pull->flow.op.file, name, strlen("aa/bb/")) == 0)
             pull->trouble = trouble;
     }
-    (void)pthread_mutex_unlock(&pulls->lock);
 }
 
 /* Cancels a conversion whose master has disconnected, and otherwise checks again after CHECK_MS. */
@@ -780,10 +778,9 @@ static void fetch(struct pull *pull)
         http_call_cancel(fetcher->call);
 
     /* Keep the fetcher, with its open connections, for a later pull. */
-    (void)pthread_mutex_lock(&pulls->lock);
+    SCOPED_LOCK(&pulls->lock);
     fetcher->next = pulls->fetchers;
     pulls->fetchers = fetcher;
-    (void)pthread_mutex_unlock(&pulls->lock);
 }
 
 /* Checks for free space and cancellation after each chunk, because other writers may fill the disk

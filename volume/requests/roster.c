@@ -10,6 +10,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/files/durable.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/http/server/http_server.h"
 #include "volume/disk/subvolumes.h"
@@ -23,10 +24,8 @@ static struct roster stored; /* Only its `log` and `revision` are set. */
 /* Returns true if the roster is newer than the one that this process has stored last. */
 static bool is_news(const struct roster *roster)
 {
-    (void)pthread_mutex_lock(&lock);
-    bool is_newer = roster_is_newer(roster, &stored);
-    (void)pthread_mutex_unlock(&lock);
-    return is_newer;
+    SCOPED_LOCK(&lock);
+    return roster_is_newer(roster, &stored);
 }
 
 struct roster_request {

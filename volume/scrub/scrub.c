@@ -42,6 +42,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/nanoseconds.h"
@@ -248,9 +249,8 @@ static void update_disk(void *arg, struct subvolume *sub)
 
 void scrub_update_disks(struct scrub *scrub)
 {
-    (void)pthread_mutex_lock(&scrub->lock);
+    SCOPED_LOCK(&scrub->lock);
     subvolumes_each(scrub->options.disks, update_disk, scrub);
-    (void)pthread_mutex_unlock(&scrub->lock);
 }
 
 /* --- Findings. These functions need the lock. --- */
@@ -491,9 +491,8 @@ static bool handle_finding(struct lane *lane, struct finding *finding)
 static void found_in_quarantine(void *arg, const char *id, const char *path)
 {
     struct lane *lane = arg;
-    (void)pthread_mutex_lock(&lane->scrub->lock);
+    SCOPED_LOCK(&lane->scrub->lock);
     add_finding(lane->scrub, lane->disk, path, id, id[0] ? UNREPORTED : SUSPECT);
-    (void)pthread_mutex_unlock(&lane->scrub->lock);
 }
 
 /* Loads the disk's position if necessary, and picks up unreported replicas from the quarantine.
@@ -888,11 +887,9 @@ static void start_waiting_round(struct scrub *scrub, struct scrub_disk *disk)
 static bool pause_cleanup(void *arg)
 {
     struct lane *lane = arg;
-    (void)pthread_mutex_lock(&lane->scrub->lock);
+    SCOPED_LOCK(&lane->scrub->lock);
     do_chores(lane);
-    bool may = may_read(lane, lane->disk);
-    (void)pthread_mutex_unlock(&lane->scrub->lock);
-    return may;
+    return may_read(lane, lane->disk);
 }
 
 /*
@@ -1030,12 +1027,11 @@ static void *run_lane(void *arg)
 
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 {
-    (void)pthread_mutex_lock(&scrub->lock);
+    SCOPED_LOCK(&scrub->lock);
     if (!scrub->disks[subvolume]) /* The disk has only just been created. */
         subvolumes_each(scrub->options.disks, update_disk, scrub);
     if (scrub->disks[subvolume])
         add_finding(scrub, scrub->disks[subvolume], path, "", SUSPECT);
-    (void)pthread_mutex_unlock(&scrub->lock);
 }
 
 static bool suspects(const struct finding *finding, const struct scrub_disk *disk, const char *path)
@@ -1046,12 +1042,11 @@ static bool suspects(const struct finding *finding, const struct scrub_disk *dis
 
 bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
 {
-    (void)pthread_mutex_lock(&scrub->lock);
+    SCOPED_LOCK(&scrub->lock);
     const struct scrub_disk *disk = scrub->disks[subvolume];
     bool found = disk && disk->lane && suspects(disk->lane->examining, disk, path);
     for (const struct finding *f = scrub->findings; f && !found; f = f->next)
         found = suspects(f, disk, path);
-    (void)pthread_mutex_unlock(&scrub->lock);
     return found;
 }
 
@@ -1059,7 +1054,7 @@ bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path)
  * from now on. The list of disks is updated first, to include any that were just mounted. */
 void scrub_force(struct scrub *scrub, uint64_t rate)
 {
-    (void)pthread_mutex_lock(&scrub->lock);
+    SCOPED_LOCK(&scrub->lock);
     subvolumes_each(scrub->options.disks, update_disk, scrub);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         struct scrub_disk *disk = scrub->disks[i];
@@ -1078,7 +1073,6 @@ void scrub_force(struct scrub *scrub, uint64_t rate)
     }
 
     (void)pthread_cond_broadcast(&scrub->changed);
-    (void)pthread_mutex_unlock(&scrub->lock);
 }
 
 /* Returns true if the hours of --wake-hours are too few. The caller must hold the lock. */
@@ -1105,7 +1099,7 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
     *report =
         (struct scrub_report){.hours = wake_hours_to_utc(scrub->options.hours, loop_wall_ms())};
 
-    (void)pthread_mutex_lock(&scrub->lock);
+    SCOPED_LOCK(&scrub->lock);
     for (unsigned i = 0; i < PATH_SUBVOLUMES; i++) {
         const struct scrub_disk *disk = scrub->disks[i];
         if (!disk || !disk->present)
@@ -1139,15 +1133,12 @@ void scrub_report(struct scrub *scrub, struct scrub_report *report)
 
     for (const struct finding *f = scrub->findings; f; f = f->next)
         report->unreported += f->state == UNREPORTED || f->state == REPORTING;
-    (void)pthread_mutex_unlock(&scrub->lock);
 }
 
 uint64_t scrub_corrupt_total(struct scrub *scrub)
 {
-    (void)pthread_mutex_lock(&scrub->lock);
-    uint64_t total = scrub->corrupt_total;
-    (void)pthread_mutex_unlock(&scrub->lock);
-    return total;
+    SCOPED_LOCK(&scrub->lock);
+    return scrub->corrupt_total;
 }
 
 struct scrub *scrub_new(const struct scrub_options *options)

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "common/base/files/durable.h"
+#include "common/base/lock.h"
 
 enum { TRACKED_MAX = 8, READS_MAX = 256 };
 
@@ -185,7 +186,7 @@ static enum writers try_lease(const char *path)
 
 void file_writers_track(const char *path)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     struct tracked *file = find(path);
     if (!file && tracked_count < TRACKED_MAX) {
         file = &tracked[tracked_count++];
@@ -193,7 +194,6 @@ void file_writers_track(const char *path)
     }
     if (file)
         update(file);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 bool file_writers_exist(const char *path)
@@ -208,14 +208,11 @@ bool file_writers_exist(const char *path)
         return writers == WRITERS_SOME;
 
     /* A lease could not tell, so the events from inotify decide. */
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     struct tracked *file = find(path);
     if (file)
         update(file);
-    bool exist =
-        file && (file->sources[OF_FILE].is_written || file->sources[OF_DIRECTORY].is_written);
-    (void)pthread_mutex_unlock(&lock);
-    return exist;
+    return file && (file->sources[OF_FILE].is_written || file->sources[OF_DIRECTORY].is_written);
 }
 
 static bool was_modified(const char *path, const struct stat *before)

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/format/objects/key.h"
 
 /* A page of a listing can cross a gap after each of 1,000 records, and after their metadata. */
@@ -237,13 +238,11 @@ void ldb_gaps_free(struct ldb_gaps *gaps)
 
 uint64_t ldb_gaps_horizon(struct ldb_gaps *gaps)
 {
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
 
     /* A write in progress may be invisible to the iterator, and so may all that has happened
      * since. */
-    uint64_t horizon = gaps->writes ? gaps->write_tick : gaps->tick;
-    (void)pthread_mutex_unlock(&gaps->lock);
-    return horizon;
+    return gaps->writes ? gaps->write_tick : gaps->tick;
 }
 
 bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, struct buf *next)
@@ -281,7 +280,7 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
     if (compare(start, end) >= 0)
         return;
 
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
     for (size_t i = find(set, start); i < set->count && compare(set->list[i]->from, end) < 0;) {
         is_new = false;
 
@@ -302,46 +301,40 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
 
     if (is_new)
         add(set, start, end, weight, ++gaps->tick);
-    (void)pthread_mutex_unlock(&gaps->lock);
 }
 
 /* A candidate that appears during the write cannot be confirmed until the write has ended. */
 bool ldb_gaps_begin_write(struct ldb_gaps *gaps)
 {
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
     gaps->overlapped = gaps->writes > 0;
     gaps->writes++;
     if (!gaps->overlapped)
         gaps->write_tick = gaps->tick;
-    bool has_gaps = gaps->candidates.count || gaps->confirmed.count;
-    (void)pthread_mutex_unlock(&gaps->lock);
-    return has_gaps;
+    return gaps->candidates.count || gaps->confirmed.count;
 }
 
 void ldb_gaps_end_write(struct ldb_gaps *gaps)
 {
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
     assert(gaps->writes > 0);
     gaps->writes--;
-    (void)pthread_mutex_unlock(&gaps->lock);
 }
 
 void ldb_gaps_put(struct ldb_gaps *gaps, const char *key, size_t len)
 {
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
     split(gaps, &gaps->candidates, (struct bound){key, len});
     split(gaps, &gaps->confirmed, (struct bound){key, len});
-    (void)pthread_mutex_unlock(&gaps->lock);
 }
 
 void ldb_gaps_deleted(struct ldb_gaps *gaps, const char *key, size_t len)
 {
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
 
     /* After overlapping writes, another one may have stored the key again. */
     if (!gaps->overlapped) {
         join(gaps, &gaps->candidates, (struct bound){key, len});
         join(gaps, &gaps->confirmed, (struct bound){key, len});
     }
-    (void)pthread_mutex_unlock(&gaps->lock);
 }

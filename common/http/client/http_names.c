@@ -19,6 +19,7 @@
 #include <strings.h>
 #include <sys/socket.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
 
@@ -99,7 +100,7 @@ static void *resolve_thread(void *arg)
     if (!error && !addresses[0])
         error = EAI_NONAME;
 
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     if (!error || error == EAI_NONAME)
         memcpy(name->addresses, addresses, sizeof addresses);
     put_preferred_first(name);
@@ -108,7 +109,6 @@ static void *resolve_thread(void *arg)
     name->fresh_ms = name->resolved_ms + (error ? FAILED_MS : FRESH_MS);
     name->resolving = false;
     threads--;
-    (void)pthread_mutex_unlock(&lock);
     return NULL;
 }
 
@@ -157,7 +157,7 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
     if (!host[0] || strlen(host) >= HTTP_NAMES_HOST)
         return HTTP_NAME_FAILED;
 
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     struct name *name = find_name(host);
     if (name) {
         name->used_ms = now;
@@ -171,38 +171,33 @@ enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRE
         memcpy(addresses, name->addresses, sizeof name->addresses);
         *error = name->error;
     }
-    (void)pthread_mutex_unlock(&lock);
     return found;
 }
 
 bool http_names_are_resolving(void)
 {
-    (void)pthread_mutex_lock(&lock);
-    bool has_threads = threads > 0;
-    (void)pthread_mutex_unlock(&lock);
-    return has_threads;
+    SCOPED_LOCK(&lock);
+    return threads > 0;
 }
 
 void http_names_expire(const char *host)
 {
     uint64_t now = loop_now_ms();
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     struct name *name = find_name(host);
     if (name && name->addresses[0]) {
         name->fresh_ms = name->resolved_ms + FAILED_MS;
         if (now >= name->fresh_ms && !name->resolving)
             start_lookup(name);
     }
-    (void)pthread_mutex_unlock(&lock);
 }
 
 void http_names_prefer(const char *host, const char *address)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     struct name *name = find_name(host);
     if (name) {
         (void)snprintf(name->preferred, sizeof name->preferred, "%s", address);
         put_preferred_first(name);
     }
-    (void)pthread_mutex_unlock(&lock);
 }

@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
 #include "common/format/network/address.h"
 #include "master/admin/status/survival.h"
 #include "master/cluster/cluster.h"
@@ -111,7 +112,7 @@ static bool splits_machine(const struct volumes *volumes, size_t position,
 
 static void survey_volumes(struct availability *availability, struct volumes *volumes)
 {
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
@@ -132,7 +133,6 @@ static void survey_volumes(struct availability *availability, struct volumes *vo
         if (availability->replicas == REPLICAS_SPREAD && splits_machine(volumes, i, machine))
             availability->replicas = REPLICAS_TOGETHER;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /*

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 
 enum { SLOTS = 2 * (INTERN_MAX + 1) }; /* The table is at most half full. */
@@ -62,13 +63,12 @@ static uint16_t add(struct intern *intern, size_t slot, const char *text)
 uint16_t intern_number(struct intern *intern, const char *text)
 {
     size_t slot = hash_bytes(0, text, strlen(text)) % SLOTS;
-    (void)pthread_mutex_lock(&intern->lock);
+    SCOPED_LOCK(&intern->lock);
     uint16_t number;
     while ((number = intern->slots[slot]) && strcmp(intern->texts[number], text) != 0)
         slot = (slot + 1) % SLOTS;
     if (!number)
         number = add(intern, slot, text);
-    (void)pthread_mutex_unlock(&intern->lock);
     return number;
 }
 

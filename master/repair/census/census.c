@@ -20,6 +20,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/idle.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/format/erasure/form.h"
 #include "common/format/objects/meta.h"
@@ -316,10 +317,9 @@ static void page_counted(void *arg)
     if (census->walk.last)
         folder_totals_finish(census->new_totals);
 
-    (void)pthread_mutex_lock(&census->lock);
+    SCOPED_LOCK(&census->lock);
     memcpy(census->progress, census->tally.counts, sizeof census->progress);
     census->progress_lost = census->tally.lost;
-    (void)pthread_mutex_unlock(&census->lock);
 }
 
 static void update_last(void *arg)
@@ -355,9 +355,8 @@ static void withdraw_report(struct census *census)
 {
     tally_free(&census->last);
     census->next_ms = 0;
-    (void)pthread_mutex_lock(&census->lock);
+    SCOPED_LOCK(&census->lock);
     census->report.complete = false;
-    (void)pthread_mutex_unlock(&census->lock);
 }
 
 static void begin_count(struct census *census, uint64_t reach, uint64_t list)
@@ -481,10 +480,8 @@ static void follow_volumes(struct census *census, bool changed)
  * list has changed. */
 static bool must_start_over(struct census *census, uint64_t list)
 {
-    (void)pthread_mutex_lock(&census->lock);
-    bool must = census->progress_lost || list != census->latest.list;
-    (void)pthread_mutex_unlock(&census->lock);
-    return must;
+    SCOPED_LOCK(&census->lock);
+    return census->progress_lost || list != census->latest.list;
 }
 
 /* Returns the walk's pause factor. The walk runs at full speed until there is a complete count,
@@ -625,7 +622,7 @@ void census_get_report(struct census *census, struct census_report *report)
     uint64_t list = sharding_of(census->timed.worker->master->shards).list;
     uint64_t reach = volumes_version(census->timed.worker->master->volumes);
 
-    (void)pthread_mutex_lock(&census->lock);
+    SCOPED_LOCK(&census->lock);
     *report = census->report;
     report->complete &= list == census->reported.list;
     uint64_t began_ms = report->complete ? census->reported.ms : census->latest.ms;
@@ -646,20 +643,18 @@ void census_get_report(struct census *census, struct census_report *report)
                         !(atomic_load(&census->hurried) && finds_new_shortage(census));
     bool same = report->complete && state == census->reported.state;
     report->age_ms = same || !began_ms ? 0 : loop_now_ms() - began_ms;
-    (void)pthread_mutex_unlock(&census->lock);
 }
 
 void census_get_totals(struct census *census, struct totals_page *page)
 {
     uint64_t state = census_index_version(census->timed.worker->master->index);
     uint64_t list = sharding_of(census->timed.worker->master->shards).list;
-    (void)pthread_mutex_lock(&census->lock);
+    SCOPED_LOCK(&census->lock);
     if (census->totals && list == census->reported.list) {
         folder_totals_read(census->totals, page);
         page->current = page->complete && state == census->reported.state;
         page->age_ms = state == census->reported.state ? 0 : loop_now_ms() - census->reported.ms;
     }
-    (void)pthread_mutex_unlock(&census->lock);
 }
 
 uint64_t census_below(const struct census_count *count, unsigned wanted)

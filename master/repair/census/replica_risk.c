@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/format/erasure/form.h"
 #include "common/format/network/address.h"
@@ -56,7 +57,7 @@ static struct holdings find_holdings(const struct risk_search *search, const str
     struct holdings found = {};
     const char *holder = NULL, *disk;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
         bool is_bad = record_bad_bits(rec) >> i & 1;
@@ -76,7 +77,6 @@ static struct holdings find_holdings(const struct risk_search *search, const str
             found.space = space_for_refill(volume, disk);
         }
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
@@ -145,7 +145,7 @@ static void find_files(const struct risk_search *search, const struct record *re
     const char *addresses[RECORD_REPLICAS_MAX], *disk;
     *sets = (struct file_sets){};
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < rec->location_count; i++) {
         const struct volume *volume = volumes_by_location(volumes, rec->locations[i], &disk);
         const struct manifest *manifest = record_manifest(rec, rec->labels[i].code);
@@ -173,7 +173,6 @@ static void find_files(const struct risk_search *search, const struct record *re
             fragment_width(manifest->code, manifest->size) < space_for_refill(volume, disk))
             sets->refillable |= bit & sets->own;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* Returns true if the form is complete, and survives the loss of a zone if the store has several. A
@@ -328,7 +327,7 @@ static struct survey survey_volumes(const struct risk_search *search)
     struct survey survey = {};
     const struct volume *open = NULL;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         if (volume->facts.removed)
@@ -350,7 +349,6 @@ static struct survey survey_volumes(const struct risk_search *search)
                 (survey.own_reach * 31 + unreadable) * 31 + disks_fingerprint(volume);
         }
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return survey;
 }
 

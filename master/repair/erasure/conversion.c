@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/objects/version.h"
@@ -142,7 +143,7 @@ void conversion_note(struct conversion *conversion, const struct key *key,
     if (result->outcome == CONVERSION_REFUSED)
         janitor_wake(conversion->master->janitor);
 
-    (void)pthread_mutex_lock(&conversion->lock);
+    SCOPED_LOCK(&conversion->lock);
     report->written_bytes += result->bytes;
 
     /* Update the report. The comparison relies on the order of enum conversion_outcome. */
@@ -160,21 +161,18 @@ void conversion_note(struct conversion *conversion, const struct key *key,
         if (!key_order(key->bytes, key->len, failed->bytes, failed->len))
             report->failure[0] = 0;
     }
-    (void)pthread_mutex_unlock(&conversion->lock);
 }
 
 void conversion_note_repair(struct conversion *conversion, bool yields)
 {
-    (void)pthread_mutex_lock(&conversion->lock);
+    SCOPED_LOCK(&conversion->lock);
     conversion->report.yields_to_repair = yields;
-    (void)pthread_mutex_unlock(&conversion->lock);
 }
 
 void conversion_clear_failure(struct conversion *conversion)
 {
-    (void)pthread_mutex_lock(&conversion->lock);
+    SCOPED_LOCK(&conversion->lock);
     conversion->report.failure[0] = conversion->report.waiting[0] = 0;
-    (void)pthread_mutex_unlock(&conversion->lock);
 }
 
 void conversion_stop(struct conversion *conversion)

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "common/base/beat.h"
+#include "common/base/lock.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -231,12 +232,11 @@ struct expiry *expiry_new(struct worker *worker)
 
 void expiry_upload_ended(struct expiry *expiry, const struct key *upload)
 {
-    (void)pthread_mutex_lock(&expiry->lock);
+    SCOPED_LOCK(&expiry->lock);
     if (expiry->ended.len < ENDED_MAX)
         buf_add(&expiry->ended, upload->bytes, upload->len + 1);
     else
         expiry->overflowed = true;
-    (void)pthread_mutex_unlock(&expiry->lock);
 }
 
 void expiry_free(void *job)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
@@ -71,7 +72,7 @@ static bool is_among(const struct volumes *volumes, const struct volume *volume,
 struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes which)
 {
     struct zone_sizes sizes = {};
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
 
     /* A zone's number is the position of its first volume, so any other position counts no
      * volumes. */
@@ -81,7 +82,6 @@ struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes 
             count += volumes->list[i]->zone == zone && is_among(volumes, volumes->list[i], which);
         zone_sizes_add(&sizes, count);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return sizes;
 }
 
@@ -89,11 +89,10 @@ struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes 
 static const char *find_member(struct volumes *volumes, bool (*test)(const struct volume *volume))
 {
     const char *name = NULL;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count && !name; i++)
         if (!volumes->list[i]->facts.removed && test(volumes->list[i]))
             name = volumes->list[i]->name;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return name;
 }
 
@@ -171,12 +170,10 @@ bool code_fit_check(struct volumes *volumes, struct code code, unsigned replicas
 bool code_fit_is_nearly_full(struct volumes *volumes, const char *location)
 {
     const char *name;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &name);
     const struct subvolume_report *disk = volume ? volumes_disk_report(volume, name) : NULL;
-    bool is_low = disk && disk->free < disk->total / 10;
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return is_low;
+    return disk && disk->free < disk->total / 10;
 }
 
 bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes)
@@ -201,12 +198,10 @@ bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes)
 bool code_fit_was_replaced(struct volumes *volumes, const char *location)
 {
     const char *name;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &name);
     const struct disk_facts *disks = volume ? volume->facts.local.disks : NULL;
     size_t number = disks && disks_number(name) < VOLUME_DISKS ? disks_number(name) : 0;
-    bool replaced = disks && (disks[0].replacements || disks[number].replacements ||
-                              disks_is_in_doubt(volume, name));
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return replaced;
+    return disks &&
+           (disks[0].replacements || disks[number].replacements || disks_is_in_doubt(volume, name));
 }

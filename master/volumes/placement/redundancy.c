@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <sys/param.h>
 
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/format/objects/record.h"
 #include "master/volumes/disks.h"
@@ -76,7 +77,7 @@ void redundancy_find_domains(struct volumes *volumes, const char *const *locatio
     struct position seen[RECORD_REPLICAS_MAX];
     assert(count <= RECORD_REPLICAS_MAX);
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     bool zoned = all_have_zones(volumes);
     for (size_t i = 0; i < count; i++) {
         const char *disk;
@@ -98,7 +99,6 @@ void redundancy_find_domains(struct volumes *volumes, const char *const *locatio
                     domains[i].bits[kind] = j == i ? UINT64_C(1) << i : domains[j].bits[kind];
         }
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 struct redundancy redundancy_of_locations(struct volumes *volumes, const char *const *locations,
@@ -290,12 +290,11 @@ struct redundancy redundancy_of_code(struct volumes *volumes, const struct code 
     if (!zone_sizes_accept(used, &all, *code))
         return found;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     bool zoned = all_have_zones(volumes);
     found.zones = zoned ? zone_sizes_redundancy(used, *code) : 1;
     if (count_own_drives(volumes, code_fragments(*code)) < code_fragments(*code))
         found.disks = fewest_disks(volumes, zoned, found);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
 
@@ -325,7 +324,7 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
     const char *zone = NULL;
     bool any_available = false;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     outlook.zoned = all_have_zones(volumes);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
@@ -350,7 +349,6 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
 
     outlook.machines &= any_available;
     outlook.new_objects = redundancy_of_new_objects(volumes, outlook.zoned, replicas, min_replicas);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return outlook;
 }
 
@@ -359,7 +357,7 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
 uint64_t redundancy_fingerprint(struct volumes *volumes)
 {
     uint64_t fingerprint = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         const struct subvolume_report *disks = volume->subvolumes;
@@ -368,18 +366,16 @@ uint64_t redundancy_fingerprint(struct volumes *volumes)
             if (n == 0 || disks[n].device != disks[0].device)
                 fingerprint = hash_disk(fingerprint, disks[n].device, &disks[n].drives);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return fingerprint;
 }
 
 uint64_t redundancy_sweep_fingerprint(struct volumes *volumes)
 {
     uint64_t fingerprint = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++)
         for (size_t n = 0; n < VOLUME_DISKS; n++)
             fingerprint += volumes->list[i]->facts.local.disks[n].swept_ms;
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return fingerprint;
 }
 
@@ -414,7 +410,7 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
     struct location_condition condition = {};
     const char *disk;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume) {
         struct position position = position_of(volume, disk, false);
@@ -434,6 +430,5 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
     } else {
         condition.fingerprint = hash_bytes(0, location, strlen(location));
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return condition;
 }

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
+
 struct slot {
     uint64_t expires_ms; /* The slot is free from this time on. */
     struct login login;
@@ -76,10 +78,9 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
     if (login->key.expires_ms && login->key.expires_ms < expires_ms)
         expires_ms = login->key.expires_ms > now_ms ? login->key.expires_ms : now_ms;
 
-    (void)pthread_mutex_lock(&logins->lock);
+    SCOPED_LOCK(&logins->lock);
     struct slot *slot = choose_slot(logins, owner_of(login), now_ms);
     *slot = (struct slot){.expires_ms = expires_ms, .login = *login};
-    (void)pthread_mutex_unlock(&logins->lock);
     return true;
 }
 
@@ -94,20 +95,18 @@ static struct slot *find_slot(struct logins *logins, const char id[SHA256_HEX])
 bool logins_find(struct logins *logins, const char id[SHA256_HEX], uint64_t now_ms,
                  struct login *found)
 {
-    (void)pthread_mutex_lock(&logins->lock);
+    SCOPED_LOCK(&logins->lock);
     const struct slot *slot = find_slot(logins, id);
     bool valid = slot && now_ms < slot->expires_ms;
     if (valid)
         *found = slot->login;
-    (void)pthread_mutex_unlock(&logins->lock);
     return valid;
 }
 
 void logins_remove(struct logins *logins, const char id[SHA256_HEX])
 {
-    (void)pthread_mutex_lock(&logins->lock);
+    SCOPED_LOCK(&logins->lock);
     struct slot *slot = find_slot(logins, id);
     if (slot)
         explicit_bzero(slot, sizeof *slot);
-    (void)pthread_mutex_unlock(&logins->lock);
 }

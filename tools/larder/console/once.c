@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/console/html.h"
@@ -172,11 +173,10 @@ static void drop_shown_responses(const struct web_request *request)
     if (strcmp(buf_text(&request->path), "/console.css") != 0 || !digest_browser(request, browser))
         return;
 
-    (void)pthread_mutex_lock(&sent.lock);
+    SCOPED_LOCK(&sent.lock);
     for (struct sent_form *form = sent.forms; form < sent.forms + FORMS_MAX; form++)
         if (form->status && !form->requests && crypto_equal(form->browser, browser, SHA256_SIZE))
             drop_response(form);
-    (void)pthread_mutex_unlock(&sent.lock);
 }
 
 void once_respond(void *arg, struct web_request *request)

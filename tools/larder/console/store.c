@@ -15,6 +15,7 @@
 
 #include "common/access/secret.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/pool.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/key.h"
@@ -311,12 +312,11 @@ static void count_keys(void *arg)
     session_end(&session);
 
     struct volume_keys keys = volume_keys_read(json);
-    (void)pthread_mutex_lock(&drain->store->lock);
+    SCOPED_LOCK(&drain->store->lock);
     drain->count.left = keys.is_known ? (int64_t)keys.keys : -1;
     if (drain->count.peak < drain->count.left)
         drain->count.peak = drain->count.left;
     drain->due_ms = began + (loop_now_ms() - began) * COUNT_SHARE;
-    (void)pthread_mutex_unlock(&drain->store->lock);
 }
 
 /* Adds an entry for a draining volume, or returns NULL if memory runs out. The caller must hold the
@@ -345,7 +345,7 @@ static struct drain_count poll_drain(const struct session *session,
     const char *name = volume->name;
     bool draining = volume->now.state == VOLUME_DRAINING;
 
-    (void)pthread_mutex_lock(&store->lock);
+    SCOPED_LOCK(&store->lock);
     struct drain *drain = store->drains;
     while (drain && strncmp(drain->volume, name, VOLUME_NAME_MAX) != 0)
         drain = drain->next;
@@ -363,7 +363,6 @@ static struct drain_count poll_drain(const struct session *session,
             pool_continue(store->counter, &drain->job);
         }
     }
-    (void)pthread_mutex_unlock(&store->lock);
     return count;
 }
 

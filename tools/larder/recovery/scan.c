@@ -19,6 +19,7 @@
 #include <sys/stat.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/leveldb/ldb.h"
@@ -211,22 +212,19 @@ static enum status write_batch(struct scan *scan)
 static enum status put(struct scan *scan, const void *entry, size_t len, const void *value,
                        size_t value_len)
 {
-    (void)pthread_mutex_lock(&scan->lock);
+    SCOPED_LOCK(&scan->lock);
     ldb_batch_put(scan->batch, entry, len, value, value_len);
     scan->entries++;
     enum status st = ST_OK;
     if (scan->entries >= BATCH_ENTRIES)
         st = write_batch(scan);
-    (void)pthread_mutex_unlock(&scan->lock);
     return st;
 }
 
 enum status scan_flush(struct scan *scan)
 {
-    (void)pthread_mutex_lock(&scan->lock);
-    enum status st = write_batch(scan);
-    (void)pthread_mutex_unlock(&scan->lock);
-    return st;
+    SCOPED_LOCK(&scan->lock);
+    return write_batch(scan);
 }
 
 /* Writes the GROUP of a key, and returns its length. The key of a null version belongs to the group

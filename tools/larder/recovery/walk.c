@@ -25,6 +25,7 @@
 #include <sys/resource.h>
 
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/guard_keys.h"
@@ -469,7 +470,7 @@ static struct starts *take_start(struct walk *walk, char directory[AT_AA + 1])
 {
     struct starts *best = NULL;
 
-    (void)pthread_mutex_lock(&walk->lock);
+    SCOPED_LOCK(&walk->lock);
     for (struct starts *at = walk->starts; at < walk->starts + walk->location_count; at++)
         if (at->next < at->count && (!best || at->threads < best->threads ||
                                      (at->threads == best->threads && at->next < best->next)))
@@ -479,7 +480,6 @@ static struct starts *take_start(struct walk *walk, char directory[AT_AA + 1])
         best->threads++;
         (void)snprintf(directory, AT_AA + 1, "%02x/", best->list[best->next++]);
     }
-    (void)pthread_mutex_unlock(&walk->lock);
     return best;
 }
 

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "tools/larder/terminal/control_filter.h"
 #include "tools/larder/terminal/output_observer.h"
@@ -134,31 +135,28 @@ void say(const char *format, ...)
 
 void output_bytes(const void *bytes, size_t len)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     erase_locked();
     write_locked(stdout, bytes, len);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 void output_transient(const char *line)
 {
     if (!output_is_terminal())
         return;
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     erase_locked();
     write_locked(stderr, line, strlen(line));
     (void)fflush(stderr);
     transient_shown = *line != 0;
-    (void)pthread_mutex_unlock(&lock);
 }
 
 static void print_note(const char *line)
 {
-    (void)pthread_mutex_lock(&lock);
+    SCOPED_LOCK(&lock);
     erase_locked();
     write_locked(stderr, line, strlen(line));
     (void)fputc('\n', stderr);
-    (void)pthread_mutex_unlock(&lock);
 }
 
 void output_note(const char *line)
@@ -237,29 +235,26 @@ static void show_if_due_locked(struct progress *progress)
 
 void progress_add(struct progress *progress, uint64_t count)
 {
-    (void)pthread_mutex_lock(&progress->lock);
+    SCOPED_LOCK(&progress->lock);
     progress->figures.done += count;
     show_if_due_locked(progress);
-    (void)pthread_mutex_unlock(&progress->lock);
 }
 
 /* This prints nothing, because callers also call progress_add(), which does. */
 void progress_advance(struct progress *progress, double part)
 {
-    (void)pthread_mutex_lock(&progress->lock);
+    SCOPED_LOCK(&progress->lock);
     if (progress->figures.part < 0)
         progress->figures.part = 0;
     progress->figures.part += part;
-    (void)pthread_mutex_unlock(&progress->lock);
 }
 
 void progress_set(struct progress *progress, uint64_t done, uint64_t total)
 {
-    (void)pthread_mutex_lock(&progress->lock);
+    SCOPED_LOCK(&progress->lock);
     progress->figures.done = done;
     progress->figures.total = total;
     show_if_due_locked(progress);
-    (void)pthread_mutex_unlock(&progress->lock);
 }
 
 void progress_share_update(struct progress_share *share, uint64_t done)

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -43,7 +44,7 @@ struct workers {
 static void *next_item(struct workers *workers)
 {
     void *item = NULL;
-    (void)pthread_mutex_lock(&workers->lock);
+    SCOPED_LOCK(&workers->lock);
     while (workers->count == 0 && !workers->closed)
         (void)pthread_cond_wait(&workers->has_item, &workers->lock);
     if (workers->count) {
@@ -52,7 +53,6 @@ static void *next_item(struct workers *workers)
         workers->count--;
         (void)pthread_cond_signal(&workers->has_slot);
     }
-    (void)pthread_mutex_unlock(&workers->lock);
     return item;
 }
 
@@ -102,13 +102,12 @@ struct workers *workers_new(unsigned threads, const struct workers_callbacks *wo
 
 void workers_submit(struct workers *workers, void *item)
 {
-    (void)pthread_mutex_lock(&workers->lock);
+    SCOPED_LOCK(&workers->lock);
     while (workers->count == QUEUE_SIZE)
         (void)pthread_cond_wait(&workers->has_slot, &workers->lock);
     workers->queue[(workers->first + workers->count) % QUEUE_SIZE] = item;
     workers->count++;
     (void)pthread_cond_signal(&workers->has_item);
-    (void)pthread_mutex_unlock(&workers->lock);
 }
 
 enum status workers_submit_copy(struct workers *workers, const void *item, size_t size)

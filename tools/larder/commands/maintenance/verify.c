@@ -33,6 +33,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/options/options.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
@@ -185,7 +186,7 @@ static void report_key(struct verify *verify, const struct key *key,
 {
     SCOPED_BUF text = {};
 
-    (void)pthread_mutex_lock(&verify->lock);
+    SCOPED_LOCK(&verify->lock);
     for (size_t i = 0; i < findings->count; i++) {
         const struct finding *finding = &findings->list[i];
         if (verify->json) {
@@ -201,7 +202,6 @@ static void report_key(struct verify *verify, const struct key *key,
     output_bytes(buf_text(&text), text.len);
     if (!buf_ok(&text))
         output_error("out of memory; a problem could not be printed");
-    (void)pthread_mutex_unlock(&verify->lock);
 }
 
 static void report_unknown(void *arg, const struct key *home, struct finding *finding)
@@ -231,7 +231,7 @@ static enum status report_paths(struct verify *verify, const struct key *key,
     struct label label = REPLICA_LABEL;
     enum status st;
 
-    (void)pthread_mutex_lock(&verify->lock);
+    SCOPED_LOCK(&verify->lock);
     do {
         buf_clear(&path);
         st = name_path(&path, key, findings->generation, findings->naming, label);
@@ -239,7 +239,6 @@ static enum status report_paths(struct verify *verify, const struct key *key,
             say("%s\n", buf_text(&path) + 1);
     } while (!st && label_set_take(&lacking, &label));
     verify->problems++;
-    (void)pthread_mutex_unlock(&verify->lock);
     return st;
 }
 

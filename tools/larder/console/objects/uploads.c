@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/base/hashes/crypto.h"
+#include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -101,23 +102,20 @@ static enum upload_outcome state_of(struct uploads *all, const char *id)
 
 enum upload_outcome uploads_state(struct uploads *all, const char *id)
 {
-    (void)pthread_mutex_lock(&all->lock);
-    enum upload_outcome state = state_of(all, id);
-    (void)pthread_mutex_unlock(&all->lock);
-    return state;
+    SCOPED_LOCK(&all->lock);
+    return state_of(all, id);
 }
 
 struct upload *upload_begin(struct uploads *all, const char *id, uint64_t size)
 {
     struct upload *upload = NULL;
-    (void)pthread_mutex_lock(&all->lock);
+    SCOPED_LOCK(&all->lock);
     bool is_new = !find(all, id) && state_of(all, id) == UPLOAD_UNKNOWN;
     for (size_t i = 0; is_new && !upload && i < UPLOADS_MAX; i++)
         if (!all->slots[i].id) {
             upload = &all->slots[i];
             *upload = (struct upload){.all = all, .id = id, .size = size, .over = !size};
         }
-    (void)pthread_mutex_unlock(&all->lock);
     return upload;
 }
 
@@ -128,7 +126,7 @@ long upload_read(struct upload *upload, char *to, size_t max)
     if (upload->offset == upload->size)
         return 0;
 
-    (void)pthread_mutex_lock(&all->lock);
+    SCOPED_LOCK(&all->lock);
     while (!upload->left && !upload->over)
         wait_or_abort(upload, until_ms);
 
@@ -144,7 +142,6 @@ long upload_read(struct upload *upload, char *to, size_t max)
 
     if (!upload->left)
         (void)pthread_cond_broadcast(&all->changed);
-    (void)pthread_mutex_unlock(&all->lock);
     return result;
 }
 
@@ -153,7 +150,7 @@ void upload_end(struct upload *upload, int status, const struct buf *page)
     struct uploads *all = upload->all;
     uint64_t until_ms = loop_now_ms() + all->pause_ms;
 
-    (void)pthread_mutex_lock(&all->lock);
+    SCOPED_LOCK(&all->lock);
     upload->status = status;
     upload->page = page;
     if (status == 201)
@@ -171,7 +168,6 @@ void upload_end(struct upload *upload, int status, const struct buf *page)
         (void)pthread_cond_wait(&all->changed, &all->lock);
 
     upload->id = NULL;
-    (void)pthread_mutex_unlock(&all->lock);
 }
 
 /* Lends a piece to the reader, and waits until it has been read or the upload has a result. The

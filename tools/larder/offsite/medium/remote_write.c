@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "common/base/lock.h"
 #include "common/base/text.h"
 #include "tools/larder/offsite/medium/remote.h"
 #include "tools/larder/offsite/medium/scratch.h"
@@ -117,7 +118,7 @@ static bool create_folder(struct remote *remote, const char *name)
 
     SCOPED_BUF folder = {};
     buf_add(&folder, name, (size_t)(slash - name));
-    (void)pthread_mutex_lock(&remote->folder_lock);
+    SCOPED_LOCK(&remote->folder_lock);
     bool exists = buf_equal(&folder, &remote->made_folder);
     if (!exists) {
         struct rclone_call call = {};
@@ -128,7 +129,6 @@ static bool create_folder(struct remote *remote, const char *name)
     }
     if (exists)
         buf_assign(&remote->made_folder, &folder);
-    (void)pthread_mutex_unlock(&remote->folder_lock);
     return exists;
 }
 

@@ -1,5 +1,6 @@
 /* Applies the rules for missing and corrupt files, which are the same for a store and for --to. */
 #include "tools/larder/offsite/restore/saved_file.h"
+#include "common/base/lock.h"
 
 static void note(const struct saved_file *file, enum restore_result result)
 {
@@ -24,9 +25,8 @@ static void remember_corrupt(const struct saved_file *file)
 {
     struct source *source = file->source;
     const struct file_tag tag = file_table_tag_of(file->line);
-    (void)pthread_mutex_lock(&source->lock);
+    SCOPED_LOCK(&source->lock);
     buf_add(&source->corrupt, &tag, sizeof tag);
-    (void)pthread_mutex_unlock(&source->lock);
 }
 
 enum attempt saved_file_read_failed(const struct saved_file *file, enum status st)

@@ -9,6 +9,7 @@
 #include "common/base/beat.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/thread.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
@@ -328,9 +329,8 @@ static void publish_failure(struct alerts *alerts)
     else if (heartbeat_error && loop_wall_ms() - alerts->heartbeat_ms >= ALERT_AFTER_MS)
         (void)snprintf(failure, sizeof failure, "the heartbeat: %s", heartbeat_error);
 
-    (void)pthread_mutex_lock(&alerts->thread.lock);
+    SCOPED_LOCK(&alerts->thread.lock);
     memcpy(alerts->failure, failure, sizeof failure);
-    (void)pthread_mutex_unlock(&alerts->thread.lock);
 }
 
 /* --- The thread --- */

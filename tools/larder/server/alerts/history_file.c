@@ -8,6 +8,7 @@
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/thread.h"
 
 #define HISTORY_FILE "alerts.json"
@@ -40,11 +41,10 @@ static void free_file(struct history_file *file)
 /* Returns whether the file has been abandoned. */
 static bool enter_stage(struct history_file *file, enum stage stage)
 {
-    (void)pthread_mutex_lock(&file->thread.lock);
+    SCOPED_LOCK(&file->thread.lock);
     file->stage = stage;
     bool is_abandoned = file->is_abandoned;
     (void)pthread_cond_signal(&file->thread.changed);
-    (void)pthread_mutex_unlock(&file->thread.lock);
     return is_abandoned;
 }
 
