@@ -689,19 +689,77 @@ TEST(cancelled_calls_are_silent)
     loop_timer_free(timer);
 }
 
+/* Listens on a free port of the loopback address, and writes its URL. */
+static int listen_at(char to[64])
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof at;
+    int listening = socket(AF_INET, SOCK_STREAM, 0);
+    ck_assert(!bind(listening, (struct sockaddr *)&at, len) && !listen(listening, 1) &&
+              !getsockname(listening, (struct sockaddr *)&at, &len));
+    (void)snprintf(to, 64, "http://127.0.0.1:%d/", ntohs(at.sin_port));
+    return listening;
+}
+
+enum { SHORT_STALL_MS = 2000, BLOCKED_MS = SHORT_STALL_MS + 100 };
+
+/* A server that sends the second half of its body only after the client has taken the first. */
+static struct {
+    int listening, connection;
+    struct loop_timer *second_half;
+} halves;
+
+static void send_first_half(void *, bool, bool)
+{
+    halves.connection = accept(halves.listening, NULL, NULL);
+    send_text(halves.connection, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n1");
+}
+
+static void send_second_half(void *)
+{
+    send_text(halves.connection, "2");
+}
+
+static bool take_after_blocking(void *arg, const char *, size_t len)
+{
+    struct outcome *of = arg;
+    if (!of->taken) {
+        loop_timer_set(halves.second_half, BLOCKED_MS + 100);
+        (void)usleep(BLOCKED_MS * 1000);
+    }
+    of->taken += len;
+    return true;
+}
+
+/* A command's output may be a pipe whose reader is busy. */
+TEST(a_write_that_blocks_is_no_stall_of_the_server)
+{
+    char to[64];
+    halves.listening = listen_at(to);
+    halves.second_half = loop_timer_new(loop, send_second_half, NULL);
+    struct loop_watch *watch =
+        loop_watch_new(loop, halves.listening, true, false, send_first_half, NULL);
+
+    struct outcome of = {};
+    run(&of,
+        (struct http_call_spec){
+            .method = "GET", .url = to, .write = take_after_blocking, .stall_ms = SHORT_STALL_MS});
+    ck_assert_int_eq(of.st, ST_OK);
+    ck_assert_uint_eq(of.taken, 2);
+
+    loop_watch_free(watch);
+    loop_timer_free(halves.second_half);
+    (void)close(halves.connection);
+    (void)close(halves.listening);
+}
+
 /* A listener that accepts nothing for a while stands for a network outage. */
 TEST(what_is_given_up_is_not_sent_later)
 {
     static char body[1024 * 1024];
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
     struct outcome of = {};
     char to[64];
-
-    int listening = socket(AF_INET, SOCK_STREAM, 0);
-    ck_assert(!bind(listening, (struct sockaddr *)&at, len) && !listen(listening, 1) &&
-              !getsockname(listening, (struct sockaddr *)&at, &len));
-    (void)snprintf(to, sizeof to, "http://127.0.0.1:%d/", ntohs(at.sin_port));
+    int listening = listen_at(to);
 
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = to,
