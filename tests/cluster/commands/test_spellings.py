@@ -149,6 +149,19 @@ class Spellings(ClusterTest):
             Row("larder put --raw docs/sub file", {"/docs/sub": b"local"}),
             Row("larder mv --raw docs/a docs/sub", {"/docs/a": None, "/docs/sub": b"stored"}))
 
+    def test_an_object_can_be_replaced_although_a_folder_has_its_name(self):
+        folder = "larder put docs/a/1 file; "
+        in_folder = {"/docs/a/1": b"local"}
+        self.check(
+            Row(folder + "larder put docs/a file", in_folder | {"/docs/a": b"local"}),
+            Row(folder + "larder cp docs/sub/b docs/a", in_folder | {"/docs/a": b"deeper"}),
+            Row(folder + "larder mv docs/sub/b docs/a", in_folder, says="folder has that name", status=2))
+
+    def test_a_name_that_is_not_utf_8_gets_no_warning(self):
+        self.check(
+            Row("larder put docs/%FF file; larder mv docs/%FF docs/b", {"/docs/b": b"local"}),
+            Row("larder put file %FF/; larder mv %FF/file docs/b", {"/docs/b": b"local"}))
+
     def test_a_name_that_exists_with_its_escape_is_not_decoded(self):
         # Decoding /docs/x%41 gives /docs/xA.
         objects = "larder put docs/x%2541 file; larder put docs/xA file; "

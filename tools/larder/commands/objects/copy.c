@@ -405,8 +405,9 @@ static int check_new_key(const struct copy *copy)
     if (!client || !arguments_key(copy->keys[1], false, &to))
         return EXIT_TROUBLE;
 
+    /* `mv` is refused even if an object has the name too, because its source does not remain. */
     enum object_lookup found = target_find_folder(client, &to);
-    if (found == OBJECT_FOUND) {
+    if (found == OBJECT_FOUND && (copy->moves || !target_is_object(client, &to))) {
         target_refuse_folder(copy->typed[1]);
         return EXIT_TROUBLE;
     }

@@ -9,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/text.h"
 #include "tools/larder/api/batch.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/known_md5.h"
@@ -158,21 +157,6 @@ static bool check_not_folder(const struct put *put, const struct key *key, struc
     return false;
 }
 
-static void warn_unless_utf8(const struct key *key)
-{
-    size_t at = 0;
-    for (size_t step = 1; step && at < key->len; at += step)
-        step = text_utf8(key->bytes + at, key->len - at);
-    if (at == key->len)
-        return;
-
-    SCOPED_BUF name = {};
-    key_encode(&name, key->bytes, key->len);
-    output_error("warning: the name %s is not UTF-8, so 'larder offsite' cannot back up that "
-                 "object. Rename the file, and rename the object with 'larder mv'",
-                 buf_text(&name));
-}
-
 /* Stores an open file, and returns the exit status. */
 static int put_opened(const struct put *put, struct upload *upload, struct client *client,
                       const struct key *key)
@@ -182,7 +166,8 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
 
     /* If the master cannot list, as while a shard is down, the upload may still succeed. */
     bool may_lack_slash = !put->options.raw && !arguments_is_folder(key->bytes);
-    if (may_lack_slash && target_find_folder(client, key) == OBJECT_FOUND) {
+    if (may_lack_slash && target_find_folder(client, key) == OBJECT_FOUND &&
+        !target_is_object(client, key)) {
         target_refuse_folder(put->target);
         return EXIT_TROUBLE;
     }
@@ -201,8 +186,6 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
                               "empty file, use 'larder put FILE PREFIX/'");
         return EXIT_FAILED;
     }
-
-    warn_unless_utf8(key);
     return EXIT_OK;
 }
 
@@ -388,10 +371,8 @@ static enum batch_result store(const struct put *put, struct batch_job *job, str
         st = upload_send(upload, job->client, key, type_of(put, key, ""), &job->share);
     } while (upload->length >= 0 && client_should_retry(job->client, st, &tries));
 
-    if (!st && client_status(job->client) == 201) {
-        warn_unless_utf8(key);
+    if (!st && client_status(job->client) == 201)
         return BATCH_DONE;
-    }
 
     if (upload->failed || !upload_digest(upload, NULL))
         return BATCH_FAILED;

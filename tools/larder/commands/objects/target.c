@@ -201,6 +201,13 @@ bool target_lacks_bucket(struct client *client, const struct buf *prefix)
     return bucket.len && s3_url_bucket_is_missing(client, buf_text(&bucket));
 }
 
+bool target_is_object(struct client *client, const struct key *key)
+{
+    struct listed_object object;
+    enum status st;
+    return object_list_find(client, key, &object, &st) == OBJECT_FOUND;
+}
+
 enum object_lookup target_find_folder(struct client *client, const struct key *key)
 {
     const char *name = key->bytes + 1;

@@ -54,7 +54,10 @@ void target_explain_raw(const char *typed);
 /* Asks whether a bucket or a folder has the name of a new object, which was then probably meant to
  * go into it. A loop of such commands would keep only its last object. */
 enum object_lookup target_find_folder(struct client *client, const struct key *key) MUST_CHECK;
-/* Prints the error for such a name. */
+/* Asks whether an object has that name too. A nightly `put` or `cp` must be able to replace its
+ * object after another client has created such a folder. */
+bool target_is_object(struct client *client, const struct key *key) MUST_CHECK;
+/* Prints the error for the name of a bucket or a folder. */
 void target_refuse_folder(const char *typed);
 
 /* Returns whether the bucket of a prefix, which begins with '/', is known not to exist. This takes
