@@ -70,6 +70,9 @@ class SecuredTest(S3Test):
 
         self.assertIn(f"Expires={2 * 3600}&", url)
 
+    def test_a_number_from_60_on_means_seconds(self):
+        self.assertIn("Expires=60&", self.shared_url(self.key, "--expires", "60"))
+
     def test_the_url_expires(self):
         url = self.shared_url(self.key, "--expires", "1s")
 
@@ -77,7 +80,7 @@ class SecuredTest(S3Test):
 
     def test_an_expiry_must_be_between_a_second_and_ten_years(self):
         reasons = {"3654d": "10 years", "9999999d": "10 years", "0s": "second", "7": "no unit",
-                   "1y6m": "months", "soon": "soon"}
+                   "59": "no unit", "1y6m": "months", "soon": "soon"}
         for expiry, reason in reasons.items():
             with self.subTest(expiry):
                 refusal = self.share(self.key, "--expires", expiry, exit_status=2)

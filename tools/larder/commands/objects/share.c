@@ -102,11 +102,13 @@ static int share_key(void *arg, char *const *args, int)
     return made ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Parses a duration, or the time at which it ends. A number without a unit is refused. */
+/* Parses a duration, or the time at which it ends. A number without a unit means seconds, as in
+ * `aws s3 presign`. It is refused if it is below 60, because it then more likely means days. */
 static const char *parse_lifetime(const char *text, unsigned long long *ms)
 {
     size_t len = strlen(text);
-    if (quantity_has_unit(text, len) && !quantity_parse(QUANTITY_DURATION, text, len, ms))
+    bool is_duration = !quantity_parse(QUANTITY_DURATION, text, len, ms);
+    if (is_duration && (quantity_has_unit(text, len) || *ms >= 60 * 1000))
         return NULL;
 
     uint64_t now_ms = loop_wall_ms(), end_ms;
