@@ -52,7 +52,14 @@ class Init(JobsTest):
             self.new_machine("store1", disks=2),
             on("store1", f"""
                 install -m 644 /dev/stdin /etc/larder/root-password <<<'my own password'
-                refuses 'every user of this machine can read' larder init {DIRS}"""))
+                refuses 'every user of this machine can read' larder init {DIRS}
+
+                # If only root can read the file, the command opens it to the service.
+                chmod 600 /etc/larder/root-password
+                harmless 0 'created on 2 disks' larder init --dry-run {DIRS}
+                says {READY} larder init {DIRS}
+                says 'root:larder 640' stat -c '%U:%G %a' /etc/larder/root-password
+                says 'my own password' cat /etc/larder/root-password"""))
 
     def test_it_refuses_a_server_conf_that_contradicts_the_command(self):
         self.run_isolated(

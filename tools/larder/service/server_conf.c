@@ -1,6 +1,8 @@
 /* Accesses the files in the service's configuration directory; see server_conf.h. */
 #include "tools/larder/service/server_conf.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdcountof.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -118,6 +120,27 @@ bool server_conf_write_password(const struct service *service, const struct buf 
     SCOPED_BUF path = {};
     server_conf_find_password(service, &path);
     return write_file(service, &path, password);
+}
+
+bool server_conf_open_password_to_service(const struct service *service)
+{
+    SCOPED_BUF path = {};
+    server_conf_find_password(service, &path);
+    if (!access(path.data, R_OK) || errno != EACCES)
+        return true;
+
+    gain_access(service);
+    int fd = open(path.data, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    bool ok = fd >= 0 && !fchown(fd, (uid_t)-1, service->gid) && !fchmod(fd, 0640);
+    if (fd >= 0)
+        (void)close(fd);
+    service_become_user(service);
+
+    if (!ok)
+        output_error("the service cannot read %s. Run 'chgrp larder %s; chmod 640 %s', and run "
+                     "this command again",
+                     path.data, path.data, path.data);
+    return ok;
 }
 
 /* --- Options --- */

@@ -53,3 +53,5 @@ bool server_conf_read_password(const struct service *service, struct buf *passwo
 /* Replaces that file atomically. Only root and the service can read a new file. */
 bool server_conf_write_password(const struct service *service,
                                 const struct buf *password) MUST_CHECK;
+/* Gives that file the service's group and the mode 640, if the service cannot read it. */
+bool server_conf_open_password_to_service(const struct service *service) MUST_CHECK;

@@ -298,6 +298,19 @@ static bool create_password(const struct job *job)
     return server_conf_write_password(&job->service, &password);
 }
 
+/* Lets the service read a password that the operator has saved with a mode such as 600. If
+ * server.conf names another file than the usual one, the service's user may have chosen that name,
+ * so the file is left alone. */
+static bool open_password_to_service(const struct job *job)
+{
+    SCOPED_BUF usual = {};
+    server_conf_find_password(&job->service, &usual);
+    const char *path = job->conf.options.root_password_file;
+    if (path && strcmp(path, buf_text(&usual)) != 0)
+        return true;
+    return server_conf_open_password_to_service(&job->service);
+}
+
 static bool create_directories(const struct job *job)
 {
     /* systemd creates this directory only at the service's first start. */
@@ -439,6 +452,8 @@ static bool create_or_continue(struct job *job)
     if (job_end_if_dry_run(job))
         return true;
 
+    if (!open_password_to_service(job))
+        return false;
     if (!has_store && !create_store(job))
         return false;
     if (!start_store(job))
@@ -461,6 +476,8 @@ static bool reopen(struct job *job, struct reopening *reopening)
     if (job_end_if_dry_run(job))
         return true;
 
+    if (!open_password_to_service(job))
+        return false;
     if (!service_stop(&job->service) || !reopen_restore(job, reopening))
         return false;
     if (!job_save(job) || !job_reload(job))
