@@ -31,7 +31,9 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/encryption/cipher_label.h"
+#include "common/format/objects/guard_keys.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/reserve.h"
@@ -110,11 +112,16 @@ enum status put_set_headers(struct put *put, const char *headers)
 }
 
 /* Returns whether an object of this stored size exceeds --max-value. The limit applies to the size
- * that clients see, which is smaller if the object is encrypted. */
+ * that clients see, which is smaller if the object is encrypted. It does not apply to the store's
+ * own documents, such as its access keys and the settings of buckets. */
 bool put_is_too_large(const struct put *put, uint64_t stored_size)
 {
     uint64_t limit = put->edit.worker->master->config->max_value;
     if (!limit || stored_size <= limit)
+        return false;
+
+    const struct key *key = &put->edit.key;
+    if (!key_is_client_object(key) && !text_after_prefix(key->bytes, KEY_PARTS))
         return false;
 
     const struct meta meta = {.stored_size = stored_size,

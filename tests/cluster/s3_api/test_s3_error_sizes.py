@@ -17,6 +17,10 @@ class Sizes(S3Test):
         response = self.s3.put(key, bytes(1001))
         self.assert_too_large(response, "EntityTooLarge", "ProposedSize", size=1001, limit=1000)
 
+        upload = text(self.s3.post(key, uploads=""), "UploadId")
+        response = self.s3.put(key, bytes(1001), uploadId=upload, partNumber="1")
+        self.assert_too_large(response, "EntityTooLarge", "ProposedSize", size=1001, limit=1000)
+
         response = self.s3.put(key + "é" * 600, b"v")  # Each "é" has two bytes.
         self.assert_too_large(response, "KeyTooLongError", "Size", size=len("k") + 2 * 600, limit=1024)
 

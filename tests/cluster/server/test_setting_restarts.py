@@ -3,9 +3,21 @@
 The masters of a cluster restart in the order of their machines, two seconds apart.
 """
 from failover import FailoverTest
-from supervised import objects
+from offsite_drill import Host
+from supervised import ServerTest, objects
 from timing import racing
 from waiting import wait_for
+
+
+class OneMachine(ServerTest):
+    def test_a_tiny_max_value_limits_only_objects(self):
+        host = Host(self).start_store()
+        host.larder("config", "--yes", "set", "max-value", "1")
+
+        host.larder("key", "add", "app")
+        host.larder("bucket", "docs", "--create", "--versioning", "on")
+
+        self.assertIn("413", host.larder("put", "docs/a", "-", data="ab", exit_status=1))
 
 
 class Restarts(FailoverTest):
