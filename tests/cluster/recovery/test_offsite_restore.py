@@ -138,6 +138,23 @@ class Restore(ServerTest):
         # The identical object still has its tag, so it was not written again.
         self.assertEqual(self.s3.get("/docs/same").headers["x-amz-tagging-count"], "1")
 
+    def test_a_key_with_control_characters_is_printed_in_a_form_that_restores_it(self):
+        shown = "/docs/a%0A%1B%5B31m"
+        self.host.larder("put", shown, "-", data="saved")
+        self.host.larder("offsite", "setup", self.target, "--nightly")
+
+        self.host.larder("put", shown, "-", data="other")
+        self.host.larder("put", shown + "2", "-", data="later")
+        self.assertRegex(self.restore("--dry-run"), f"(?s): {shown}\n.*: {shown}2\n")
+        self.assertIn(f"it differs: {shown}\n", self.restore())
+        self.restore(shown, "--overwrite", "--yes")
+        self.assertEqual(self.host.larder("get", shown), "saved")
+
+        (file,) = self.target.glob("docs/a*")
+        file.unlink()
+        output = self.host.larder("offsite", "check", exit_status=1)
+        self.assertIn(f"missing in the copy: {shown}\n", output)
+
     def test_a_half_written_file_replaces_nothing(self):
         write_copy(self.target, "docs/half", docs={})
         # rclone sets a file's time after it has written the file, so a file whose last change was a write is

@@ -6,6 +6,7 @@
 #include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/mirror/old_list.h"
 #include "tools/larder/offsite/no_memory.h"
+#include "tools/larder/offsite/shown_name.h"
 #include "tools/larder/terminal/output.h"
 
 enum { UNCHECKED_NAMED_MAX = 20 }; /* A busy mirror has thousands. */
@@ -16,19 +17,19 @@ enum { UNCHECKED_NAMED_MAX = 20 }; /* A busy mirror has thousands. */
 static void name_fault(const struct file_check *check, const char *fault, const char *key,
                        const struct line *line, const char *file)
 {
-    SCOPED_BUF details = {};
+    SCOPED_BUF details = {}, encoded_key = {}, encoded_file = {};
     if (!line->version.latest)
         buf_addf(&details, "version %s", line->version.version);
     if (*file && strcmp(file, key + 1) != 0)
-        buf_addf(&details, "%sfile %s", details.len ? ", " : "", file);
+        buf_addf(&details, "%sfile %s", details.len ? ", " : "", shown_name(file, &encoded_file));
     if (check->earlier_ms)
         buf_addf(&details, "%slast needed by the night of %s or its changes",
                  details.len ? ", " : "", night_of(check->earlier_ms, true).name);
 
     if (details.len)
-        say("%s: %s (%s)\n", fault, key, buf_text(&details));
+        say("%s: %s (%s)\n", fault, shown_name(key, &encoded_key), buf_text(&details));
     else
-        say("%s: %s\n", fault, key);
+        say("%s: %s\n", fault, shown_name(key, &encoded_key));
 }
 
 static void note_corrupt(struct file_check *check, const char *fault, const char *key,

@@ -24,6 +24,7 @@
 #include "tools/larder/offsite/restore/saved_file.h"
 #include "tools/larder/offsite/restore/store_cursor.h"
 #include "tools/larder/offsite/saved_settings.h"
+#include "tools/larder/offsite/shown_name.h"
 #include "tools/larder/terminal/output.h"
 
 enum { FOLDER_SIZE = KEY_BUCKET_MAX + 3 };
@@ -216,7 +217,8 @@ static bool has_other_headers(struct plan *plan, const struct key_facts *facts)
 static void name_difference(struct plan *plan, const struct key_facts *facts,
                             enum key_verdict verdict)
 {
-    const char *key = facts->saved->key.bytes;
+    SCOPED_BUF encoded = {};
+    const char *key = shown_name(facts->saved->key.bytes, &encoded);
     const struct stored_version *stored = facts->stored_count ? facts->stored : NULL;
     bool is_newer = stored && is_newer_than_copy(plan, stored->time_ms);
     bool seems_same = stored && (verdict == KEY_SAME || verdict == KEY_UNCOMPARED);
@@ -240,11 +242,12 @@ static void name_lost_history(const struct plan *plan, const struct key_facts *f
         if (!key_plan_is_lost(line, facts->stored, facts->stored_count))
             continue;
 
-        SCOPED_BUF name = {};
+        SCOPED_BUF name = {}, encoded_key = {}, encoded_name = {};
         const struct copy_file *file = line->lacks ? NULL : file_table_find(files, line);
         bool has_file = file && file_table_name(files, file, &name);
-        say("old version not in the store: %s (version %s, %s%s)\n", facts->saved->key.bytes,
-            line->version.version, has_file ? "file " : "no file", buf_text(&name));
+        say("old version not in the store: %s (version %s, %s%s)\n",
+            shown_name(facts->saved->key.bytes, &encoded_key), line->version.version,
+            has_file ? "file " : "no file", shown_name(buf_text(&name), &encoded_name));
     }
 }
 
@@ -257,10 +260,11 @@ static void skip_keys(const struct survey *survey, struct store_cursor *cursor, 
         const struct key key = cursor->next.key;
         if (plan->source->options->dry_run && !cursor->next.marker &&
             source_selects(plan->source, key.bytes)) {
+            SCOPED_BUF encoded = {};
             /* A bucket with keys in the copy has its own listing. */
             bucket = plan_bucket_of(plan, &key, bucket);
             if (cursor == &survey->inside || !bucket || !bucket->is_listed)
-                say("only in the store: %s\n", key.bytes);
+                say("only in the store: %s\n", shown_name(key.bytes, &encoded));
         }
         store_cursor_take(cursor, &key);
     }

@@ -57,7 +57,7 @@ static bool selects_any_key(struct source *source)
     return state_rewind(&source->chosen.state) && is_found;
 }
 
-/* Decodes PATH, as the other commands do. The restore itself prints keys without escapes, so PATH
+/* Decodes PATH, as the other commands do. The restore prints most keys without escapes, so PATH
  * stays as it was typed if only that spelling selects something. */
 static bool decode_path(struct source *source)
 {

@@ -1,6 +1,7 @@
 /* Has the words for each result of a restore. */
 #include "tools/larder/offsite/restore/summary.h"
 
+#include "tools/larder/offsite/shown_name.h"
 #include "tools/larder/terminal/output.h"
 
 static const struct {
@@ -70,12 +71,13 @@ static const struct {
 static void name_line(enum restore_result result, const struct key_lines *lines,
                       const struct line *line, const char *why)
 {
-    SCOPED_BUF details = {};
+    SCOPED_BUF details = {}, encoded = {};
     if (line != lines->lines)
         buf_addf(&details, " (version %s)", line->version.version);
     if (why)
         buf_addf(&details, ": %s", why);
-    say("%s: %s%s\n", words[result].label, lines->key.bytes, buf_text(&details));
+    say("%s: %s%s\n", words[result].label, shown_name(lines->key.bytes, &encoded),
+        buf_text(&details));
 }
 
 void summary_note(struct summary *summary, enum restore_result result,
