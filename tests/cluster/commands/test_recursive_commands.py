@@ -471,6 +471,23 @@ class FoldersTest(FolderHelpers, ClusterTest):
 class OverwriteTest(FolderHelpers, ClusterTest):
     OPTIONS = {**STORE, "master_options": ["--overwrite", "--relay"]}
 
+    def test_sync_names_a_file_that_changes_meanwhile(self):
+        prefix = self.upload_files({"log": b"1"})
+        top = self.folder({"log": b"2"})
+        os.utime(top / "log", (1, 1))
+
+        # The command looks the object up after it has computed the file's MD5.
+        def change_file(request):
+            if request.path.startswith(prefix + "log?list"):
+                (top / "log").write_bytes(b"3")
+
+        relay = self.start_relay(change_file)
+        refusal = self.cluster.run_larder("sync", "--master", relay, top, prefix, exit_status=1)
+
+        self.assertIn("log: it changed while being read", refusal.stderr)
+        self.assertNotIn("MD5", refusal.stderr)
+        self.assertEqual(self.download_files(prefix), {"log": b"1"})
+
     def test_sync_stores_what_differs(self):
         prefix = self.upload_files({"same": b"1", "changed": b"2", "longer": b"3", "newer": b"4"})
         files = {"same": b"1", "changed": b"x", "longer": b"33", "new": b"4"}

@@ -37,6 +37,11 @@ static int64_t find_length(int fd, const struct stat *info)
     return pread(fd, &byte, 1, 0) == 0 ? 0 : -1;
 }
 
+static uint64_t modified_ms(const struct stat *info)
+{
+    return (uint64_t)info->st_mtim.tv_sec * 1000 + (uint64_t)info->st_mtim.tv_nsec / 1000000;
+}
+
 bool upload_open(struct upload *upload, int dir, const char *file, int flags)
 {
     struct stat info;
@@ -53,8 +58,7 @@ bool upload_open(struct upload *upload, int dir, const char *file, int flags)
     upload->is_regular = file && S_ISREG(info.st_mode);
     if (upload->is_regular)
         upload->length = find_length(upload->fd, &info);
-    upload->modified_ms =
-        (uint64_t)info.st_mtim.tv_sec * 1000 + (uint64_t)info.st_mtim.tv_nsec / 1000000;
+    upload->modified_ms = modified_ms(&info);
     return true;
 }
 
@@ -125,6 +129,12 @@ bool upload_digest(struct upload *upload, struct progress_share *share)
     return true;
 }
 
+static bool has_changed(const struct upload *upload)
+{
+    struct stat info;
+    return !fstat(upload->fd, &info) && modified_ms(&info) != upload->modified_ms;
+}
+
 enum status upload_send(struct upload *upload, struct client *client, const struct key *key,
                         const char *type, struct progress_share *share)
 {
@@ -158,5 +168,10 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     enum status st = buf_ok(&type_header) ? client_key_send(client, &spec, key, "") : ST_NO_MEMORY;
     if (upload->sent < upload->length)
         client_note_incomplete(client);
+
+    bool has_wrong_md5 = !st && client_status(client) == 422;
+    if (has_wrong_md5 && has_changed(upload))
+        (void)upload_fail(upload, "could not store",
+                          "it changed while being read. Try again when no program writes to it");
     return st;
 }

@@ -4,7 +4,7 @@
  * A file is read in two passes. The first computes its MD5, and the second sends the file with that
  * MD5 in a Content-MD5 header. The master can therefore reject data that changed between the passes
  * or was corrupted in transit. A stream can be read only once, and is sent without a length. These
- * functions print an error if the input cannot be read.
+ * functions print an error if the input cannot be read, or if it has changed between the passes.
  */
 #pragma once
 
@@ -22,7 +22,7 @@ struct upload {
     bool only_creates; /* Whether an existing object must not be replaced. */
     uint64_t modified_ms;
     char md5[MD5_HEX + 1];        /* The value for Content-MD5, or "" to send none. */
-    bool failed;                  /* Whether the input could not be opened, read or hashed. */
+    bool failed;                  /* Whether an error about the input has been printed. */
     int64_t sent;                 /* The number of bytes read in the current pass. */
     struct progress_share *share; /* Receives the progress of the current pass. It may be NULL. */
 };
