@@ -73,6 +73,17 @@ class Clocks(ServerTest):
         self.assertIn("in an unfinished bucket", output)
         self.assertEqual(host.s3.get("/docs/x").body, b"saved")
 
+    def test_a_job_with_another_time_gets_advice_about_the_clock(self):
+        host, site = Host(self).start_store(), Host(self)
+        host.larder("put", "docs/x", "-", data="saved")
+        site.larder("offsite", "setup", new_directory(self), "--nightly", data=host.token())
+
+        self.clock.shift(20 * MINUTE)
+        output = site.larder("offsite", "run", "--once", exit_status=1)
+
+        self.assertIn("correct the wrong clock", output)
+        self.assertNotIn("access key", output)
+
     def test_a_time_that_the_store_does_not_keep_is_reported(self):
         original, target = Host(self).start_store(), new_directory(self)
         original.larder("put", "docs/x", "-", data="saved")

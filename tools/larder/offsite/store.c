@@ -205,9 +205,18 @@ static bool trust_for_s3(const struct client *client)
     return false;
 }
 
+/* Returns whether the store has refused the request's time, which says nothing about the token. */
+static bool has_other_time(const struct client *client)
+{
+    SCOPED_BUF reason = {};
+    return client_status(client) == 403 && client_reason(client, &reason) &&
+           strstr(buf_text(&reason), status_text(ST_SKEWED));
+}
+
 static bool was_refused(const struct client *client)
 {
-    return client_status(client) == 401 || client_status(client) == 403;
+    int status = client_status(client);
+    return (status == 401 || status == 403) && !has_other_time(client);
 }
 
 enum token_verdict offsite_try_token(const struct offsite_token *token)
@@ -248,7 +257,10 @@ bool offsite_store_connect(struct offsite_store *store)
         return false;
 
     bool is_refused = store->client && client_status(store->client) == 403;
-    if (is_refused && token->restores)
+    if (is_refused && has_other_time(store->client))
+        output_note("Compare the output of 'date -u' here and on the store's machines, and correct "
+                    "the wrong clock.");
+    else if (is_refused && token->restores)
         output_note(
             "A token for a restore lasts 24 hours, unless it is revoked. To continue, get a "
             "new token with\n'larder offsite token --restore'.");
