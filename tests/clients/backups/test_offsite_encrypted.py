@@ -18,6 +18,11 @@ class Encrypted(TargetTest):
         return f"--passphrase-file={file}"
 
     def test_a_directory_opens_only_with_the_passphrase(self):
+        # The names of these folders differ only in their Unicode composition.
+        twins = {"/photos/\u00e9/a": b"composed", "/photos/e\u0301/a": b"decomposed"}
+        for key, body in twins.items():
+            self.host.larder("put", key, "-", data=body.decode())
+
         arguments = self.host.home / "arguments"
         self.enterContext(self.script_before_rclone(f'echo "$*" >>{arguments}'))
         output = self.offsite("setup", self.target, "--nightly", self.option_with(PASSPHRASE + "\n"))
@@ -36,7 +41,7 @@ class Encrypted(TargetTest):
         with self.subTest("the README opens it with plain rclone"):
             script = "".join(commands_of(self.target / "README.txt"))
             self.run_shell(script, self.target, data=PASSPHRASE + "\n")
-            self.assertEqual(current_objects(self.host.home / "decrypted"), self.stored)
+            self.assertEqual(current_objects(self.host.home / "decrypted"), self.stored | twins)
             self.assertTrue((self.host.home / "decrypted/README.txt").exists())
 
         with self.subTest("a fresh machine restores it, with a file from Notepad"):
