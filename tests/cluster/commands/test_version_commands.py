@@ -19,6 +19,7 @@ from http_relay import HttpRelay
 from s3 import S3Test, with_endpoint
 from sessions import policy
 from shards import Shards, ShardsTest
+from waiting import wait_for
 
 MARKUP = "<b>'\"&.txt"
 CORS_WITH_MARKUP = ("<CORSConfiguration><CORSRule><ID>&lt;b>x</ID><AllowedMethod>GET</AllowedMethod>"
@@ -119,6 +120,18 @@ class CommandTest(VersionCommandTest):
         usage = self.cluster.run_larder("du", "-b", "--versions", self.bucket).stdout
         total = len("zero") + len("one") + len("second")
         self.assertEqual(usage.split(), [str(total), "3", "versions", self.bucket + "/"])
+
+    def test_verify_counts_the_same_keys_as_status(self):
+        self.write_history()
+        self.write(self.bucket + "/deleted", b"old")
+        self.remove(self.bucket + "/deleted")
+        self.expect(self.cluster.put("/unlinked", b"hidden"), 201)
+        self.cluster.run_larder("unlink", "unlinked")
+
+        keys = self.cluster.run_larder("verify", "--json").json()["keys"]
+
+        self.assertEqual(keys, len(self.cluster.list()["keys"]))
+        wait_for("the status agrees", lambda: self.cluster.admin("/admin/status")["census"]["keys"] == keys)
 
     def test_a_delete_marker_can_be_shown_but_not_downloaded(self):
         history = self.write_history()

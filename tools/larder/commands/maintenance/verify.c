@@ -85,7 +85,7 @@ struct verify {
     struct reconciler *reconciler; /* The reconciliation in progress, or NULL if none is needed. */
     struct throttle *throttle;
     struct progress *progress;
-    uint64_t keys;               /* The number of live and unlinked keys, counting each version. */
+    uint64_t keys;               /* See counts_as_key(). */
     uint64_t without_attributes; /* The number of replicas that lack their attributes. */
     bool has_bare_fragments;     /* Whether one of those files belongs to a coded object. */
 
@@ -613,6 +613,16 @@ static bool is_suspect(const struct verify *verify, const struct scan_group *gro
            (verify->repair && group->tombstones.count);
 }
 
+/* Returns whether `larder status` counts this version as a key. It counts the current objects, but
+ * not old versions, the store's own documents, unlinked objects or acknowledged losses. */
+static bool counts_as_key(const struct key *home, struct version_records records)
+{
+    const struct record *record = history_find(home, records);
+    const struct record *current =
+        key_is_internal(home->bytes, home->len) ? records.alternate : records.home;
+    return record && record == current && record->state == KEY_LIVE && !record->loss_acknowledged;
+}
+
 /* Compares a key's record with its scanned files. With --deep, a key without differences is handed
  * to a worker, which reads its replicas. */
 static enum status compare_key(void *arg, struct version_records records, struct scan_group *group)
@@ -627,7 +637,7 @@ static enum status compare_key(void *arg, struct version_records records, struct
     else if (!st && verify->deep && visible)
         st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
 
-    verify->keys += visible != NULL;
+    verify->keys += counts_as_key(&group->key, records);
     verify->without_attributes += verify->findings.without_attributes;
     verify->has_bare_fragments |=
         verify->findings.without_attributes && verify->findings.has_fragments;
