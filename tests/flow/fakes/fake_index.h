@@ -193,6 +193,12 @@ void index_change_free(struct index_change *change)
     buf_free(&change->ops);
 }
 
+bool index_is_inherited_intent(const struct index *, const struct key *, const struct record *,
+                               const struct garbage_entry *)
+{
+    return false;
+}
+
 bool index_write_failed(struct index *)
 {
     return fake_index.health != ST_OK;
