@@ -10,10 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unicase.h>
-#include <uninorm.h>
 #include <unistd.h>
-#include <unistr.h>
 
 #include "common/base/table.h"
 #include "common/format/objects/key.h"
@@ -60,52 +57,6 @@ bool name_rules_ignore_any(struct name_rules rules)
     return rules.ignores_case || rules.ignores_final_dots || rules.ignores_composition;
 }
 
-/* Appends the key in Unicode's normal form. A file system that ignores both composition and case
- * also folds single letters into several, as in "ß" and "ss". */
-static void normalize(struct name_rules rules, const char *key, struct buf *out)
-{
-    const uint8_t *text = (const uint8_t *)key;
-    size_t len = strlen(key);
-    if (!rules.ignores_composition || u8_check(text, len)) {
-        buf_adds(out, key);
-        return;
-    }
-
-    uninorm_t form = rules.ignores_variants ? UNINORM_NFKD : UNINORM_NFD;
-    uint8_t *normal = rules.ignores_case ? u8_casefold(text, len, NULL, form, NULL, &len)
-                                         : u8_normalize(form, text, len, NULL, &len);
-    if (normal)
-        buf_add(out, normal, len);
-    else
-        out->failed = true;
-    free(normal);
-}
-
-/* Appends one spelling for all keys that have the same file. */
-static void fold(struct name_rules rules, const char *key, struct buf *out)
-{
-    SCOPED_BUF normal = {};
-    normalize(rules, key, &normal);
-    out->failed |= normal.failed;
-
-    size_t len;
-    for (const char *at = buf_text(&normal); *at; at += len) {
-        len = strspn(at, ".");
-        if (rules.ignores_final_dots && len && len == strcspn(at, "/"))
-            continue;
-
-        ucs4_t letter;
-        int width = u8_strmbtouc(&letter, (const uint8_t *)at);
-        len = width > 0 ? (size_t)width : 1;
-        if (width > 0 && rules.ignores_case) {
-            uint8_t upper[4];
-            buf_add(out, upper, (size_t)u8_uctomb(upper, uc_toupper(letter), sizeof upper));
-        } else {
-            buf_add(out, at, len);
-        }
-    }
-}
-
 static int by_text(const void *a, const void *b)
 {
     return strcmp(a, b);
@@ -118,7 +69,7 @@ bool name_claims_add(struct name_claims *claims, const char *key, struct buf *wh
 
     /* An entry is the folded key, followed by the key itself. */
     SCOPED_BUF entry = {};
-    fold(claims->rules, key, &entry);
+    name_add_folded(claims->rules, key, &entry);
     buf_addf(&entry, "%c%s", 0, key);
     void *node = buf_ok(&entry) ? tsearch(entry.data, &claims->tree, by_text) : NULL;
     if (!node) {
@@ -144,7 +95,7 @@ const char *name_claims_find(struct name_claims *claims, const char *key)
         return NULL;
 
     SCOPED_BUF folded = {};
-    fold(claims->rules, key, &folded);
+    name_add_folded(claims->rules, key, &folded);
     void *node = buf_ok(&folded) ? tfind(buf_text(&folded), &claims->tree, by_text) : NULL;
     return node ? *(const char **)node + folded.len + 1 : NULL;
 }

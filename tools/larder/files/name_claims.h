@@ -7,14 +7,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/buf.h"
-
-/* Which differences between two names a file system ignores. */
-struct name_rules {
-    bool ignores_case;
-    bool ignores_final_dots;
-    bool ignores_composition; /* "é" is the same as "e" with a combining accent. */
-    bool ignores_variants;    /* In addition, "²" is the same as "2". */
-};
+#include "common/format/objects/name_filter.h"
 
 /* Returns true if two different keys can get the same file. */
 bool name_rules_ignore_any(struct name_rules rules) MUST_CHECK;
