@@ -3,7 +3,7 @@
 # ${XDG_CACHE_HOME:-~/.cache}/larder-tests. Versions that are there already are kept. If Go or its modules
 # are not available, the script prints a warning and succeeds. The timeouts are for machines that are offline.
 set -u
-VERSIONS="3.5.16 3.6.17" # Debian 13's version, and the newest series with long-term support
+VERSIONS="3.5.16 3.6.18 3.7.5" # Debian 13's version, and the latest release of each later series
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/larder-tests
 export GOTOOLCHAIN=local GOFLAGS=-buildvcs=false CGO_ENABLED=0
