@@ -17,7 +17,7 @@ jobs:
     outputs:
       image: ${{ steps.image.outputs.name }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check that the tag names the source's version
@@ -48,7 +48,7 @@ jobs:
         run: |
           apt-get update
           apt-get install -y --no-install-recommends git ca-certificates
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The package's version includes the number of commits.
           persist-credentials: false
@@ -66,7 +66,7 @@ jobs:
         env:
           PLATFORM: debian${{ matrix.debian }}_${{ matrix.arch }}
         run: mv larder_*.deb "larder_${GITHUB_REF_NAME#v}_$PLATFORM.deb"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: package-debian${{ matrix.debian }}-${{ matrix.arch }}
           path: larder_*.deb
@@ -79,7 +79,7 @@ jobs:
         arch: [amd64, arm64]
     runs-on: ${{ matrix.arch == 'arm64' && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -96,7 +96,7 @@ jobs:
           build "larder:$ARCH"
           build "larder:$ARCH-minio" --target minio
           docker save -o larder-image.tar "larder:$ARCH" "larder:$ARCH-minio"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: image-${{ matrix.arch }}
           path: larder-image.tar
@@ -106,7 +106,7 @@ jobs:
     needs: version
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Package the chart with this release's image as its default
@@ -120,7 +120,7 @@ jobs:
             exit 1
           fi
           make chart
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: chart
           path: larder-*.tgz
@@ -131,14 +131,14 @@ jobs:
     runs-on: ubuntu-24.04
     container: debian:12
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build the site
         run: |
           tools/deps.sh site
           make site
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: build/site
           retention-days: 30 # A failed deployment can be repeated for this long.
@@ -149,7 +149,7 @@ jobs:
     permissions:
       packages: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: image-*
       - name: Push both architectures, and combine them under one tag for each image
@@ -176,11 +176,11 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: package-*
           merge-multiple: true
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: chart
       - name: Create the release
@@ -208,5 +208,5 @@ jobs:
       name: github-pages
       url: ${{ steps.deployment.outputs.page_url }}
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
         id: deployment
