@@ -14,13 +14,14 @@ part_lib = $(foreach p,$(1),$(if $(filter common_%,$(p)),,$(OUT)/lib$(firstword 
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
 # A test replaces the function NAME by defining __wrap_NAME, and can call the original as __real_NAME.
 WRAPPED = $$(nm $< | sed -n 's/.* T __wrap_/-Wl,--wrap=/p')
-# mold links these hundreds of programs in about half the time. See LINK_MODE for the sanitizers.
-TEST_LINKER := $(if $(SAN),,$(if $(shell $(CC) -fuse-ld=mold -Wl,--version 2>/dev/null),-fuse-ld=mold))
+# mold and gold link these hundreds of programs in about half the time. The first link chooses the linker.
+FIND_LINKER = tools/internal/find-linker.sh '$(if $(SAN),,mold) gold' $(COMPILER) $(ALL_LDFLAGS) $(LDLIBS)
+TEST_LINKER = $(eval TEST_LINKER := $(shell $(FIND_LINKER)))$(TEST_LINKER)
 .SECONDEXPANSION:
 $(OUT)/tests/%: $(OUT)/tests/%.o $$(call part_lib,$$(notdir $$*)) $(COMMON_LIB)
 	@mkdir -p $(@D)
 	$(if $(Q),@echo "  LINK $@")
-	$(Q)$(CC) $(TEST_LINKER) $(ALL_LDFLAGS) $(WRAPPED) -o $@ $^ $(CHECK_LIBS) $(LDLIBS)
+	$(Q)$(COMPILER) $(TEST_LINKER) $(ALL_LDFLAGS) $(WRAPPED) -o $@ $^ $(CHECK_LIBS) $(LDLIBS)
 
 # Optimizing the tests' own code would take longer than it saves. _FORTIFY_SOURCE needs optimization.
 $(OUT)/tests/unit/%.o $(OUT)/tests/flow/%.o: ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
@@ -49,7 +50,7 @@ unit-threads: unit-threads-build
 JUDGE := build/model/judge.so
 $(JUDGE): tests/model/judge.c master/volumes/owners/ownership.c common/format/owner.c common/base/buf.c $(filter %.h,$(call sources,common)) master/volumes/owners/ownership.h
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(ALL_CPPFLAGS) $(STANDARD) -O2 $(WARN) -fPIC -shared -o $@ $(filter %.c,$^)
+	$(Q)$(COMPILER) $(ALL_CPPFLAGS) $(STANDARD) -O2 $(WARN) -fPIC -shared -o $@ $(filter %.c,$^)
 model: $(JUDGE)
 	@python3 -B tests/model/run.py $(JUDGE)
 
@@ -60,7 +61,7 @@ MKVDB := $(OUT)/tests/cluster/mkvdb
 LOADER := $(OUT)/tests/cluster/loader
 $(MKVDB) $(LOADER): %: %.o $(COMMON_LIB)
 	$(if $(Q),@echo "  LINK $@")
-	$(Q)$(CC) $(ALL_LDFLAGS) -o $@ $^ $(LDLIBS)
+	$(Q)$(COMPILER) $(ALL_LDFLAGS) -o $@ $^ $(LDLIBS)
 programs: all $(MKVDB) $(LOADER)
 cluster: all $(MKVDB)
 	@LARDER_BIN="$(abspath $(BIN))" CLUSTER_MKVDB="$(abspath $(MKVDB))" tools/run-cluster.sh $(RUN_OPTIONS) $(TESTS)

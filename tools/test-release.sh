@@ -17,6 +17,7 @@ if [ "$chosen" != " workflows " ] && [ "$(id -u)" != 0 ]; then
     echo "test-release.sh: every step except 'workflows' runs containers, and needs root." >&2
     exit 2
 fi
+tools/internal/check-python.sh || exit
 mkdir -p "$logs" "${image%/*}" || exit 1
 passed=0 failed=0
 
@@ -57,6 +58,7 @@ step()
 
 ! wanted workflows || step workflows tests/release/workflows.sh
 if [ "$chosen" != " workflows " ] && run deps tools/deps.sh release; then
+    CC=$(tools/internal/find-compiler.sh) && export CC # for the builds of earlier releases
     ! wanted package ||
         step package python3 -B tests/release/run.py test_apt_upgrade test_offsite_drill test_manual_stores
     if { wanted image || wanted chart; } && run image-build tests/release/build-image.sh "$image"; then

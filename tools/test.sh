@@ -72,6 +72,8 @@ if [ "$only" = " " ]; then
     [ ! "$only_failed" ] || only=$steps
     [ ! "$tier" ] || only=" $tier "
 fi
+tools/internal/check-python.sh || exit
+
 # Each step that is to run has a file here until it passes. Its runner lists the failed tests in that file.
 # If the file is empty, the step has not run to its end, or consists of one test.
 unfinished=build/failed/steps
@@ -307,6 +309,7 @@ fi
 echo "Installing any missing packages, building and testing. Steps overlap, and some take minutes."
 echo "The logs in $logs show their progress."
 step needed deps tools/deps.sh "$packages"
+CC=$(tools/internal/find-compiler.sh) && export CC # for the builds of earlier releases
 step needed build tools/internal/make-with-progress.sh "$jobs" programs 3>&1
 [[ "$only" != *" quick-"* ]] || first_tier
 step one format make -s format-check

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        image: ["ubuntu:22.04", "ubuntu:24.04", "ubuntu:26.04", "debian:13", "debian:unstable"]
+        image: ["ubuntu:26.04", "debian:13", "debian:unstable"]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     container:
@@ -29,7 +29,7 @@ jobs:
         run: |
           apt-get update
           apt-get install -y --no-install-recommends git ca-certificates sudo
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Prepare the container and its user
@@ -37,7 +37,7 @@ jobs:
           mount -o remount,bind,exec /dev/shm
           chmod 1777 /tmp /var/tmp
           # One job keeps Ubuntu's restriction of user namespaces, as its users do.
-          if ! grep -q 'Ubuntu 24.04' /etc/os-release; then
+          if ! grep -q Ubuntu /etc/os-release; then
             echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
           fi
 
@@ -52,9 +52,17 @@ jobs:
           curl -fsSL --retry 20 --retry-delay 1 --retry-all-errors -X PUT -d hello localhost:3000/greeting
           test "$(curl -fsSL localhost:3000/greeting)" = hello
           wait
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Install the tests' Python, which the first command must not need
+        run: |
+          micromamba create --yes --prefix /opt/python --override-channels --channel conda-forge \
+            "python=$(cat .python-version)"
+          ln -s /opt/python/bin/python3 /usr/local/bin/python3
       - run: su - newcomer -c 'WERROR=1 larder/tools/test.sh'
       - if: failure() || cancelled()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ strategy.job-index }}
           path: /home/newcomer/larder/build/logs

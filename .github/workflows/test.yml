@@ -63,7 +63,7 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends git ca-certificates procps
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The upgrade tests build earlier commits.
           persist-credentials: false
@@ -82,32 +82,35 @@ jobs:
           sysctl -w net.ipv6.conf.lo.disable_ipv6=0 net.ipv4.ip_unprivileged_port_start=1024
           # Ubuntu restricts user namespaces, in which the tests simulate containers.
           sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
-          # Debian 12's sanitizers and fuzzers can crash if addresses have more random bits than this.
-          sysctl -w vm.mmap_rnd_bits=28
       - name: Install Go for tools/internal/etcds.sh and the tests' programs
-        uses: actions/setup-go@v5
+        uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false
-      - name: Install micromamba for tools/internal/clients.sh
-        uses: mamba-org/setup-micromamba@v2
+      - name: Install micromamba for Python and tools/internal/clients.sh
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - name: Install the tests' Python, which Debian lacks
+        run: |
+          micromamba create --yes --prefix /opt/python --override-channels --channel conda-forge \
+            "python=$(cat .python-version)"
+          ln -s /opt/python/bin/python3 /usr/local/bin/python3
       - name: Install Java for tools/internal/sdks.sh
         if: matrix.steps == 'clients' || inputs.sdks
-        uses: actions/setup-java@v4
+        uses: actions/setup-java@v6
         with:
           distribution: temurin
           java-version: "25"
       - name: Install Node.js for tools/internal/clients.sh and tools/internal/sdks.sh
         if: matrix.steps == 'clients' || inputs.sdks
-        uses: actions/setup-node@v4
+        uses: actions/setup-node@v7
         with:
           node-version: "26"
       - name: Install the newest release of each SDK
         if: matrix.steps == 'clients' || inputs.sdks
         run: |
-          apt-get install -y --no-install-recommends maven python3-venv
+          apt-get install -y --no-install-recommends maven
           tools/internal/sdks.sh
       - name: Install the clients from npm
         if: matrix.steps == 'clients'
@@ -115,7 +118,8 @@ jobs:
       - if: ${{ !inputs.soak && !inputs.sdks }}
         run: tools/test.sh ${{ matrix.steps }}
         env:
-          EXPECTED_SKIPS: needs the memory cgroup # The runner has only version 2 of cgroups.
+          # The runner has only version 2 of cgroups. The compiler is clang, and `make coverage` needs GCC.
+          EXPECTED_SKIPS: needs the memory cgroup|needs GCC
       - if: inputs.soak
         run: tools/deps.sh test && make soak MINUTES=120
       - if: inputs.sdks
@@ -129,7 +133,7 @@ jobs:
           sed -n 's/^ *skipped //p' build/logs/sdks.log >build/logs/sdks.skips
           tools/internal/list-skips.sh build/logs/sdks.skips
       - if: failure() || cancelled() # A job that times out is cancelled.
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: logs-${{ strategy.job-index }}
           path: |

@@ -2,7 +2,6 @@
 limits on socket buffers do not slow down a distant client."""
 import collections
 import contextlib
-import ctypes
 import fcntl
 import os
 import re
@@ -137,9 +136,11 @@ def reflect(tun, stop):
 def distant_link():
     """Moves the calling thread into a new network namespace, in which FAR is this host behind a link
     with latency. This needs no netem, which many kernels lack."""
-    clone_newnet, tunsetiff, tun_without_info = 0x40000000, 0x400454CA, 0x1001
-    if ctypes.CDLL(None, use_errno=True).unshare(clone_newnet):
-        raise Failed("cannot create a network namespace: " + os.strerror(ctypes.get_errno()))
+    tunsetiff, tun_without_info = 0x400454CA, 0x1001
+    try:
+        os.unshare(os.CLONE_NEWNET)
+    except OSError as error:
+        raise Failed("cannot create a network namespace: " + error.strerror) from None
     with open("/dev/net/tun", "r+b", buffering=0) as tun:
         fcntl.ioctl(tun, tunsetiff, struct.pack("16sH22x", b"far", tun_without_info))
         for command in ("link set lo up", f"address add {NEAR} peer {FAR} dev far",

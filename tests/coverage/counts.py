@@ -1,9 +1,12 @@
 """Keeps gcov's counters separately for each test, and finds the tests that run a line."""
+import functools
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
+import sys
 import tempfile
 
 import tier
@@ -37,10 +40,25 @@ def _is_current(test):
             and _has_counters(test))
 
 
+@functools.cache
+def gcov():
+    """Returns the gcov that belongs to the compiler, such as gcov-16 for gcc-16. Exits if there is none."""
+    found = subprocess.run([tier.ROOT / "tools/internal/find-compiler.sh"], stdout=subprocess.PIPE, text=True)
+    if found.returncode:
+        sys.exit(1)
+
+    compiler = found.stdout.split()
+    if b"clang" in subprocess.check_output([*compiler, "--version"]):
+        sys.exit("Cannot measure the coverage with clang, because that needs GCC's gcov and gcov-tool. "
+                 "Install GCC 16, and name it in CC.")
+
+    *_wrappers, program = (word for word in compiler if not word.startswith("-"))
+    return pathlib.Path(shutil.which(re.sub(r"\bg?cc\b(?!.*/)", "gcov", program))).resolve()
+
+
 def _gcov_tool():
     """Returns the gcov-tool that belongs to gcov. PATH may have another GCC's, which rejects the counters."""
-    gcov = pathlib.Path(shutil.which("gcov")).resolve()
-    return gcov.with_name(gcov.name.replace("gcov", "gcov-tool"))
+    return gcov().with_name(gcov().name.replace("gcov", "gcov-tool"))
 
 
 def add_up(tests):
@@ -66,7 +84,7 @@ def _runs_by_line(test, source):
     notes = counters.with_suffix(".gcno")
     if not notes.is_symlink():
         notes.symlink_to((BUILD.out / source).with_suffix(".gcno"))
-    done = subprocess.run(["gcov", "--json-format", "--stdout", counters], capture_output=True)
+    done = subprocess.run([gcov(), "--json-format", "--stdout", counters], capture_output=True)
     if done.stderr:  # The file has been compiled again since the test ran.
         return None
     return {line["line_number"]: line["count"] for file in json.loads(done.stdout)["files"]

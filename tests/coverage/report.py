@@ -5,6 +5,7 @@ A name is a C test, a file or line in a quick.txt, or a folder such as unit, flo
 """
 import collections
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -15,6 +16,7 @@ import counts
 import tier
 
 REPORT = tier.ROOT / "build/coverage-report"
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache", "larder-tests")
 SERVERS = "master, volume and common"
 
 
@@ -50,12 +52,19 @@ def write_report(title):
     """Writes the HTML pages, and returns gcovr's summary of each file."""
     shutil.rmtree(REPORT, ignore_errors=True)
     REPORT.mkdir()
-    for notes in list(counts.BUILD.out.rglob("*.gcno")):
-        if not (tier.ROOT / notes.relative_to(counts.BUILD.out)).with_suffix(".c").exists():
-            notes.unlink()  # Its source file has been renamed or removed.
-    subprocess.run(["gcovr", "--root", ".", "--object-directory", ".", "--html-title", title,
+
+    # Given a directory, gcovr would skip a file that has not run if one with the same name has run.
+    data_files = []
+    for notes in counts.BUILD.out.rglob("*.gcno"):
+        source = (tier.ROOT / notes.relative_to(counts.BUILD.out)).with_suffix(".c")
+        counters = notes.with_suffix(".gcda")
+        if source.exists():  # It may have been renamed or removed.
+            data_files.append(counters if counters.exists() else notes)
+
+    subprocess.run([CACHE / "gcovr/bin/gcovr", "--gcov-executable", counts.gcov(),
+                    "--root", ".", "--object-directory", ".", "--html-title", title,
                     "--no-html-details-syntax-highlighting", "--html-details", REPORT / "index.html",
-                    "--json-summary", REPORT / "summary.json", counts.BUILD.out], cwd=tier.ROOT, check=True)
+                    "--json-summary", REPORT / "summary.json", *data_files], cwd=tier.ROOT, check=True)
     return json.loads((REPORT / "summary.json").read_text())["files"]
 
 
@@ -75,6 +84,7 @@ def table(files):
 
 def main(names):
     tests = choose(names, tier.process_tests() + tier.c_tests())
+    counts.gcov()  # With an unsuitable compiler, this exits before the long build.
     print(f"Building for gcov, and running {len(tests)} of the first tier's tests.", flush=True)
     counts.BUILD.make(tests + tier.process_tests())  # The lines of a program that does not run count too.
     failed = record(tests)

@@ -4,7 +4,7 @@
 
 FUZZERS := $(patsubst tests/fuzz/%.c,build/fuzz/%,$(wildcard tests/fuzz/*.c))
 FUZZ_SECONDS ?= 10
-FUZZ_CC ?= clang
+FUZZ_CC ?= clang-22
 FUZZ_FLAGS := $(STANDARD) -g -O1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -pthread
 build/fuzz/obj/%.o: %.c Makefile tests/fuzz/fuzz.mk
 	@mkdir -p $(@D)

@@ -2,7 +2,6 @@
 
 `docker` is podman here, and shell() fails if any command of its script fails. larder runs as user 900.
 """
-import ctypes
 import json
 import os
 import pathlib
@@ -22,14 +21,12 @@ IMAGE = os.path.abspath(os.environ.get("LARDER_IMAGE") or os.path.join(ROOT, "bu
 VERSION = run_command(os.path.join(ROOT, "tools/package/version.sh")).stdout.strip()
 PAGE = "tools/manual/larder-containers.7.md"
 SIGNED = "--aws-sigv4 aws:amz:us-east-1:s3 -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'"
-CLONE_NEWNS = 0x20000
-CLONE_NEWNET = 0x40000000
 
 
 def load(archive, name):
     """Moves this process into a private network and podman storage, in which the manual's names and ports
     are free, and loads the image there under `name`."""
-    assert ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) == 0, "this test needs root"
+    os.unshare(os.CLONE_NEWNS | os.CLONE_NEWNET)
     storage = tempfile.mkdtemp()
     unittest.addModuleCleanup(shutil.rmtree, storage)
     run_command("sh", "-ec", """

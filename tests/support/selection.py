@@ -3,11 +3,13 @@ import argparse
 import os
 import pathlib
 import re
+import subprocess
+import sys
 import time
 import unittest
 
-import prerequisites  # noqa: F401  It adds the methods of TestCase that Python 3.10 lacks.
 import timing
+from built_programs import ROOT
 from inventory import files_in, is_among, lines_of, longest_first, second_tier
 
 FAILED = pathlib.Path(__file__).resolve().parents[2] / "build/failed"
@@ -48,6 +50,9 @@ def schedule(folder, names, options):
 
 def parse(folder, arguments):
     """Returns the options. Those that concern the tests themselves also go into the environment."""
+    if subprocess.call([ROOT + "/tools/internal/check-python.sh", sys.executable]):
+        sys.exit(1)
+
     parser = argparse.ArgumentParser(description="Runs the tests in %s." % folder, allow_abbrev=False)
     parser.add_argument("names", nargs="*", metavar="test_FILE[.CLASS[.METHOD]] | FOLDER",
                         help="the tests to run (default: all); 'quick' names the first tier's, and 'ci' CI's")

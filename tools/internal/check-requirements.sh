@@ -3,16 +3,15 @@
 # Usage: check-requirements.sh PURPOSE, where PURPOSE is an argument of deps.sh.
 set -u
 cd "$(dirname "$0")/../.." || exit 1
-compiler=${CC:-cc}
-programs="${compiler%% *} make pkg-config"
+programs="make pkg-config"
 libraries=
 case $1 in
 build) ;;
 masters) programs="$programs etcd" ;;
 site) exit 0 ;; # The script that builds the site looks for MkDocs itself.
-*) programs="$programs python3 curl openssl rclone ip" libraries=check ;;
+*) programs="$programs curl openssl rclone ip" libraries=check ;;
 esac
-[ "$1" != coverage ] || programs="$programs gcov gcov-tool gcovr"
+tools/internal/find-compiler.sh >/dev/null || exit
 
 missing=$(for name in $programs; do PATH=$PATH:/usr/sbin:/sbin command -v "$name" >/dev/null || echo "$name"; done)
 kind=programs

@@ -21,24 +21,15 @@ for pair in mc:minio-client minio:minio-server helm:kubernetes-helm rclone:rclon
     fi
 done
 
-# Usage: install_into DIRECTORY PACKAGE...
-install_into()
+# Usage: install_from_pypi NAME PACKAGE...
+install_from_pypi()
 {
-    venv=$1
-    shift
-    wanted="$* for $(python3 --version)"
-    [ "$(cat "$venv/installed" 2>/dev/null)" != "$wanted" ] || return 0
-    echo "clients.sh: installing $wanted"
-    if python3 -m venv --clear "$venv" && timeout 900 "$venv/bin/pip" --quiet install --prefer-binary "$@"; then
-        echo "$wanted" >"$venv/installed"
-    else
-        echo "clients.sh: $* could not be installed from PyPI, so tests/clients will fail"
-    fi
+    "$(dirname "$0")/venv.sh" "$@" || echo "clients.sh: an installation from PyPI failed, so tests/clients will fail"
 }
 
-install_into "$cache/clients" awscli boto3 minio pyarrow aws-lambda-powertools pydantic
+install_from_pypi clients awscli boto3 minio pyarrow aws-lambda-powertools pydantic
 # awscrt is kept apart, because boto3 and aws would use it instead of their own signing code.
-install_into "$cache/crt" awscrt
+install_from_pypi crt awscrt
 
 # Usage: install_from_npm DIRECTORY PACKAGE...
 install_from_npm()
@@ -73,8 +64,8 @@ install_keycloak()
         echo "$1" >installed
 }
 
-keycloak=$cache/keycloak version=26.4.0
-checksum=9fe5f9213ecf83f24b53b27409f3e0f20e10edce36aaa0828778a57c80f07a87
+keycloak=$cache/keycloak version=26.7.3
+checksum=77657f30b7e90d70f727712ce1c967f430fd6a5e9f458d32d8c6df0635345f47
 if [ "${1:-}" = full ] && command -v mvn >/dev/null && ! grep -sqxF "$version" "$keycloak/installed"; then
     echo "clients.sh: installing Keycloak $version"
     rm -rf "$keycloak" && mkdir "$keycloak" || exit 1

@@ -20,13 +20,15 @@ import time
 
 PASSES = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "larder-tests/tidy")
 KEEP_SECONDS = 30 * 86400
+CLANG_TIDY = "clang-tidy-22"
+COMPILER = os.environ.get("CC", "clang-22").split()
 
 
 def inputs(source: str, options: list[str]) -> list[pathlib.Path]:
     """Returns the files that clang-tidy reads, or nothing if the source cannot be preprocessed."""
-    # gcc lists the headers in half of clang's time. The only ones that differ come with clang itself.
+    # If CC is GCC, it lists the headers in half of clang's time. Only the compilers' own headers differ.
     preprocessor = [option for option in options if option.startswith(("-D", "-I", "-std"))]
-    listed = subprocess.run(["gcc", "-M", *preprocessor, source], capture_output=True, text=True)
+    listed = subprocess.run([*COMPILER, "-M", *preprocessor, source], capture_output=True, text=True)
     if listed.returncode:
         return []
     configurations = [folder / ".clang-tidy" for folder in pathlib.Path(source).parents]
@@ -57,7 +59,7 @@ def check(source: str, options: list[str], version: str, deadline: float) -> str
     if files and os.path.isfile(PASSES / name):
         remember(name)
         return "unchanged"
-    result = subprocess.run(["clang-tidy", "--quiet", source, "--", *options], capture_output=True,
+    result = subprocess.run([CLANG_TIDY, "--quiet", source, "--", *options], capture_output=True,
                             text=True, errors="replace")
     if result.returncode:
         print("FAIL %s\n%s" % (source, result.stdout or result.stderr), flush=True)
@@ -83,7 +85,7 @@ def main(arguments: list[str]) -> int:
     wanted, options = parser.parse_args(arguments[:split]), arguments[split + 1:]
     deadline = time.monotonic() + wanted.for_seconds
     try:
-        version = subprocess.check_output(["clang-tidy", "--version"], text=True)
+        version = subprocess.check_output([CLANG_TIDY, "--version"], text=True)
         with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
             results = collections.Counter(
                 pool.map(lambda source: check(source, options, version, deadline), wanted.sources))

@@ -191,7 +191,7 @@ class JavaScript(SdkCases, NetworkTest):
 
 class Python(SdkCases, NetworkTest):
     LANGUAGE = "python"
-    TOOLCHAIN = "python3-venv"
+    TOOLCHAIN = "Python with its module venv"
     EXTRA_OBJECTS = {"large-copy": LARGE}
     ENCRYPTED = ["keyed", "keyed-copy"]
 

@@ -6,6 +6,7 @@ import tempfile
 import unittest
 
 from command_runner import ANY, run_command
+from compiler import compiler
 from harness import BIN, ROOT
 
 # This prefix gives a script its own network, lets it write only below HOME, and ends its processes when the
@@ -31,6 +32,8 @@ class CloneTest(unittest.TestCase):
         (self.home / "tmp").mkdir()
         self.env = {"HOME": str(self.home), "TMPDIR": str(self.home / "tmp"), "LC_ALL": "C.UTF-8",
                     "PATH": "/usr/bin:/usr/sbin:/bin:/sbin", "LARDER_CONFIG_DIR": ""}
+        # That PATH may lack the compiler, and tools/start.sh would then install one.
+        self.env["CC"] = " ".join(shutil.which(word) or word for word in compiler())
 
     def run_in_clone(self, script, prefix=(), **options):
         """Runs a script, which ends at the first command that fails. A failure shows the servers' logs."""

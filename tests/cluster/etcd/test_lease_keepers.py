@@ -7,7 +7,7 @@ import json
 import os
 import time
 
-from command_runner import run_command
+from compiler import compile_c
 from harness import SUPPORT
 from http_relay import HttpRelay
 from masters import MastersTest
@@ -33,7 +33,7 @@ class SlowEndpoint(HttpRelay):
 
 def simulate_congestion(master, library):
     """From its next start on, the kernel seems to report long round trips on the master's connections."""
-    run_command("cc", "-shared", "-fPIC", "-o", library, SUPPORT + "/long_round_trips.c")
+    compile_c("-shared", "-fPIC", "-o", library, SUPPORT + "/long_round_trips.c")
 
     # AddressSanitizer would otherwise insist on being the first library.
     asan_options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"

@@ -6,6 +6,7 @@ import os
 import unittest
 
 from command_runner import run_command
+from compiler import compile_c
 from harness import SUPPORT, Server, build_release, free_port
 from supervised import LARDER, ServerTest
 from waiting import wait_for
@@ -117,7 +118,7 @@ class LocalUsers(ServerTest):
 
     def test_the_start_says_if_the_kernel_cannot_name_the_user(self):
         library = self.store.root / "no_sock_diag.so"
-        run_command("cc", "-shared", "-fPIC", "-o", library, SUPPORT + "/no_sock_diag.c")
+        compile_c("-shared", "-fPIC", "-o", library, SUPPORT + "/no_sock_diag.c")
         sanitizer = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
 
         banner = self.start(env=[f"LD_PRELOAD={library}", f"ASAN_OPTIONS={sanitizer}"])

@@ -15,6 +15,7 @@ from unittest import mock
 import http11
 from certificates import Authority, openssl
 from command_runner import FAILURE, run_command
+from compiler import compile_c
 from harness import ROOT, SLOW, SUPPORT, ClusterTest, Raw, file_path
 
 CA = Authority()
@@ -54,7 +55,7 @@ class TlsDetailsTest(ClusterTest):
         cluster = self.new_cluster(volumes=1, volume_options=TLS, start=False)
         volume = cluster.volumes[0]
         library = cluster.path("short.so")
-        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, SUPPORT + "/short_tls_reads.c")
+        compile_c("-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, SUPPORT + "/short_tls_reads.c")
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         with mock.patch.dict(os.environ, LD_PRELOAD=library, ASAN_OPTIONS=asan):
             volume.start()

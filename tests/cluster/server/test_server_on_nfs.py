@@ -5,7 +5,7 @@
 import os
 import shutil
 
-from command_runner import run_command
+from compiler import compile_c
 from harness import SUPPORT
 from supervised import ServerTest, objects
 
@@ -15,7 +15,7 @@ class OnNfs(ServerTest):
         """Returns a machine on which a preloaded library makes the locks behave as they do on NFS."""
         machine = self.local_machine()
         library = machine.root / "nfs.so"
-        run_command("cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library, SUPPORT + "/nfs_locks.c")
+        compile_c("-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library, SUPPORT + "/nfs_locks.c")
         # AddressSanitizer otherwise insists on being the first library that is loaded.
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         machine.prefix = ["env", f"LD_PRELOAD={library}", "ASAN_OPTIONS=" + asan]

@@ -22,7 +22,7 @@ class Authority:
         atexit.register(shutil.rmtree, self.dir, ignore_errors=True)
         self.cert, self.key, self.serial = self.dir + "/ca.pem", self.dir + "/ca.key", 0
         openssl("req", "-x509", *NEW_KEY, "-subj", "/CN=" + os.path.basename(self.dir),
-                "-addext", "keyUsage=critical,keyCertSign",  # Python 3.13 requires this.
+                "-addext", "keyUsage=critical,keyCertSign",  # Python requires this.
                 "-keyout", self.key, "-out", self.cert)
         http11.TLS.load_verify_locations(self.cert)
 

@@ -3,7 +3,7 @@ import os
 import struct
 import time
 
-from command_runner import run_command
+from compiler import compile_c
 from harness import SUPPORT
 
 DAY = 24 * 3600
@@ -15,8 +15,7 @@ class Clock:
 
     def __init__(self, path):
         self.path = path
-        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so",
-                    SUPPORT + "/shifted_clock.c")
+        compile_c("-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so", SUPPORT + "/shifted_clock.c")
         open(path, "wb").close()
         self.shift(0)
 

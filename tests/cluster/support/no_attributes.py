@@ -1,13 +1,13 @@
 """Volume servers whose disks seem to have no extended attributes."""
 import os
 
-from command_runner import run_command
+from compiler import compile_c
 from harness import ROOT, SUPPORT
 
 
 def deny_attributes(volume):
     """Takes effect when the server next starts."""
     library = volume.dir + ".so"
-    run_command("cc", "-shared", "-fPIC", "-I", ROOT, "-o", library, SUPPORT + "/no_attributes.c")
+    compile_c("-shared", "-fPIC", "-I", ROOT, "-o", library, SUPPORT + "/no_attributes.c")
     volume.environment = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS":
                           os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}

@@ -2,7 +2,7 @@
 import os
 import struct
 
-from command_runner import run_command
+from compiler import compile_c
 from harness import SUPPORT
 
 FOREVER_MS = 600_000
@@ -13,7 +13,7 @@ class SlowReads:
 
     def __init__(self, path):
         self.path, self.releases = path, 0
-        run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so", SUPPORT + "/slow_reads.c")
+        compile_c("-D_GNU_SOURCE", "-shared", "-fPIC", "-o", path + ".so", SUPPORT + "/slow_reads.c")
         with open(path, "wb") as file:
             file.write(bytes(24))
 

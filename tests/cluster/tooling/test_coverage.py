@@ -13,8 +13,10 @@ import tempfile
 import unittest
 
 from command_runner import FAILURE, run_command
+from compiler import compiler
 from harness import ROOT
 
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 RULES = """enum { LIMIT = 3 };
 int fits(int n) { return n <= LIMIT; }
 int twice(int n) { return n * 2; }
@@ -34,22 +36,28 @@ FILES = {
 }
 
 
-@unittest.skipUnless(shutil.which("gcovr"), "needs gcovr (tools/deps.sh coverage)")
+@unittest.skipUnless((CACHE / "larder-tests/gcovr/installed").exists(),
+                     "needs gcovr (tools/deps.sh coverage)")
 class Coverage(unittest.TestCase):
     def setUp(self):
+        if "clang" in run_command(*compiler(), "--version").stdout:
+            self.skipTest("needs GCC")
+
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name, text in FILES.items():
             (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
             (self.tree / name).write_text(text)
         for name in "tests/coverage", "tools/internal":
             shutil.copytree(f"{ROOT}/{name}", self.tree / name)
-        for name in ("Makefile", "tools/deps.sh", "tests/tests.mk", "tests/support/inventory.py"):
+        for name in ("Makefile", ".python-version", "tools/deps.sh", "tests/tests.mk",
+                     "tests/support/inventory.py"):
             (self.tree / name).parent.mkdir(exist_ok=True)
             shutil.copy(f"{ROOT}/{name}", self.tree / name)
 
     def run_in_tree(self, *argv, **options):
-        return run_command(*argv, cwd=self.tree, env={"PATH": os.environ["PATH"], "HOME": self.tree},
-                           **options)
+        env = {"PATH": os.environ["PATH"], "HOME": self.tree, "CC": " ".join(compiler()),
+               "XDG_CACHE_HOME": CACHE, "CCACHE_DISABLE": "1"}
+        return run_command(*argv, cwd=self.tree, env=env, **options)
 
     def plant(self, exit_status=0, **bugs):
         """Runs plant.py with one patch per bug. Each keyword names a Bug and its patch file."""

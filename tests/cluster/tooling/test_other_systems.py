@@ -8,11 +8,17 @@ import tempfile
 import unittest
 
 from command_runner import run_command
+from compiler import compiler
 from harness import ROOT
 
 SCRIPTS = ("tools/start.sh", "tools/test.sh", "tools/deps.sh", "tools/internal/check-machine.sh",
            "tools/internal/check-requirements.sh", "tools/internal/build.sh",
-           "tools/internal/make-with-progress.sh")
+           "tools/internal/make-with-progress.sh", "tools/internal/find-compiler.sh",
+           "tools/internal/check-python.sh", "tools/internal/find-linker.sh", ".python-version")
+
+FIND_COMPILER = "tools/internal/find-compiler.sh"
+GCC_15, GCC_16 = "__GNUC__=15", "__GNUC__=16"
+CLANG_21, CLANG_22 = "__clang_major__=21", "__clang_major__=22"
 
 # `bits` is the size of a long. A `glibc` of None means another C library.
 Machine = collections.namedtuple("Machine", "system processor bits glibc")
@@ -85,6 +91,87 @@ class OtherSystems(unittest.TestCase):
         errors = self.run_in_sandbox("tools/deps.sh", "build", exit_status=1).stderr
         self.assertEqual(errors.count("wrong password"), 1)
         self.assertIn("Run as root: apt-get install", errors)
+
+    def fake_compilers(self, **versions):
+        """Each keyword, such as gcc_16, names a compiler. Its value has the macro that gives its version."""
+        real = f'PATH="{os.environ["PATH"]}" exec {" ".join(compiler())} -w -U__GNUC__ -U__clang_major__'
+        for name, macro in versions.items():
+            self.fake(name.replace("_", "-"), f'{real} -D{macro} "$@"')
+
+    def test_the_first_compiler_that_is_new_enough_is_chosen(self):
+        cases = {"cc": {"cc": "__GNUC__=17", "gcc_16": GCC_16, "clang_22": CLANG_22},
+                 "gcc-16": {"cc": GCC_15, "gcc_16": GCC_16, "clang_22": CLANG_22},
+                 "clang-22": {"cc": CLANG_21, "gcc_16": GCC_15, "clang_22": CLANG_22}}
+
+        for chosen, compilers in cases.items():
+            with self.subTest(chosen):
+                self.fake_compilers(**compilers)
+                self.assertEqual(self.run_in_sandbox(FIND_COMPILER).stdout, chosen + "\n")
+
+    def test_a_named_compiler_is_never_replaced(self):
+        self.fake_compilers(cc=GCC_16, new=CLANG_22, old=GCC_15)
+        self.assertEqual(self.run_in_sandbox(FIND_COMPILER, variables={"CC": "new"}).stdout, "new\n")
+
+        self.fake("dpkg-query")
+        self.fake("apt-get", "echo installing")
+        refusal = self.run_in_sandbox("tools/deps.sh", "build", variables={"CC": "old"}, exit_status=1)
+        self.assertRegex(refusal.stderr, r"\Alarder needs GCC 16 or clang 22.* CC names 'old'.*\n\Z")
+        self.assertEqual(refusal.stdout, "")
+
+    def test_make_asks_for_a_compiler_only_when_it_compiles(self):
+        self.provide("make", "sed")
+        self.fake_compilers(cc=GCC_15)
+        shutil.copy(f"{ROOT}/Makefile", self.top)
+        (self.top / "a.c").touch()
+
+        self.run_in_sandbox("make", "--dry-run", "clean")
+
+        refusal = self.run_in_sandbox("make", "build/release/a.o", exit_status=2)
+        self.assertEqual(refusal.stderr.count("larder needs GCC 16 or clang 22"), 1)
+
+    def fake_apt(self, offered):
+        """Fakes a Debian that lacks only a compiler. apt-get fails for the compilers that are not offered.
+        sudo runs only apt-get, so that deps.sh cannot change this machine."""
+        self.fake_compilers(cc=GCC_15)
+        self.fake("dpkg-query", "echo ii")
+        self.fake("id", "echo 1000")
+        self.fake("sudo", 'if [ $1 = env ]; then shift 2; "$@"; fi')
+        lacking = {"gcc-16", "clang-22"} - set(offered)
+        self.fake("apt-get", f'for last; do :; done; case " {" ".join(lacking)} " in *" $last "*) exit 100;; '
+                  'esac; echo "apt-get $*"')
+
+    def test_the_compiler_that_apt_offers_is_installed(self):
+        for offered in ["gcc-16", "clang-22"], ["clang-22"]:
+            with self.subTest(offered):
+                self.fake_apt(offered)
+                output = self.run_in_sandbox("tools/deps.sh", "build").stdout
+                self.assertIn(f" install --no-install-recommends {offered[0]}\n", output)
+
+    def test_nothing_is_installed_if_apt_offers_no_compiler(self):
+        self.fake_apt(offered=[])
+
+        refusal = self.run_in_sandbox("tools/deps.sh", "build", exit_status=1)
+
+        self.assertEqual(refusal.stderr.count("needs GCC 16 or clang 22"), 1)
+        self.assertNotIn("install", refusal.stdout)
+
+    def test_an_old_python_gets_one_message(self):
+        self.provide("bash", "mkdir", "fmt")
+        self.fake("python3", '[ "$1" = --version ] && echo Python 3.14.8')
+
+        for script in "tools/test.sh", "tools/deps.sh":
+            with self.subTest(script):
+                refusal = self.run_in_sandbox(script, exit_status=1)
+                self.assertRegex(refusal.output, r"\Alarder's tests need Python 3.15 .* 3.14.8\. .*\n\Z")
+
+    def test_a_linker_that_cannot_link_is_skipped(self):
+        self.provide("mktemp", "rm")
+        self.fake("cc", '[ "$1" = -fuse-ld=gold ]')
+
+        for names, option in {"mold gold": "-fuse-ld=gold\n", "mold": ""}.items():
+            with self.subTest(names):
+                found = self.run_in_sandbox("tools/internal/find-linker.sh", names, "cc")
+                self.assertEqual(found.stdout, option)
 
     def test_a_missing_static_leveldb_is_explained(self):
         # The machine has no apt, and make names the one library that is missing.

@@ -4,7 +4,8 @@ import os
 import shutil
 import unittest
 
-from command_runner import run_command, run_larder
+from command_runner import run_larder
+from compiler import compile_c
 from harness import SANITIZED, ClusterTest, fetch
 from timing import real_timeouts
 from waiting import wait_for
@@ -86,7 +87,7 @@ class NameTest(ClusterTest):
         library = store.path("late.so")
         with open(source, "w") as file:
             file.write(SLOW_RESOLVER)
-        run_command(*os.environ.get("CC", "cc").split(), "-shared", "-fPIC", "-o", library, source, "-ldl")
+        compile_c("-shared", "-fPIC", "-o", library, source, "-ldl")
         return ["env", "LD_PRELOAD=" + library]
 
     @real_timeouts

@@ -16,6 +16,7 @@ import subprocess
 import threading
 
 from command_runner import ANY, run_command
+from compiler import compile_c
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.join(HERE, "slow_disk.c")
@@ -45,7 +46,7 @@ def run(*argv):
 
 def missing(kind="xfs"):
     """Returns why there can be no slow disk on this machine, or None."""
-    programs = ("cc", "losetup", FORMATS[kind][0])
+    programs = ("losetup", FORMATS[kind][0])
     if os.getuid() != 0 or not all(shutil.which(name, path=PATH) for name in programs):
         return "needs root, " + ", ".join(programs)
     try:
@@ -62,7 +63,7 @@ def compile_program():
         return
     os.makedirs(os.path.dirname(PROGRAM), exist_ok=True)
     temporary = f"{PROGRAM}.{threading.get_native_id()}"  # Other tests may compile it at the same time.
-    run("cc", "-std=c2x", "-D_GNU_SOURCE", "-O2", "-pthread", "-o", temporary, SOURCE)
+    compile_c("-D_GNU_SOURCE", "-O2", "-pthread", "-o", temporary, SOURCE)
     os.replace(temporary, PROGRAM)
 
 
