@@ -92,7 +92,7 @@ mc_translation mc_change_members, mc_set_group_status, mc_show_group, mc_list_gr
  * call->found. */
 void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out);
 mc_translation mc_create_policy, mc_remove_policy, mc_show_policy, mc_list_policies,
-    mc_attach_policies, mc_detach_policies, mc_set_policies, mc_set_group_policies, mc_add_policies;
+    mc_attach_policies, mc_detach_policies, mc_set_policies, mc_set_group_policies;
 
 /* --- mc_service_accounts.c --- */
 

@@ -46,10 +46,6 @@ static const struct mc_command commands[] = {
      "set-user-or-group-policy", mc_set_policies, MC_NO_BODY, 0},
     {ON_ACCOUNTS(PUT, "SetGroupPolicies", "userOrGroup policyName isGroup=true "),
      "set-user-or-group-policy", mc_set_group_policies, MC_NO_BODY, 0},
-    /* MinIO lacks this command. It has a separate path, because a server that ignored an additional
-     * parameter of SetUserPolicies would replace the user's policies. */
-    {ON_ACCOUNTS(POST, "AddUserPolicies", "user policyName "), "add-user-policies", mc_add_policies,
-     MC_NO_BODY, 0},
     {ON_ACCOUNTS(PUT, "AddServiceAccount", ""), "add-service-account", mc_add_service,
      MC_BODY_NEW_SERVICE, MC_DECRYPTS | MC_ENCRYPTS},
     {ON_ACCOUNTS(POST, "UpdateServiceAccount", "accessKey "), "update-service-account",

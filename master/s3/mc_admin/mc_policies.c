@@ -212,11 +212,8 @@ static enum s3_error assign(struct mc_call *call, struct holder holder, struct b
     return mc_change_key(call, ACCOUNT_UPDATE, holder.name);
 }
 
-/*
- * Sets the policies that the query names, for a user or a group. With `keeps_old`, they are added
- * to the existing policies.
- */
-static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool keeps_old)
+/* Sets the policies that the query names, for a user or a group. */
+static enum s3_error assign_from_query(struct mc_call *call, bool is_group)
 {
     struct holder holder = {buf_text(&call->subject), is_group};
     struct buf list = {};
@@ -224,8 +221,6 @@ static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool
     if (error)
         return error;
 
-    if (keeps_old)
-        each_name(call, call->found.details[DETAIL_POLICIES], add_name, &list);
     each_name(call, buf_text(&call->value), add_name, &list);
 
     if (all_exist(call, buf_text(&call->value)))
@@ -237,18 +232,12 @@ static enum s3_error assign_from_query(struct mc_call *call, bool is_group, bool
 /* Translates `mc admin policy set`, which older releases of mc have instead of `policy attach`. */
 enum s3_error mc_set_policies(struct mc_call *call)
 {
-    return assign_from_query(call, false, false);
+    return assign_from_query(call, false);
 }
 
 enum s3_error mc_set_group_policies(struct mc_call *call)
 {
-    return assign_from_query(call, true, false);
-}
-
-/* Translates `mc admin policy attach` for the mc in the images of 1.4.0, which cannot encrypt. */
-enum s3_error mc_add_policies(struct mc_call *call)
-{
-    return assign_from_query(call, false, true);
+    return assign_from_query(call, true);
 }
 
 /* attach() and detach_or_keep() build the new list of policies. They add each attached or

@@ -10,13 +10,6 @@
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
 
-/* Scripts for release 1.7.0 may still call this. */
-static int resume(const struct offsite_options *)
-{
-    say("There is nothing to resume, because a restore does not pause the copy.\n");
-    return EXIT_OK;
-}
-
 struct action {
     const char *words; /* The action's names, separated by '|'. */
     int (*run)(const struct offsite_options *options);
@@ -34,7 +27,6 @@ static const struct action actions[] = {
      "passphrase-file|master|store|local|from|at|overwrite|dry-run|yes|copy-of|settings-only|"
      "without-settings|without-history|without-tags|salvage|to|root-password-file|without-keys"},
     {"run", offsite_run_copy, 0, 0, "store|once|stamp|allow-deletions|supervised"},
-    {"resume", resume, 0, 0, ""},
     {"remove|rm", offsite_remove, 0, 1, "master|store"},
 };
 

@@ -333,14 +333,6 @@ bool follow_history_check(struct follow_history *history, bool is_quiet)
     return !is_restored;
 }
 
-void follow_history_doubt(struct follow_history *history)
-{
-    if (history->verdict == HISTORY_UNBROKEN)
-        history->verdict = HISTORY_UNKNOWN;
-    history->is_continued = false;
-    save(history);
-}
-
 void follow_history_withhold(struct follow_history *history)
 {
     history->is_withholding |= history->verdict == HISTORY_UNKNOWN;

@@ -73,8 +73,6 @@ bool follow_history_may_be_stranger(const struct follow_history *history) MUST_C
 void follow_history_spend(struct follow_history *history);
 bool follow_history_has_spent(const struct follow_history *history, size_t deletions) MUST_CHECK;
 
-/* Lowers the verdict to HISTORY_UNKNOWN. */
-void follow_history_doubt(struct follow_history *history);
 /* Sets `is_withholding` until follow_history_accept(), if the verdict is HISTORY_UNKNOWN. */
 void follow_history_withhold(struct follow_history *history);
 /* Makes the source, as it was at the last check, the start of an unbroken history. */
