@@ -1,6 +1,6 @@
 /*
  * Each master has a position key in etcd, which stays while the master is offline. Its value is the
- * sequence number that the master has synced, followed by words that show the master's release.
+ * sequence number that the master has synced, and its release, as in "12 release=1.9.0".
  */
 #pragma once
 

@@ -62,15 +62,9 @@ void shard_map_write(const struct shard_map *map, struct buf *out)
 }
 
 /* "oldest" is a version that all of the sender's masters have reached. It is left out if that is
- * unknown. Release 1.7.0 turns a feature off while another shard's report lacks its flag. */
-static void write_releases(struct buf *out, enum release worst)
+ * unknown. */
+static void write_oldest_release(struct buf *out, enum release worst)
 {
-    static const char *const flags_of_1_7[] = {"versions",   "fragments", "client_keys",
-                                               "conditions", "if_match",  "key_reserve",
-                                               "caller_arns"};
-    for (size_t i = 0; i < countof(flags_of_1_7); i++)
-        json_put_bool(out, flags_of_1_7[i], true);
-
     static const char *const versions[] = {[RELEASE_REFUSED] = "0",
                                            [RELEASE_BEHIND] = RELEASE_PREVIOUS,
                                            [RELEASE_CURRENT] = LARDER_VERSION};
@@ -92,7 +86,7 @@ void shard_report_write(const struct shard_report *report, struct buf *out)
     json_put_bool(out, "astray", report->stale);
     json_put_bool(out, "ready", report->ready);
 
-    write_releases(out, report->worst_release);
+    write_oldest_release(out, report->worst_release);
     if (report->has_events)
         json_put_bool(out, "events", true);
 

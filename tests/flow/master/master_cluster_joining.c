@@ -246,7 +246,7 @@ TEST(a_follower_that_misses_entries_loads_a_checkpoint)
 #define POSITION_1_5 "1 versions leases skips deposits fragments conditions if-match client-keys"
 #define POSITION_1_7 POSITION_1_5 " caller-arns"
 #define POSITION_1_8 POSITION_1_7 " release=1.8.0"
-#define POSITION_NOW POSITION_1_7 " release=" LARDER_VERSION
+#define POSITION_NOW "1 release=" LARDER_VERSION
 #define RUNNING      "{\"role\":\"follower\"}"
 
 TEST(the_worst_release_is_unknown_until_etcd_has_been_read)
@@ -272,7 +272,7 @@ TEST(only_a_running_master_is_called_old)
         {"1.8.0, offline", POSITION_1_8, false, RELEASE_UNKNOWN},
         {"this release", POSITION_NOW, true, RELEASE_CURRENT},
         {"this release, offline", POSITION_NOW, false, RELEASE_CURRENT},
-        {"a later release without the old words", "1 release=99.0.0", true, RELEASE_CURRENT},
+        {"a later release", "1 release=99.0.0", true, RELEASE_CURRENT},
     };
 
     FOR_EACH (row, rows) {

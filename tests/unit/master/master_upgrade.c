@@ -161,10 +161,8 @@ TEST(no_server_blocks_a_feature_of_the_previous_release)
     }
 }
 
-TEST(a_report_has_the_flags_that_the_previous_release_needs)
+TEST(a_report_names_the_oldest_release)
 {
-    static const char *const flags[] = {"versions", "fragments",   "client_keys", "conditions",
-                                        "if_match", "key_reserve", "caller_arns"};
     struct shard_report report = {.map = two_shards(), .worst_release = RELEASE_BEHIND};
     SCOPED_BUF text = {};
 
@@ -174,8 +172,6 @@ TEST(a_report_has_the_flags_that_the_previous_release_needs)
     free(report.map);
 
     SCOPED_JSON *json = json_parse(text.data, text.len, NULL);
-    FOR_EACH (flag, flags)
-        ck_assert_msg(json_bool(json_member(json, *flag), false), "%s", *flag);
     ck_assert_str_eq(string_member(json, "oldest"), RELEASE_PREVIOUS);
 }
 

@@ -344,25 +344,10 @@ static void add_failover(const struct membership *m, struct buf *out)
     json_close_object(out);
 }
 
-/* Repeats the settings that release 1.7.0 remembers without a roster, in the members that it reads.
- * A store then keeps them if an upgrade is rolled back. */
-static void add_earlier_edits(const struct membership *m, struct buf *out)
-{
-    const struct own_setting *shared = m->shared;
-    if (shared[SHARED_FAILOVER].value)
-        json_put_bool(out, "failover", text_is_one_of("true", shared[SHARED_FAILOVER].value));
-    if (shared[SHARED_NAME].value)
-        json_put_text(out, "name", shared[SHARED_NAME].value);
-    if (shared[SHARED_ERASURE].line)
-        json_put_text(out, "given_erasure", shared[SHARED_ERASURE].line);
-    add_flag(out, "client_keys", text_is_one_of("true", shared[SHARED_CLIENT_KEYS].value));
-}
-
 static void add_shared(const struct membership *m, struct buf *out)
 {
     if (m->erasure[0])
         json_put_text(out, "erasure", m->erasure);
-    add_earlier_edits(m, out);
     add_flag(out, "has_lines", m->has_lines);
 
     json_break(out);
