@@ -98,8 +98,7 @@ static void write_page(struct listing *listing, struct buf *text)
 {
     const struct catalog *page = &listing->page;
     shorten_page(listing);
-    struct version_report report = {.has_headers = true,
-                                    .next = encoded_copy(listing, page->next.data, page->next.len),
+    struct version_report report = {.next = encoded_copy(listing, page->next.data, page->next.len),
                                     .entries = listing->entries};
 
     /* As in other listings, a key without metadata is left out (CATALOG_NAME). */

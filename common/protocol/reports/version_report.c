@@ -37,7 +37,8 @@ void wire_version_entry(struct wire *wire, struct version_entry *entry)
 
 void wire_version_report(struct wire *wire, struct version_report *report)
 {
-    wire_bool(wire, "has_headers", &report->has_headers);
+    bool has_headers = true; /* Release 1.8.0 refuses a page without this member. */
+    wire_bool(wire, "has_headers", &has_headers);
     wire_text(wire, "next", &report->next);
 
     report->entries =
@@ -90,9 +91,6 @@ const char *version_report_parse(struct version_report *report, struct wire_memo
     wire_version_report(&wire, report);
     if (memory->failed)
         return "out of memory";
-    if (!report->has_headers)
-        return "the master runs an earlier release, which cannot list the objects' headers. "
-               "Upgrade it";
 
     struct key key;
     for (size_t i = 0; i < report->count; i++)

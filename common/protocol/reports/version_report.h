@@ -41,8 +41,6 @@ struct version_entry {
 };
 
 struct version_report {
-    /* Release 1.7.0 ignores "&headers", and its page lacks this member. */
-    bool has_headers;
     const char *next; /* The `start` of the next page, percent-encoded, or "" after the last. */
     struct version_entry *entries;
     size_t count;
@@ -52,8 +50,8 @@ struct version_report {
 void wire_version_entry(struct wire *wire, struct version_entry *entry);
 void wire_version_report(struct wire *wire, struct version_report *report);
 
-/* Parses a response's body, and checks each entry. Returns NULL, or the reason for a failure, which
- * includes a page without headers. `memory` must be empty, and must be freed in both cases. */
+/* Parses a response's body, and checks each entry. Returns NULL, or the reason for a failure.
+ * `memory` must be empty, and must be freed in both cases. */
 const char *version_report_parse(struct version_report *report, struct wire_memory *memory,
                                  const char *body, size_t len) MUST_CHECK;
 

@@ -419,19 +419,15 @@ static void next_tombstone(struct returned *job)
 
 /* --- The job --- */
 
-/* Returns true if the volume needs the check, this master has claimed it again, and its server can
- * set files aside. An earlier release would delete them instead. */
+/* Returns true if the volume needs the check, and this master has claimed it again. */
 static bool is_due(struct volumes *volumes, const char *name)
 {
     struct volume_facts facts;
     if (!volumes_facts(volumes, name, &facts) || !facts.local.unverified)
         return false;
 
-    bool is_in_use = !facts.local.left_behind && !facts.removed &&
-                     volumes_has_responded(volumes, name) && volumes_are_claimed(volumes, name) &&
-                     volume_erasable(volumes_state(volumes, name));
-    return is_in_use && (volumes_kind(volumes, name) != VOLUME_LARDER ||
-                         volumes_support(volumes, name, FEATURE_SET_ASIDE));
+    return !facts.local.left_behind && !facts.removed && volumes_has_responded(volumes, name) &&
+           volumes_are_claimed(volumes, name) && volume_erasable(volumes_state(volumes, name));
 }
 
 static void begin_check(struct returned *job, const char *name)

@@ -18,9 +18,6 @@ struct json *saved_store_fetch(struct client *client)
 
     if (!store) {
         client_explain(client, st, "fetch the store's settings and access keys", NULL);
-        if (!st && (client_status(client) == 403 || client_status(client) == 404))
-            output_note("A master from before release 1.8.0 refuses that request, so upgrade all "
-                        "masters first.");
         return NULL;
     }
 

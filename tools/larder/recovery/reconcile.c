@@ -670,8 +670,8 @@ static enum status make_resolver(struct reconciler *reconciler)
 }
 
 /* Tells the master which volumes it must still check (unverified.h), and which have missed a
- * takeover but are now part of the index with all their files. A master up to 1.7.0 responds
- * with 400. */
+ * takeover but are now part of the index with all their files. A master responds with 400 if it
+ * does not have the volume, and then has nothing to record. */
 static enum status report_unverified(const struct reconciler *reconciler)
 {
     const struct inventory *inventory = reconciler->options.inventory;

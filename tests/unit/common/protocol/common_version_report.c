@@ -18,12 +18,12 @@ TEST(a_page_is_read_as_it_was_written)
                                  .md5 = MD5,
                                  .state = HEADERS_COMPLETE,
                                  .headers = "x-amz-meta-a%3A%20%FF%0AExpires%3A%200%0A"};
-    struct version_report report = {
-        .has_headers = true, .next = "/b/c%01", .entries = &sent, .count = 1};
+    struct version_report report = {.next = "/b/c%01", .entries = &sent, .count = 1};
     SCOPED_BUF body = {}, lines = {};
     struct wire wire = wire_writer(&body);
     wire_version_report(&wire, &report);
     wire_close(&wire);
+    ck_assert_ptr_nonnull(strstr(body.data, "\"has_headers\":true")); /* Release 1.8.0 needs it. */
 
     struct wire_memory memory = {};
     ck_assert_ptr_null(version_report_parse(&report, &memory, body.data, body.len));
@@ -45,8 +45,6 @@ TEST(a_page_that_would_mislead_a_backup_is_refused)
     static const struct {
         const char *name, *body, *why;
     } rows[] = {
-        {"release 1.7.0", "{\"next\":\"\",\"versions\":[{" NAMED "}],\"folders\":[]}", "Upgrade"},
-        {"an empty page of release 1.7.0", "{\"next\":\"\",\"versions\":[]}", "Upgrade"},
         {"no JSON", "<html>", "malformed"},
         {"no list", "{\"has_headers\":true,\"next\":\"\"}", "malformed"},
         {"no next page", "{\"has_headers\":true,\"versions\":[]}", "malformed"},

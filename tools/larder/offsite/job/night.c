@@ -61,7 +61,7 @@ struct night_run {
 
 /* --- 1. The beginning --- */
 
-/* Reads the store's first key before TARGET is converted, because an old master refuses that. */
+/* Opens the store first, so that TARGET stays unchanged if the store cannot be listed. */
 static bool open_both_sides(struct night_run *run)
 {
     struct copy_job *job = run->job;
