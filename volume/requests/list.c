@@ -3,8 +3,6 @@
  * /admin/quarantine. For a directory, `?meta` adds the attributes of each file, and `?meta&below`
  * also adds the contents of subdirectories. `&headers` adds each file's stored headers, and
  * replaces `mtime` with `time` (listing.c). `&unsorted` gives up the order of the names.
- * A volume that has ever had a fragment responds with 412 unless the query has `fragments`.
- * Likewise, a volume that has had an encrypted object demands `client-keys`.
  *
  *   list_fill      (on the pool) produces the next piece
  *   list_filled    sends the piece
@@ -34,7 +32,6 @@ struct list {
     enum list_kind kind;
     enum listing_form form; /* Used only for LIST_DIRECTORY. */
     bool with_headers, unsorted;
-    unsigned allowed_marks;
     /* Only one of the next three members is used, depending on `kind`. The first call of
      * list_fill() creates it. */
     struct listing *listing;
@@ -68,8 +65,6 @@ static void begin(struct service *service, struct http_request *req, struct path
         list->form = LISTING_META;
     list->with_headers = http_request_has(req, "headers");
     list->unsorted = http_request_has(req, "unsorted");
-    list->allowed_marks = (http_request_has(req, "fragments") ? FORMAT_FRAGMENTS : 0U) |
-                          (http_request_has(req, "client-keys") ? FORMAT_CLIENT_KEYS : 0U);
 
     atomic_fetch_add(&service->counters.lists, 1);
     flow_run(&list->flow, flow_admit(&list->flow, SUBVOLUME_READ, 0), list_fill, list_filled);
@@ -131,8 +126,6 @@ static void list_fill(void *arg)
             st = listing_begin(&list->listing, op, list->form);
         if (!st && list->with_headers)
             listing_include_headers(list->listing);
-        if (!st)
-            listing_allow_marks(list->listing, list->allowed_marks);
         if (!st && list->unsorted)
             listing_use_inode_order(list->listing);
         if (!st)
@@ -198,11 +191,6 @@ static void list_finish(void *arg)
     struct list *list = arg;
     if (list->started)
         http_reply_end(list->flow.req, list->flow.result == ST_OK);
-    else if (list->flow.result == ST_CONDITION)
-        http_reply_status(
-            list->flow.req, ST_CONDITION,
-            "this volume has erasure-coded fragments, which need larder 1.3.0, or encrypted "
-            "objects, which need 1.5.0; upgrade larder, or add ?fragments&client-keys to the URL");
     else
         flow_refuse(list->flow.req, list->flow.result);
     buf_free(&list->piece);

@@ -74,7 +74,6 @@ struct listing {
     struct subvolume *sub;
     enum listing_form form;
     bool with_headers, by_inode;
-    unsigned allowed_marks;
     unsigned found_marks;                 /* The marks that the files so far need. */
     char headers[STORED_HEADERS_MAX + 1]; /* The stored headers of the current file. */
     struct level outer, inner; /* The requested directory, and the subdirectory being listed. */
@@ -160,11 +159,6 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 void listing_include_headers(struct listing *l)
 {
     l->with_headers = l->form != LISTING_BASIC;
-}
-
-void listing_allow_marks(struct listing *l, unsigned marks)
-{
-    l->allowed_marks = marks;
 }
 
 void listing_use_inode_order(struct listing *l)
@@ -505,15 +499,6 @@ static void note_mark(struct listing *l, enum format_mark mark)
     (void)!store_mark_volume(l->op, mark);
 }
 
-/* Returns true if the volume, the disk or a listed file has a mark that the client has not
- * allowed. */
-static bool is_refused(const struct listing *l)
-{
-    unsigned marks = l->found_marks | subvolume_marks(l->sub) |
-                     subvolume_marks(subvolumes_find(l->op->disks, 0));
-    return marks & ~l->allowed_marks;
-}
-
 /* Writes one entry, unless it has been removed in the meantime. */
 static enum status add_text(struct listing *l, struct level *level, const struct entry *entry,
                             struct buf *out)
@@ -571,8 +556,6 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
         }
     }
 
-    if (is_refused(l))
-        return ST_CONDITION;
     if (st)
         return st;
     if (!*more)

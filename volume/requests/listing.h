@@ -25,11 +25,6 @@ enum status listing_begin(struct listing **listing, const struct store_op *op,
 /* Adds the exact time and the stored headers to the attributes of each file. */
 void listing_include_headers(struct listing *listing);
 
-/* Says which marks (format_marks.h) the client understands. If the volume has another,
- * listing_next() returns ST_CONDITION, because the client would take fragments for stray files, or
- * ciphertext for a plain object. */
-void listing_allow_marks(struct listing *listing, unsigned marks);
-
 /* Lists the entries in the order of their inode numbers instead of their names, so that a hard disk
  * reads the inodes in one sweep. Call it before listing_next(). */
 void listing_use_inode_order(struct listing *listing);

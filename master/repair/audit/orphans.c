@@ -502,8 +502,7 @@ static bool listing_data(void *arg, const char *data, size_t len)
 }
 
 /* Requests the listing of the current directory. "?meta" adds the creation time of each file.
- * "fragments" and "client-keys" declare that the caller knows of fragments and encrypted objects,
- * because a volume that has such files refuses other callers. */
+ * A volume server of release 1.8.0 may refuse a listing without "fragments" and "client-keys". */
 static void list_directory(struct lister *lister)
 {
     static const char *const headers[] = {HEADER_INTERNAL ": 1", NULL};

@@ -418,19 +418,12 @@ class Disks(FragmentTest):
         self.volume.start()
         self.assert_marks(["fragments"])
 
-        # Only a client that knows about fragments may list the files now. The others learn which release
-        # they need.
-        for listing in ("/?", "/sv00/?meta&"):
-            refusal = self.expect(self.request_as_master("GET", listing), 412)
-            self.assertIn(b"1.3.0", refusal.body)
-            self.expect(self.request_as_master("GET", listing + "fragments"), 200)
-
     def test_a_listing_that_finds_a_fragment_that_was_copied_in_marks_the_volume(self):
         self.on_disk(1).parent.mkdir(parents=True)
         self.on_disk(1).write_bytes(FRAGMENTS[1])
         top_directory = self.object_path[:len("/ab/")]
 
-        self.expect(self.request_as_master("GET", f"/sv00{top_directory}?meta&below"), 412)
+        self.expect(self.request_as_master("GET", f"/sv00{top_directory}?meta&below"), 200)
 
         self.assert_marks(["fragments"])
 

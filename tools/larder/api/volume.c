@@ -162,8 +162,9 @@ static enum status parse_listing(struct http_fetcher *fetcher, const char *url,
 }
 
 /* "?meta" asks larder-volume to include the files' attributes, and "&below" asks for the listings
- * of subdirectories. "&unsorted" lets it read the inodes in the order that suits its disk. Without
- * "&fragments", a volume that has stored fragments refuses. A WebDAV volume ignores the query. */
+ * of subdirectories. "&unsorted" lets it read the inodes in the order that suits its disk. A volume
+ * server of release 1.8.0 may refuse a listing without "&fragments" and "&client-keys". A WebDAV
+ * volume ignores the query. */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
                         unsigned extras, struct listing **listing, char *why)
 {
@@ -174,7 +175,7 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
     key_encode(&url, directory, strlen(directory));
     url_put_flag(&url, "meta");
     url_put_flag(&url, "fragments");
-    url_put_flag(&url, "client-keys"); /* A volume with encrypted objects refuses otherwise. */
+    url_put_flag(&url, "client-keys");
     if (extras & LIST_BELOW)
         url_put_flag(&url, "below");
     if (extras & LIST_HEADERS)
