@@ -41,7 +41,10 @@ static bool is_on_larder_volume(const struct edit *edit, const struct garbage_en
 
 bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *rec)
 {
-    for (size_t i = 0; i < rec->garbage.count && rec->has_tombstone && !rec->holder_count; i++)
+    if (!record_lacks_tombstone_file(rec))
+        return false;
+
+    for (size_t i = 0; i < rec->garbage.count; i++)
         if (is_on_larder_volume(edit, &rec->garbage.list[i]))
             return true;
     return false;

@@ -124,7 +124,7 @@ static bool could_revive(struct index *index, const struct key *key, uint64_t ge
     SCOPED_RECORD rec = {};
     if (index_get_all(index, key, &rec))
         return true;
-    if (!rec.has_tombstone || rec.holder_count)
+    if (!record_lacks_tombstone_file(&rec))
         return false;
 
     for (size_t i = 0; i < rec.garbage.count; i++)

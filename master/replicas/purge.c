@@ -121,7 +121,7 @@ static bool needs_mark(const struct purge *purge)
 {
     const struct record *rec = purge->rec;
     bool covers_current = record_violations(rec, purge->key) & RECORD_ENTOMBS_CURRENT;
-    return rec->garbage.count && rec->has_tombstone && !rec->holder_count && !covers_current;
+    return record_lacks_tombstone_file(rec) && !covers_current;
 }
 
 /* The shield consists of the garbage of this generation, from the position `first` in the list. */

@@ -237,6 +237,13 @@ static inline bool record_entombs(const struct record *rec, uint64_t generation)
     return rec->has_tombstone && generation <= rec->tombstone;
 }
 
+/* Returns true if the record has garbage and a tombstone, but no volume stores that tombstone. A
+ * rebuild of the index could then bring the deleted object back. */
+static inline bool record_lacks_tombstone_file(const struct record *rec)
+{
+    return rec->garbage.count && rec->has_tombstone && !rec->holder_count;
+}
+
 /* Returns true if this garbage belongs to a write that was not completed, and that no later write
  * or deletion has superseded. */
 bool record_is_intent(const struct record *rec, const struct garbage_entry *file) MUST_CHECK;
