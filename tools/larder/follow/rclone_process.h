@@ -10,11 +10,6 @@
 
 #include "common/base/attr.h"
 
-enum {
-    RCLONE_GRACE_MS = 3000, /* After SIGTERM, rclone has this long to abort multipart uploads. */
-    RCLONE_EXIT_NO_DIRECTORY = 3 /* rclone's exit status for a missing directory or bucket. */
-};
-
 struct rclone_activity {
     uint64_t period_ms; /* 0 if there is no limit. */
     uint64_t checked_ms, bytes;

@@ -2,12 +2,12 @@
 #include "tools/larder/offsite/medium/remote.h"
 
 #include <limits.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "common/base/json.h"
 #include "common/base/text.h"
-#include "tools/larder/follow/rclone_process.h"
 #include "tools/larder/offsite/medium/tree.h"
 #include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
@@ -23,6 +23,28 @@ enum {
 };
 
 /* --- Commands --- */
+
+void remote_prepare(struct rclone_call *call, const char *verb)
+{
+    static const char *const words[] = {
+        /* rclone 1.60 would refuse these as options. A kill would leave a temporary file that
+         * nothing deletes, and not every server lets a client set a folder's time. */
+        "RCLONE_INPLACE=true", "RCLONE_NO_UPDATE_DIR_MODTIME=true", "rclone", "--quiet",
+        "--retries=1", "--low-level-retries=3",
+        /* Two keys may differ only in how they compose an accent. */
+        "--no-unicode-normalization",
+        /* rclone would otherwise skip a folder whose name differs from another's only in case. */
+        "--disable=CaseInsensitive",
+        /* The access key need not be allowed to create buckets. */
+        "--s3-no-check-bucket",
+        /* A server that hashes a large file would look stalled. */
+        "--sftp-disable-hashcheck", "--sftp-set-modtime=false", "--local-no-set-modtime"};
+
+    child_set_path(&call->child, "rclone", "env");
+    for (size_t i = 0; i < countof(words); i++)
+        child_add(&call->child, "%s", words[i]);
+    child_add(&call->child, "%s", verb);
+}
 
 void remote_add_path(const struct remote *remote, struct rclone_call *call, const char *name)
 {
@@ -51,7 +73,7 @@ void remote_exclude_skipped(struct rclone_call *call)
 void remote_prepare_for_names(const struct remote *remote, struct rclone_call *call,
                               const char *verb)
 {
-    rclone_call_prepare(call, verb);
+    remote_prepare(call, verb);
     remote_add_parallelism(remote, call);
     child_add(&call->child, "--files-from-raw=-");
     if (!remote->medium.avoids_lookups)
@@ -102,7 +124,7 @@ bool remote_check_presence(struct remote *remote)
         return true;
 
     struct rclone_call call = {};
-    rclone_call_prepare(&call, "lsf");
+    remote_prepare(&call, "lsf");
     child_add(&call.child, "--files-only");
     child_add(&call.child, "--");
     remote_add_path(remote, &call, OFFSITE_RESERVED);
@@ -210,7 +232,7 @@ static bool list_files(struct medium *medium, const char *folder, medium_listed 
         return false;
 
     /* With a filter, rclone would send a request for each folder of a bucket. */
-    rclone_call_prepare(&call, "lsf");
+    remote_prepare(&call, "lsf");
     if (listing.skips_folders && remote->kind != REMOTE_BUCKET)
         remote_exclude_skipped(&call);
 
@@ -231,7 +253,7 @@ static bool list_files(struct medium *medium, const char *folder, medium_listed 
 static bool find_kind(struct remote *remote)
 {
     struct rclone_call call = {};
-    rclone_call_prepare(&call, "backend");
+    remote_prepare(&call, "backend");
     child_add(&call.child, "features");
     child_add(&call.child, "--");
     remote_add_path(remote, &call, "");

@@ -4,8 +4,8 @@
 
 #include <semaphore.h>
 
+#include "tools/larder/follow/rclone_call.h"
 #include "tools/larder/offsite/medium/backend.h"
-#include "tools/larder/offsite/medium/rclone_call.h"
 #include "tools/larder/offsite/medium/spool.h"
 
 enum remote_kind {
@@ -59,6 +59,8 @@ static inline struct remote *remote_of(struct medium *medium)
     return (struct remote *)medium;
 }
 
+/* Begins the command line in a zeroed struct. */
+void remote_prepare(struct rclone_call *call, const char *verb);
 /* Appends rclone's path of a name in TARGET to the command line. The name "" is TARGET itself. */
 void remote_add_path(const struct remote *remote, struct rclone_call *call, const char *name);
 /* Appends the options for the number of parallel requests. */

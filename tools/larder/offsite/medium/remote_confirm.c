@@ -29,7 +29,7 @@ static bool unspool(void *arg, const char *name)
 static void unspool_intact_files(struct remote *remote)
 {
     struct rclone_call call = {};
-    rclone_call_prepare(&call, "check");
+    remote_prepare(&call, "check");
     remote_add_parallelism(remote, &call);
     child_add(&call.child, "--one-way");
     child_add(&call.child, "--download");

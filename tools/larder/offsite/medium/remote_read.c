@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "tools/larder/follow/rclone_process.h"
 #include "tools/larder/offsite/medium/remote.h"
 #include "tools/larder/offsite/medium/scratch.h"
 #include "tools/larder/offsite/medium/tree.h"

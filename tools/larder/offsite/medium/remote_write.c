@@ -48,7 +48,7 @@ static bool delete_lines(struct remote *remote, const struct buf *lines)
 static void delete_empty_folders(const struct remote *remote, const char *folder)
 {
     struct rclone_call call = {};
-    rclone_call_prepare(&call, "rmdirs");
+    remote_prepare(&call, "rmdirs");
     child_add(&call.child, "--leave-root");
     if (!*folder)
         remote_exclude_skipped(&call);
@@ -122,7 +122,7 @@ static bool create_folder(struct remote *remote, const char *name)
     bool exists = buf_equal(&folder, &remote->made_folder);
     if (!exists) {
         struct rclone_call call = {};
-        rclone_call_prepare(&call, "mkdir");
+        remote_prepare(&call, "mkdir");
         child_add(&call.child, "--");
         remote_add_path(remote, &call, buf_text(&folder));
         exists = run(remote, &call, NULL, "create a folder in");
@@ -135,7 +135,7 @@ static bool create_folder(struct remote *remote, const char *name)
 void remote_start_upload(const struct remote *remote, struct rclone_call *call, const char *name,
                          uint64_t size)
 {
-    rclone_call_prepare(call, "rcat");
+    remote_prepare(call, "rcat");
     child_add(&call->child, "--size=%" PRIu64, size);
     /* A stream has a checksum only if it is sent in parts, and a bucket with locks demands one. */
     child_add(&call->child, "--s3-upload-cutoff=0");
@@ -220,7 +220,7 @@ static bool publish_file(struct remote *remote, const struct medium_writer *writ
         return false;
 
     struct rclone_call call = {};
-    rclone_call_prepare(&call, "moveto");
+    remote_prepare(&call, "moveto");
     child_add(&call.child, "--ignore-times");
     child_add(&call.child, "--");
     remote_add_path(remote, &call, writer->temporary.data);
@@ -272,7 +272,7 @@ bool remote_send_spool(struct remote *remote)
         return false;
 
     struct rclone_call call = {};
-    rclone_call_prepare(&call, "copy");
+    remote_prepare(&call, "copy");
     remote_add_parallelism(remote, &call);
     child_add(&call.child, "--no-check-dest");
     child_add(&call.child, "--s3-no-head"); /* remote_confirm() sends that request. */

@@ -196,13 +196,13 @@ static void print_line(struct child *child, size_t len)
     memmove(child->line, child->line + len, child->line_len);
 }
 
-static void relay_output(struct child *child)
+bool child_relay_output(struct child *child)
 {
     for (int i = 0; i < READS_MAX; i++) {
         ssize_t n = read(child->output, child->line + child->line_len,
                          sizeof child->line - child->line_len);
         if (n <= 0)
-            return;
+            return n < 0;
         child->line_len += (size_t)n;
 
         for (const char *end; (end = memchr(child->line, '\n', child->line_len));)
@@ -210,6 +210,7 @@ static void relay_output(struct child *child)
         if (child->line_len == sizeof child->line)
             print_line(child, child->line_len);
     }
+    return true;
 }
 
 /* The output is read after waitpid(), so that the last lines of a child are not lost. */
@@ -219,7 +220,7 @@ bool child_poll(struct child *child)
         return false;
 
     bool exited = waitpid(child->pid, &child->status, WNOHANG) == child->pid;
-    relay_output(child);
+    (void)child_relay_output(child);
     if (!exited)
         return false;
 

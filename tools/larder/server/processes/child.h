@@ -46,8 +46,10 @@ bool child_start(struct child *child) MUST_CHECK;
 const char *child_read_output(struct child *child, unsigned ms);
 /* Sends a signal if the child is running. */
 void child_signal(const struct child *child, int number);
-/* Copies the output that is waiting, without blocking. Returns true if the child has just
- * exited. */
+/* Copies a running child's waiting output, without blocking. Returns false once the child has
+ * closed the pipe. */
+bool child_relay_output(struct child *child);
+/* Copies the output likewise. Returns true if the child has just exited. */
 bool child_poll(struct child *child);
 /* Returns whether the last run ended with exit status `code`. */
 bool child_exited_with(const struct child *child, int code) MUST_CHECK;

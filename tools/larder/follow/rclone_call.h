@@ -1,13 +1,15 @@
 /*
- * Runs one rclone process for a remote medium, and exchanges a stream of bytes with it. rclone is
- * ended if it stalls while the caller waits for it, or if a signal arrives. Its messages are kept,
- * because only the caller knows which failures are worth printing.
+ * Runs one rclone process, and exchanges a stream of bytes with it. rclone is ended if it stalls
+ * while the caller waits for it, or if a signal arrives. By default its messages are kept, so that
+ * the caller can decide which failures are worth printing.
  *
  * A call belongs to the thread that starts it, and rclone dies with that thread.
  */
 #pragma once
 
 #include "tools/larder/server/processes/child.h"
+
+enum { RCLONE_EXIT_NO_DIRECTORY = 3 }; /* rclone's exit status for a missing directory or bucket. */
 
 enum rclone_call_state {
     CALL_IDLE, /* rclone has not been started, or could not be. */
@@ -16,15 +18,20 @@ enum rclone_call_state {
     CALL_ENDED /* larder has ended rclone. */
 };
 
+/* Begin with a zeroed struct, give `child` its command line, and call rclone_call_free() in any
+ * case. */
 struct rclone_call {
-    struct child child; /* Append arguments with child_add(). */
+    struct child child;
+    bool prints_messages; /* They are printed as they arrive, except for `child.noise`. */
+    /* Unless this is NULL, each wait calls it repeatedly, and ends rclone if it returns false. */
+    bool (*may_continue)(void *arg);
+    void *arg;
+
     enum rclone_call_state state;
-    int stream;          /* larder's end of the stream, while rclone has been started. */
-    struct buf messages; /* The beginning of rclone's standard error. */
+    int stream;          /* larder's end of the stream, or -1 after it has been closed. */
+    struct buf messages; /* The beginning of rclone's standard error, unless that is printed. */
 };
 
-/* Begins the command line in a zeroed struct. Call rclone_call_free() in any case. */
-void rclone_call_prepare(struct rclone_call *call, const char *verb);
 /* Ends rclone if it is still running, and leaves a zeroed struct. */
 void rclone_call_free(struct rclone_call *call);
 

@@ -1,10 +1,10 @@
 /* Starts rclone, and waits for it with a watch on its progress. */
-#include "tools/larder/offsite/medium/rclone_call.h"
+#include "tools/larder/follow/rclone_call.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdcountof.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -18,44 +18,40 @@
 #include "tools/larder/terminal/output.h"
 
 enum { POLL_MS = 100, EXIT_POLL_MS = 1, MESSAGES_MAX = 16 * 1024, PRINTED_LINES = 5 };
+enum { PIPE_SIZE = 256 * 1024 };
+enum { GRACE_MS = 3000 }; /* After SIGTERM, rclone has this long to abort multipart uploads. */
 
 /* --- Starting --- */
-
-void rclone_call_prepare(struct rclone_call *call, const char *verb)
-{
-    static const char *const words[] = {
-        /* rclone 1.60 would refuse these as options. A kill would leave a temporary file that
-         * nothing deletes, and not every server lets a client set a folder's time. */
-        "RCLONE_INPLACE=true", "RCLONE_NO_UPDATE_DIR_MODTIME=true", "rclone", "--quiet",
-        "--retries=1", "--low-level-retries=3",
-        /* Two keys may differ only in how they compose an accent. */
-        "--no-unicode-normalization",
-        /* rclone would otherwise skip a folder whose name differs from another's only in case. */
-        "--disable=CaseInsensitive",
-        /* The access key need not be allowed to create buckets. */
-        "--s3-no-check-bucket",
-        /* A server that hashes a large file would look stalled. */
-        "--sftp-disable-hashcheck", "--sftp-set-modtime=false", "--local-no-set-modtime"};
-
-    child_set_path(&call->child, "rclone", "env");
-    for (size_t i = 0; i < countof(words); i++)
-        child_add(&call->child, "%s", words[i]);
-    child_add(&call->child, "%s", verb);
-}
 
 static void fail_to_start(void)
 {
     output_error("cannot start rclone: %s", strerror(errno));
 }
 
-/* Starts rclone with the other end of the stream in `*slot`. Unlike a pipe, a socket can be written
- * without the risk of SIGPIPE. */
-static void start(struct rclone_call *call, int *slot)
+/* Creates the pipe for rclone's standard output. rclone could not open a socket as /dev/stdout. */
+static bool open_pipe(int ends[2])
+{
+    if (pipe2(ends, O_CLOEXEC))
+        return false;
+
+    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    (void)fcntl(ends[0], F_SETPIPE_SZ, PIPE_SIZE);
+    return true;
+}
+
+/* Creates the socket for its standard input, which can be written without the risk of SIGPIPE. */
+static bool open_socket(int ends[2])
+{
+    return socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) == 0;
+}
+
+/* Starts rclone with the other end of the stream in `*slot`. */
+static void start(struct rclone_call *call, bool (*open_stream)(int ends[2]), int *slot)
 {
     int ends[2];
     if (interrupt_aborts_requests())
         return;
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends)) {
+    if (!open_stream(ends)) {
         fail_to_start();
         return;
     }
@@ -81,14 +77,14 @@ static bool fill_input(int file, const struct buf *names)
 void rclone_call_start_reading(struct rclone_call *call, const struct buf *names)
 {
     if (!names) {
-        start(call, &call->child.results);
+        start(call, open_pipe, &call->child.results);
         return;
     }
 
     int file = memfd_create("names", MFD_CLOEXEC);
     call->child.input = file;
     if (file >= 0 && fill_input(file, names))
-        start(call, &call->child.results);
+        start(call, open_pipe, &call->child.results);
     else
         fail_to_start();
 
@@ -99,14 +95,17 @@ void rclone_call_start_reading(struct rclone_call *call, const struct buf *names
 void rclone_call_start_writing(struct rclone_call *call)
 {
     call->child.hides_output = true;
-    start(call, &call->child.input);
+    start(call, open_socket, &call->child.input);
 }
 
 /* --- Waiting --- */
 
-/* Keeps the messages that are waiting. Returns false once rclone has closed its standard error. */
+/* Prints or keeps the waiting messages. Returns false once rclone has closed its standard error. */
 static bool collect_messages(struct rclone_call *call)
 {
+    if (call->prints_messages)
+        return child_relay_output(&call->child);
+
     char text[4096];
     ssize_t len;
     while ((len = read(call->child.output, text, sizeof text)) > 0)
@@ -119,6 +118,9 @@ static bool collect_messages(struct rclone_call *call)
 static bool reap(struct rclone_call *call)
 {
     struct child *child = &call->child;
+    if (call->prints_messages)
+        return child_poll(child);
+
     pid_t result = waitpid(child->pid, &child->status, WNOHANG);
     if (!result)
         return false;
@@ -149,7 +151,7 @@ static void signal_rclone(const struct rclone_call *call, int number)
 
 static void end_rclone(struct rclone_call *call)
 {
-    const uint64_t kill_ms = loop_now_ms() + RCLONE_GRACE_MS;
+    const uint64_t kill_ms = loop_now_ms() + GRACE_MS;
     signal_rclone(call, SIGTERM);
 
     while (!reap(call)) {
@@ -166,7 +168,8 @@ static void await(struct rclone_call *call, short events)
 {
     struct rclone_activity activity = rclone_activity_begin();
     while (call->state == CALL_RUNNING) {
-        if (interrupt_aborts_requests() || rclone_has_stalled(&activity, call->child.pid))
+        if (interrupt_aborts_requests() || rclone_has_stalled(&activity, call->child.pid) ||
+            (call->may_continue && !call->may_continue(call->arg)))
             end_rclone(call);
         else if (poll_once(call, events))
             return;
@@ -182,7 +185,7 @@ size_t rclone_call_read(struct rclone_call *call, void *to, size_t max)
         if (call->state == CALL_IDLE || call->state == CALL_ENDED)
             return 0;
 
-        ssize_t len = recv(call->stream, to, max, MSG_DONTWAIT);
+        ssize_t len = read(call->stream, to, max);
         if (len >= 0)
             return (size_t)len;
         if (call->state == CALL_EXITED)
@@ -212,8 +215,10 @@ bool rclone_call_write(struct rclone_call *call, const char *data, size_t len)
 
 bool rclone_call_wait(struct rclone_call *call)
 {
-    if (call->state == CALL_RUNNING)
-        (void)shutdown(call->stream, SHUT_RDWR);
+    if (call->state == CALL_RUNNING) {
+        (void)close(call->stream);
+        call->stream = -1;
+    }
 
     await(call, 0);
     return rclone_call_exited_with(call, 0);
@@ -224,7 +229,7 @@ void rclone_call_free(struct rclone_call *call)
 {
     if (call->state == CALL_RUNNING)
         end_rclone(call);
-    if (call->state != CALL_IDLE)
+    if (call->state != CALL_IDLE && call->stream >= 0)
         (void)close(call->stream);
 
     child_free(&call->child);
