@@ -66,10 +66,10 @@ programs: all $(MKVDB) $(LOADER)
 cluster: all $(MKVDB)
 	@LARDER_BIN="$(abspath $(BIN))" CLUSTER_MKVDB="$(abspath $(MKVDB))" tools/run-cluster.sh $(RUN_OPTIONS) $(TESTS)
 
-# The upgrade tests would otherwise build these while other tests run. Status 2 means a shallow clone.
+# Builds a release that is refused, and the previous release. The tests would otherwise build them while other
+# tests run. Status 2 means a shallow clone.
 earlier-releases:
-	@for commit in 78e279e d0d497b d51e1cb 86706ca 48906a19 bcd1197c 7081097b 4fd1e56f dd3da6e7 92c5e61c \
-			3ec691d9; do \
+	@for commit in 86706ca 3ec691d9; do \
 		tools/internal/build-commit.sh $$commit quick || [ $$? = 2 ] || exit; done
 
 # The short form takes a few minutes; HOURS=2 makes it a soak of that length.

@@ -48,7 +48,10 @@ def _interrupted(*_):
 
 signal.signal(signal.SIGTERM, _interrupted)
 
-# --- ports ---
+# --- ports and directories ---
+
+# A test with a fixture gets these first; see support/fixtures.py.
+pinned_ports = pinned_directories = iter(())
 
 _ports = set()   # that this process has given out
 _port_locks = None  # a file in which each byte stands for a port: whose it is, has it locked
@@ -57,6 +60,8 @@ _port_locks = None  # a file in which each byte stands for a port: whose it is, 
 def free_port():
     """A port that nobody listens on, and that no other test takes while this process lives."""
     global _port_locks
+    if port := next(pinned_ports, None):
+        return port
     if _port_locks is None:
         # Not below TMPDIR: tests that run side by side have one each, and share the ports.
         _port_locks = open(os.environ.get("TEST_PORT_LOCKS") or "/tmp/larder-test-ports.%d" % os.getuid(),
@@ -73,6 +78,14 @@ def free_port():
             continue
         _ports.add(port)
         return port
+
+
+def temporary_directory(prefix):
+    """Creates a directory, and returns its path. The caller removes it."""
+    if path := next(pinned_directories, None):
+        path.mkdir(0o700)
+        return str(path)
+    return tempfile.mkdtemp(prefix=prefix, dir=http11.temp_root())
 
 
 # --- processes ---
@@ -327,8 +340,8 @@ class Cluster:
 
     def __init__(self, volumes=3, replicas=None, subvolumes=None, master_options=(),
                  volume_options=(), nginx=False, start=True, release=None):
-        """`release` is a directory from build_release(), if the store starts with an earlier release."""
-        self.dir = tempfile.mkdtemp(prefix="larder-cluster.", dir=http11.temp_root())
+        """`release` is a directory of programs, if the store starts with an earlier release."""
+        self.dir = temporary_directory("larder-cluster.")
         self.problems = []
         self.client = Client()
         self.subvolumes = subvolumes or 10

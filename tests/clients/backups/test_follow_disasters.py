@@ -17,8 +17,9 @@ import shutil
 import time
 
 from command_runner import FAILURE, run_command
+from fixtures import Fixture
 from following import SAME_MTIME, SAME_TIME, FollowCase
-from harness import BIN, build_release, quote
+from harness import BIN, quote
 from kinds import OLD_MS, import_claim
 from s3 import endpoint_of
 from waiting import wait_for
@@ -29,10 +30,10 @@ EXIT_SOURCE_IS_EMPTY = 2
 
 
 class DisasterTest(FollowCase):
-    def start_copy(self, *options, objects, source_release=None, **how):
+    def start_copy(self, *options, objects, release=None, **how):
         """Starts both stores, writes the objects old/0, old/1 and so on, and returns a running follower
         that has copied them."""
-        self.start_stores(source_release=source_release)
+        self.start_stores(release=release)
         for number in range(objects):
             self.put_photo(f"old/{number}")
         return self.follow_until_complete(*options, "store:", "copy:", **how)
@@ -176,8 +177,14 @@ class DisasterTest(FollowCase):
 
     def test_the_history_that_an_earlier_release_has_saved(self):
         """That history still vouches for deletions that the follower has not seen."""
-        self.start_copy(objects=3, source_release=build_release(RELEASE_1_3)).stop()
+        fixture = Fixture(self, RELEASE_1_3, "follower")
+        if fixture.is_new:
+            self.start_copy(objects=3, release=fixture.programs).stop()
+        else:
+            self.start_stores()
+        fixture.load(self.source, self.target)
         self.source.restart_as(BIN)
+        self.target.restart_as(BIN)
         self.delete_photo("old/0")
         self.delete_photo("old/1")
 

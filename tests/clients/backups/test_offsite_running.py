@@ -17,8 +17,9 @@ from access_logs import lines
 from block_devices import works
 from command_runner import ANY, run_command
 from copy_reader import current_objects, nights_of
+from fixtures import Fixture
 from following import Follower
-from harness import build_release, free_port
+from harness import free_port
 from offsite_drill import Host, needs_rclone, new_directory
 from supervised import LARDER, Endpoint, ServerTest, objects
 from tcp_relay import TcpRelay
@@ -460,12 +461,13 @@ class TwoDisks(CopyTest):
 
 class Upgrade(CopyTest):
     def test_a_copy_of_the_earlier_release_continues_and_restores(self):
-        earlier = build_release(RELEASE_1_6) + "/larder"
+        fixture = Fixture(self, RELEASE_1_6, "nightly-copy")
+        earlier = fixture.programs + "/larder"
         self.start_store(program=earlier)
-        (self.host.home / "server.conf").write_text(f"dir = {self.store.home}\n")
-        self.host.run(earlier, "offsite", "setup", self.target, "--nightly")
-        self.store.stop()
-        self.store.program = LARDER
+        if fixture.is_new:
+            (self.host.home / "server.conf").write_text(f"dir = {self.store.home}\n")
+            self.host.run(earlier, "offsite", "setup", self.target, "--nightly")
+        fixture.load(self.store)
         self.store.start("a", env=ROOT_KEY)
 
         with self.subTest("it restores before its first night"):

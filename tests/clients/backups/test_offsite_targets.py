@@ -1,4 +1,4 @@
-"""A TARGET explains itself, keeps its marker, and is safe from earlier releases and other copies."""
+"""A TARGET explains itself, keeps its marker, and is safe from other copies."""
 import gzip
 import json
 import re
@@ -6,10 +6,11 @@ import subprocess
 
 from copy_reader import current_objects, lists_of, nights_of, number_of
 from copy_target import TargetTest, commands_of
+from fixtures import Fixture
 from following import Follower
-from harness import build_release, free_port
+from harness import free_port
 from offsite_drill import Host, needs_rclone, new_directory
-from supervised import LARDER, snapshot
+from supervised import LARDER
 from waiting import wait_for
 
 RELEASE_1_7 = "92c5e61c"  # This is a commit.
@@ -217,20 +218,23 @@ class Remote(TargetTest):
 
 @needs_rclone
 class EarlierRelease(TargetTest):
-    def test_it_refuses_a_converted_copy_whose_files_the_readme_finds(self):
-        earlier = build_release(RELEASE_1_7) + "/larder"
-        self.fill(self.store, {"/photos/100%25%20cat": b"odd name"})
-        self.host.run(earlier, "offsite", "setup", self.target, "--nightly")
+    def setUp(self):
+        self.fixture = Fixture(self, RELEASE_1_7, "mirror-of-open-store")
+        self.host = Host(self)
+        self.store = self.local_machine(tls=False)
+        self.host.env["LARDER_STORE"] = str(self.store / "disk")
+        self.target = new_directory(self) / "copy"
+
+    def test_the_readme_finds_the_files_of_a_converted_copy(self):
+        if self.fixture.is_new:
+            self.store.program = self.fixture.programs + "/larder"
+            self.store.start("disk")
+            self.fill(self.store, {"/photos/100%25%20cat": b"odd name"})
+            self.host.run(self.store.program, "offsite", "setup", self.target, "--nightly")
+        self.fixture.load(self.store)
+        self.store.start("disk")
 
         self.offsite("run", "--once")
-
-        before = snapshot(self.target)
-        output = self.host.run(earlier, "offsite", "run", "--once", exit_status=1)
-        self.assertIn("lacks the copy's file", output)
-        for host in self.host, self.other_machine():
-            output = host.run(earlier, "offsite", "setup", self.target, "--take-over", exit_status=1)
-            self.assertIn("TARGET has other files", output)
-        self.assertEqual(snapshot(self.target), before)
 
         line_of, file_of, *_ = commands_of(self.target / "README.txt")
         found = self.run_shell(line_of + file_of + "file_of /photos/100%25%20cat", self.target)

@@ -11,7 +11,8 @@ other keywords are counts that the import's summary must show.
 import json
 
 from command_runner import run_command
-from harness import BIN, build_release
+from fixtures import Fixture
+from harness import BIN
 from imported_users import policy, statement
 from importing import WITH_LOCK, ImportTest, tagging
 from real_minio import Minio, mc_environment
@@ -54,10 +55,13 @@ class Policies(ImportTest):
         if statements:
             self.put_at_source("/" + name, document(*statements), policy="")
 
-    def import_with_1_3(self):
-        """Starts a store of release 1.3.0, imports into it, and upgrades it."""
-        store = self.start_larder(release=build_release(RELEASE_1_3))
-        self.run_import(*self.minio.import_options, programs=store.programs)
+    def import_with_1_3(self, name):
+        """Starts a store into which release 1.3.0 has imported the buckets. `name` selects the fixture."""
+        fixture = Fixture(self, RELEASE_1_3, "minio-" + name)
+        store = self.start_larder(release=fixture.programs)
+        if fixture.is_new:
+            self.run_import(*self.minio.import_options, programs=fixture.programs)
+        fixture.load(store)
         store.restart_as(BIN)
 
     def block_public_access(self, bucket, setting):
@@ -111,7 +115,7 @@ class Policies(ImportTest):
             self.create_in_minio(name, for_all("Allow", "GetObject", name + "/*"))
         for name in "own", "plain":
             self.create_in_minio(name)
-        self.import_with_1_3()
+        self.import_with_1_3("buckets")
 
         # The verbatim policies are wrong in larder: one reveals a private version, and one locks out root.
         version = texts(self.s3.get("/site", versions="", prefix="private"), "Version/VersionId")[0]
@@ -168,7 +172,7 @@ class Policies(ImportTest):
         """The import leaves out an Allow that depends on aws:SourceIp, and prints a command that adds it."""
         local = {"IpAddress": {"aws:SourceIp": ["127.0.0.0/8"]}}
         self.create_in_minio("lan", for_all("Allow", "GetObject", "lan/*", Condition=local))
-        self.import_with_1_3()
+        self.import_with_1_3("lan")
         self.run_import(POLICIES_ONLY, status=1, replaced=1, errors=1)
         self.expect(self.anonymous.get("/lan/key"), 403)
 
@@ -185,7 +189,7 @@ class Policies(ImportTest):
     def test_a_public_access_block_still_closes_the_bucket(self):
         self.create_in_minio("shut", for_all("Allow", "GetObject", "shut/*"),
                              for_all("Deny", "GetObject", "shut/private"))
-        self.import_with_1_3()
+        self.import_with_1_3("shut")
         self.block_public_access("/shut", "RestrictPublicBuckets")
 
         self.run_import(POLICIES_ONLY, replaced=1)
@@ -194,7 +198,7 @@ class Policies(ImportTest):
 
     def test_a_policy_whose_bucket_has_left_the_source_is_reported_and_kept(self):
         self.create_in_minio("left", for_all("Allow", "*", "left/*"))
-        self.import_with_1_3()
+        self.import_with_1_3("left")
         self.minio.mc("rb", "--force", "store/left")
         self.ok(self.s3.put("/ours"))  # MinIO lacks this bucket too, but it has no policy to check.
         before = self.policy_of("/left")
@@ -211,7 +215,7 @@ class Policies(ImportTest):
     def test_it_names_the_same_differences_as_a_full_import(self):
         self.put_at_source("/vault", b"", WITH_LOCK)
         self.put_at_source("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
-        self.import_with_1_3()
+        self.import_with_1_3("vault")
 
         def differences(output):
             return {line for line in output.splitlines() if " vault: anonymous" in line}
@@ -233,7 +237,7 @@ class Policies(ImportTest):
     def test_the_old_policy_stays_if_larder_refuses_the_new_policy(self):
         self.create_in_minio("blocked", for_all("Allow", "GetObject", "blocked/*"),
                              for_all("Deny", "GetObject", "blocked/private"))
-        self.import_with_1_3()
+        self.import_with_1_3("blocked")
         self.block_public_access("/blocked", "BlockPublicPolicy")
 
         self.assert_import_fails_and_keeps_the_policy("blocked")

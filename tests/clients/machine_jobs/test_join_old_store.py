@@ -9,12 +9,12 @@ from harness import build_release
 from jobs import JobsTest
 from simulated_machines import on
 
-RELEASE_1_1 = "48906a19"  # This is a commit.
+OLD_RELEASE = "86706ca"  # release 0.1.0
 
 
 class OldStore(JobsTest):
     def test_join_names_the_upgrade_step_and_changes_nothing(self):
-        shutil.copytree(build_release(RELEASE_1_1), self.home / "old")
+        shutil.copytree(build_release(OLD_RELEASE), self.home / "old")
 
         self.run_isolated(
             self.new_machine("store1", disks=1),
@@ -24,5 +24,5 @@ class OldStore(JobsTest):
             self.new_machine("store2", disks=1),
             on("store2", """
                 ssh store1 cat /mnt/disk1/larder/security/token >token
-                refuses 'it runs larder 1.1.0.*stop all machines' \
+                refuses 'it runs larder 0.1.0.*stop all machines' \
                     larder join --token token /mnt/disk1/larder"""))

@@ -105,9 +105,9 @@ class Follower:
 class FollowCase(S3Test, ShardsTest):
     """The rclone remote store: is `self.source`, with the bucket photos, and copy: is `self.target`."""
 
-    def start_stores(self, *master_options, source_release=None):
-        self.source = self.new_store(**with_endpoint(*master_options, volumes=1), release=source_release)
-        self.target = self.new_cluster(**with_endpoint(volumes=1))
+    def start_stores(self, *master_options, release=None):
+        self.source = self.new_store(**with_endpoint(*master_options, volumes=1), release=release)
+        self.target = self.new_cluster(**with_endpoint(volumes=1), release=release)
         self.home = pathlib.Path(self.target.dir)
         self.s3 = endpoint_of(self.source.master)
         self.ok(self.s3.put("/photos"))

@@ -16,7 +16,8 @@ import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BIN, build_release, fetch
+from fixtures import Fixture
+from harness import BIN, fetch
 from locks import MODE, LockTest, configuration
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, with_endpoint
@@ -317,10 +318,13 @@ class LeftMarkTest(LockTest, MastersTest):
         self.await_undo(cluster.master)
 
     def test_an_upgraded_master_finds_the_mark_of_1_5_0(self):
-        cluster = self.start_s3_store(volumes=1, release=build_release(RELEASE_1_5))
-        self.leave_mark(cluster.master)
+        fixture = Fixture(self, RELEASE_1_5, "deletion-mark")
+        cluster = self.start_s3_store(volumes=1, release=fixture.programs)
+        if fixture.is_new:
+            self.leave_mark(cluster.master)
+            cluster.master.kill()
+        fixture.load(cluster)
 
-        cluster.master.kill()
         cluster.restart_as(BIN)
         self.await_undo(cluster.master)
 

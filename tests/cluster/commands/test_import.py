@@ -16,7 +16,8 @@ import os
 from unittest import mock
 
 from certificates import Authority
-from harness import BIN, build_release, free_port
+from fixtures import Fixture
+from harness import BIN, free_port
 from importing import DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, ImportTest, tagging
 from receivers import Receiver, targets_file
 from s3 import PART, endpoint_of, text, with_endpoint
@@ -178,11 +179,17 @@ class Import(ImportTest, ShardedS3Test):
         self.check_that_objects_and_later_changes_arrive()
 
     def test_an_import_by_an_earlier_release_continues(self):
-        earlier = build_release(RELEASE_1_3)
-        store = self.start_destination(release=earlier)
-        for name in ("/same", "/changed", "/ours"):
-            self.put_at_source(self.source_bucket + name, b"old")
-        self.run_import(programs=earlier, copied=3)
+        fixture = Fixture(self, RELEASE_1_3, "import")
+        source = self.start_source(fixture.programs)
+        store = self.start_destination(release=fixture.programs)
+        self.source_bucket = "/photos"
+        if fixture.is_new:
+            self.put_at_source(self.source_bucket)
+            for name in ("/same", "/changed", "/ours"):
+                self.put_at_source(self.source_bucket + name, b"old")
+            self.run_import(programs=fixture.programs, copied=3)
+        fixture.load(source, store)
+        source.restart_as(BIN)
         store.restart_as(BIN)
 
         self.ok(self.s3.put(self.source_bucket + "/ours", b"our"))

@@ -13,7 +13,8 @@ header x-amz-larder-import. A later import uses it to recognize its own unchange
 
 import json
 
-from harness import BIN, build_release, fetch
+from fixtures import Fixture
+from harness import BIN, fetch
 from imported_users import policy, statement
 from importing import LOCK, WITH_LOCK, ImportTest, hold, retention, tagging
 from kinds import set_tags
@@ -24,6 +25,7 @@ from waiting import wait_for
 EARLIER_RELEASE = "bcd1197c"  # This is release 1.3.0.
 LEAVE_LOCKED = "--leave-locked-versions"
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
+SMALL, MULTIPART = "/vault/small", "/vault/parts"
 NO_RETENTION = b"<Retention/>"
 NO_TAGS = b"<Tagging><TagSet/></Tagging>"
 
@@ -34,7 +36,7 @@ def quota(size):
 
 class Again(ImportTest, ShardedS3Test):
     def setUp(self):
-        self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
+        self.start_source()
         self.put_at_source("/vault", b"", WITH_LOCK)
 
     def start_destination(self, *options, account=None, release=None):
@@ -51,26 +53,22 @@ class Again(ImportTest, ShardedS3Test):
             return "vault" in json.loads(response.body)["quotas"]
         wait_for("the quota is in force", is_counted)
 
-    def check_changes_in_place(self, earlier_store=None):
-        """If `earlier_store` is given, its release makes the first import, and it is upgraded afterwards."""
-        small = "/vault/small"
-        multipart = "/vault/parts"
-        self.put_at_source(small, b"x", LOCK)
-        self.give_parts(multipart, [b"x"], LOCK)
-        if earlier_store:
-            self.run_import(programs=earlier_store.programs, copied=2)
-            earlier_store.restart_as(BIN)
-        else:
-            self.run_import(copied=2)
+    def import_locked_objects(self, programs=BIN):
+        self.put_at_source(SMALL, b"x", LOCK)
+        self.give_parts(MULTIPART, [b"x"], LOCK)
+        self.run_import(programs=programs, copied=2)
+
+    def check_changes_in_place(self):
+        """Continues after import_locked_objects()."""
         versions_before = self.versions("/vault")
 
         def change_both_and_import(**documents):
             """Each keyword names the part of the objects that its document replaces in the source."""
-            for key in small, multipart:
+            for key in SMALL, MULTIPART:
                 for subresource, document in documents.items():
                     self.put_at_source(key, document, BYPASS, **{subresource: ""})
             self.run_import(copied=0, updated=2)
-            self.assert_arrived(small, multipart)
+            self.assert_arrived(SMALL, MULTIPART)
 
         # New tags, holds and retention dates arrive without adding a version.
         change_both_and_import(tagging=tagging(b"a b+c"), legal_hold=hold("OFF"),
@@ -82,20 +80,28 @@ class Again(ImportTest, ShardedS3Test):
         self.assertEqual(self.versions("/vault"), versions_before)
 
         # An object can still be deleted in the source, and come back.
-        self.expect(self.source.delete(small), 204)
+        self.expect(self.source.delete(SMALL), 204)
         self.run_import("--delete", LEAVE_LOCKED, deleted=1)
-        self.put_at_source(small, b"back")
+        self.put_at_source(SMALL, b"back")
         self.run_import(LEAVE_LOCKED, copied=1)
 
     def test_changes_arrive_in_place_after_an_import_by_an_earlier_release(self):
-        store = self.start_destination(release=build_release(EARLIER_RELEASE))
+        fixture = Fixture(self, EARLIER_RELEASE, "import-of-locks")
+        stores = self.start_source(fixture.programs), self.start_destination(release=fixture.programs)
+        if fixture.is_new:
+            self.put_at_source("/vault", b"", WITH_LOCK)
+            self.import_locked_objects(fixture.programs)
+        fixture.load(*stores)
+        for store in stores:
+            store.restart_as(BIN)
 
-        self.check_changes_in_place(earlier_store=store)
+        self.check_changes_in_place()
 
     def test_changes_arrive_in_place_in_a_store_with_shards(self):
         store = self.sharded(shards=2)  # This makes `self.s3` the new store's client.
         self.master_url = store.url
 
+        self.import_locked_objects()
         self.check_changes_in_place()
 
     def test_changes_arrive_in_place_through_a_follower(self):
@@ -105,6 +111,7 @@ class Again(ImportTest, ShardedS3Test):
         self.s3 = endpoint_of(follower)
         self.master_url = follower.url
 
+        self.import_locked_objects()
         self.check_changes_in_place()
 
     def test_a_hold_that_a_user_has_set_again_stays(self):

@@ -13,7 +13,8 @@ import threading
 
 from client_keys import sse_c_headers
 from command_runner import run_larder
-from harness import build_release
+from fixtures import Fixture
+from harness import BIN, build_release
 from http_relay import HttpRelay
 from imported_users import policy, statement
 from importing import DEFAULT_RETENTION, WITH_LOCK, ImportTest, tagging
@@ -61,10 +62,23 @@ class Removals(ImportTest, ShardedS3Test):
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
         self.put_at_source("/docs")
 
-    def start_destination(self):
-        store = self.new_cluster(**with_endpoint(*credentials(self), volumes=1))
+    def start_destination(self, release=None):
+        store = self.new_cluster(**with_endpoint(*credentials(self), volumes=1), release=release)
         self.s3 = endpoint_of(store.master, account=ROOT)
         self.master_url = store.url
+        return store
+
+    def start_stores_of_release_1_7(self, fixture_name, fill_source, copied):
+        """Starts a new source, which the function has filled, and a store into which that release has
+        imported it."""
+        fixture = Fixture(self, RELEASE_1_7, fixture_name)
+        stores = self.start_source(fixture.programs), self.start_destination(fixture.programs)
+        if fixture.is_new:
+            fill_source()
+            self.run_import(programs=fixture.programs, copied=copied)
+        fixture.load(*stores)
+        for store in stores:
+            store.restart_as(BIN)
 
     def check_that_a_deleted_object_stays_deleted(self):
         self.put_at_source("/docs/changed", b"old")
@@ -220,11 +234,13 @@ class Removals(ImportTest, ShardedS3Test):
         self.assert_arrived("/docs/only", "/docs/twice")
 
     def test_what_was_removed_after_an_import_by_release_1_7_stays_removed(self):
-        self.start_destination()
-        self.put_at_source("/docs", PUBLIC, policy="")
-        for name in "deleted", "rewritten":
-            self.put_at_source("/docs/" + name, b"x")
-        self.run_import(programs=build_release(RELEASE_1_7), copied=2)
+        def fill_source():
+            self.put_at_source("/docs")
+            self.put_at_source("/docs", PUBLIC, policy="")
+            for name in "deleted", "rewritten":
+                self.put_at_source("/docs/" + name, b"x")
+
+        self.start_stores_of_release_1_7("import-of-one-bucket", fill_source, copied=2)
         self.expect(self.s3.delete("/docs/deleted"), 204)
         self.expect(self.s3.delete("/docs", policy=""), 204)
         self.ok(self.s3.put("/docs/rewritten", b"x"))  # Now no object has the import's stamp.
@@ -241,11 +257,12 @@ class Removals(ImportTest, ShardedS3Test):
         self.run_import("--copy-deleted", copied=1)
 
     def test_a_bucket_that_was_deleted_or_emptied_after_an_import_by_release_1_7_stays_so(self):
-        self.start_destination()
-        for bucket in "/deleted", "/docs", "/emptied":
-            self.put_at_source(bucket)
-            self.put_at_source(bucket + "/key", b"x")
-        self.run_import(programs=build_release(RELEASE_1_7), copied=3)
+        def fill_source():
+            for bucket in "/deleted", "/docs", "/emptied":
+                self.put_at_source(bucket)
+                self.put_at_source(bucket + "/key", b"x")
+
+        self.start_stores_of_release_1_7("import-of-three-buckets", fill_source, copied=3)
         for path in "/deleted/key", "/deleted", "/emptied/key":
             self.expect(self.s3.delete(path), 204)
 

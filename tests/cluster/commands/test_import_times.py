@@ -17,6 +17,7 @@ import time
 
 from access import Secret, file_with
 from command_runner import run_larder
+from fixtures import Fixture
 from harness import BIN, build_release, curl, fetch
 from importing import LOCK, WITH_LOCK, ImportTest
 from kinds import OLD_DATE, OLD_ISO, OLD_MS, import_claim
@@ -25,6 +26,7 @@ from s3 import b64, endpoint_of, etag, joined_etag, text, texts, with_endpoint
 from s3_stores import ANN, ROOT, basic
 from waiting import wait_for
 
+RELEASE_1_6, RELEASE_1_7 = "dd3da6e7", "92c5e61c"
 PARTS = [b"first part", b"end"]
 CONTENT = b"".join(PARTS)
 KEY = "/home/ann/old"
@@ -293,25 +295,33 @@ class Expiry(TimesTest):
 
 
 class EarlierRelease(TimesTest):
-    def import_and_upgrade(self, commit, bucket):
-        """Has a store of that release import a bucket with one object, and upgrades the store."""
-        earlier = build_release(commit)
-        cluster = self.start_s3_store(volumes=1, release=earlier)
+    def setUp(self):
+        """The source is part of each fixture."""
+
+    def import_and_upgrade(self, commit, key, bucket_headers=None, object_headers=None):
+        """Starts a source with one old object, and a store into which that release has imported it."""
+        fixture = Fixture(self, commit, "import-of-old-object")
+        # The source needs release 1.7, the first that can give an object an old time.
+        source = self.start_source(build_release(RELEASE_1_7) if fixture.is_new else BIN)
+        cluster = self.start_s3_store(volumes=1, release=fixture.programs)
         self.master_url = cluster.url
-        self.run_import(bucket, programs=earlier, copied=1)
+        if fixture.is_new:
+            self.put_at_source("/" + key.split("/")[1], b"", bucket_headers)
+            self.put_old_object_at_source(key, object_headers)
+            self.run_import(programs=fixture.programs, copied=1)
+        fixture.load(source, cluster)
+        source.restart_as(BIN)
         cluster.restart_as(BIN)
 
     def test_the_imports_of_release_1_6_are_not_duplicated(self):
-        self.put_at_source("/vault", b"", WITH_LOCK)
-        self.put_old_object_at_source("/vault/locked", LOCK)
-        self.import_and_upgrade("dd3da6e7", "vault")
+        self.import_and_upgrade(RELEASE_1_6, "/vault/locked", WITH_LOCK, LOCK)
 
         self.assertIn(NEW_TIMES, self.run_import("vault", copied=0, updated=0, unchanged=1))
         self.assertEqual(len(self.versions("/vault")), 1)
         self.assertEqual(self.s3.head("/vault/locked").headers["etag"], etag(CONTENT))
 
     def test_a_time_that_release_1_7_has_kept_survives_the_upgrade(self):
-        self.import_and_upgrade("92c5e61c", "home")
+        self.import_and_upgrade(RELEASE_1_7, KEY)
 
         self.assert_arrived(KEY)
         self.assert_has_old_time_and_etag()

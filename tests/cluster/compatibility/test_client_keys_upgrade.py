@@ -1,8 +1,8 @@
 """Encryption with the client's key (SSE-C) needs --client-keys, which an upgraded store of 1.4.0 lacks."""
 from client_keys import sse_c_headers
-from harness import build_release
+from fixtures import Fixture
 from s3 import S3Test
-from supervised import LARDER, ServerTest
+from supervised import ServerTest
 
 TEXT = b"confidential"
 NOT_IMPLEMENTED = 501
@@ -16,11 +16,13 @@ def put_encrypted(machine):
 
 class OneMachine(ServerTest):
     def test_an_upgraded_store_remembers_the_option(self):
+        fixture = Fixture(self, RELEASE_1_4, "machine")
         store = self.local_machine()
-        store.program = build_release(RELEASE_1_4) + "/larder"
-        store.start("a", "--buckets", "photos")  # "a" is the store's directory.
-        store.program = LARDER
-        self.assertNotIn("client-keys", store.restart("a"))
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a", "--buckets", "photos")  # "a" is the store's directory.
+        fixture.load(store)
+        self.assertNotIn("client-keys", store.start("a"))
         self.assertEqual(put_encrypted(store), NOT_IMPLEMENTED)
 
         # The option is off after the upgrade, until the variable has turned it on once.

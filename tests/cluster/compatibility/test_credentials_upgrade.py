@@ -7,9 +7,10 @@ access key to ROOT, which is a pair of a name and a secret key.
 
 from access import basic
 from command_runner import run_larder
-from harness import build_release, fetch
+from fixtures import Fixture
+from harness import fetch
 from store_secrets import ROOT, VARIABLES
-from supervised import LARDER, ServerTest
+from supervised import ServerTest
 from waiting import wait_for
 
 # A mark is a comment with a meaning, such as "#root-user". The first of these releases ignored the comments
@@ -27,28 +28,29 @@ dan secret read /photos/
 
 
 class HandWrittenLines(ServerTest):
-    def upgrade_from(self, release, *commands):
-        """Has the release store LINES and run `larder key` with each command, and then upgrades the store."""
+    def upgrade_from(self, release, *commands, name="hand-written-keys"):
+        """Starts a store in which the release has stored LINES, and run `larder key` with each command."""
+        fixture = Fixture(self, release, name)
         self.store = self.local_machine()
         store = self.store
-        programs = build_release(release)
-        store.program = programs + "/larder"
-        store.start("a", env=VARIABLES)
-        self.fill(store, {"/photos/a": b"a", "/payroll/a": b"a"})
-        store.stop()
-
         self.mirror = store / "a/security/credentials"
-        self.edit_mirror("#revision=", LINES + "#revision=")
-        before = self.mirror_revision()
-        store.start("a")
-        wait_for("the lines are stored", lambda: self.mirror_revision() != before, every=0.1,
-                 ignoring=OSError)
-        for command in commands:
-            run_larder("key", *command.split(), "--store", store / "a", programs=programs)
-        store.stop()
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a", env=VARIABLES)
+            self.fill(store, {"/photos/a": b"a", "/payroll/a": b"a"})
+            store.stop()
 
-        store.program = LARDER
+            self.edit_mirror("#revision=", LINES + "#revision=")
+            before = self.mirror_revision()
+            store.start("a")
+            wait_for("the lines are stored", lambda: self.mirror_revision() != before, every=0.1,
+                     ignoring=OSError)
+            for command in commands:
+                run_larder("key", *command.split(), "--store", store / "a", programs=fixture.programs)
+        fixture.load(store)
+
         store.start("a", env=VARIABLES)
+        store.run_larder("confirm-clock")  # The status would warn that the store has been off for long.
 
     def mirror_revision(self):
         return self.mirror.read_text().partition("#revision=")[2]
@@ -100,7 +102,7 @@ class HandWrittenLines(ServerTest):
 
     def test_a_guessed_mark_that_was_written_to_the_mirror_deletes_nothing(self):
         # The update makes the earlier release rewrite Ann's comment as the mark of the root access key.
-        self.upgrade_from(WITH_GUESSES, "add ann --update --expires 2999-01-01")
+        self.upgrade_from(WITH_GUESSES, "add ann --update --expires 2999-01-01", name="guessed-mark")
 
         self.assertRegex(self.mirror.read_text(), "(?m)^ann .* #root-user$")
         self.assertEqual(self.read_status("ann"), 200)

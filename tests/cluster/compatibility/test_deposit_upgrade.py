@@ -7,7 +7,9 @@ use(cluster) finds `self.leader` and `self.follower`, makes `self.s3` a client o
 new `self.object_key`.
 """
 from depositing import BODY, DepositTest, temporary_files
-from harness import BIN, build_release
+from fixtures import Fixture
+from harness import BIN
+from s3 import endpoint_of
 from timing import no_stalls
 
 RELEASE_1_3 = "bcd1197c"
@@ -16,24 +18,28 @@ RELEASE_1_3 = "bcd1197c"
 @no_stalls
 class Deposits(DepositTest):
     def test_adopted_deposits_stay_and_waiting_deposits_are_removed(self):
-        cluster = self.new_masters(volumes=2, release=build_release(RELEASE_1_3))
-        self.use(cluster)
-        self.await_deposits()
-        adopted = self.bucket + "/probe"  # await_deposits() has uploaded it.
-        waiting = self.object_key
+        fixture = Fixture(self, RELEASE_1_3, "deposits")
+        cluster = self.cluster = self.new_masters(volumes=2, start=False)
+        if fixture.is_new:
+            cluster.restart_as(fixture.programs)
+            self.use(cluster)
+            self.await_deposits()
+            self.adopted = self.bucket + "/probe"  # await_deposits() has uploaded it.
+            self.waiting = self.object_key
 
-        # The store crashes before the leader has learned of a second deposit.
-        self.addCleanup(self.deposit_only(waiting).close)
-        for server in cluster.volumes + cluster.masters:
-            server.kill()
+            # The store crashes before the leader has learned of a second deposit.
+            self.addCleanup(self.deposit_only(self.waiting).close)
+            for server in cluster.volumes + cluster.masters:
+                server.kill()
+            for master in cluster.masters:
+                cluster.end_lease(master)
+        fixture.load(cluster, remember=["adopted", "waiting"])
         self.assertTrue(temporary_files(cluster.volumes))
-        for master in cluster.masters:
-            cluster.end_lease(master)
 
         cluster.restart_as(BIN)
-        self.use(cluster)
+        self.s3 = endpoint_of(cluster.followers()[0])
 
-        self.assert_object(adopted, BODY)
-        self.expect(self.s3.get(waiting), 404)
+        self.assert_object(self.adopted, BODY)
+        self.expect(self.s3.get(self.waiting), 404)
         self.await_no_temporary_files()
         self.verify()

@@ -8,12 +8,13 @@ import shutil
 
 from access import file_with
 from client_keys import sse_c_headers
-from harness import BIN, Cluster, build_release
+from fixtures import Fixture
+from harness import BIN, Cluster
 from imported_users import ImportsUsers, export
 from s3 import endpoint_of, with_endpoint
-from sessions import policy, statement
+from sessions import Session, policy, statement
 from store_secrets import ROOT, VARIABLES, private_files
-from supervised import LARDER, Endpoint, ServerTest
+from supervised import Endpoint, ServerTest
 from waiting import wait_for
 from web_identity import ARN, WebIdentityTest
 
@@ -49,20 +50,20 @@ class OneMachine(ServerTest):
             self.expect(Endpoint(store.settings["s3"], account).get("/photos/secret", sse_c_headers()), 403)
 
     def test_its_directories_and_its_backup_work_after_the_upgrade(self):
+        fixture = Fixture(self, EARLIER, "secrets-dir")
         store = self.local_machine()
-        earlier = build_release(EARLIER)
-        store.program = earlier + "/larder"
-        store.start("a", "--secrets-dir", "keys", "--zone", "cellar", env=VARIABLES)
-        member, revoked = self.populate(store, earlier)
-        store.run_larder("backup", store / "backup", programs=earlier)
-        self.assertRegex(store.run_larder("config").stdout, "zone +cellar")
-        store.stop()
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a", "--secrets-dir", "keys", "--zone", "cellar", env=VARIABLES)
+            self.member, self.revoked = self.populate(store, fixture.programs)
+            store.run_larder("backup", store / "backup")
+            self.assertRegex(store.run_larder("config").stdout, "zone +cellar")
+        fixture.load(store, remember=["member", "revoked"])
         secret = (store / "keys/security/secret").read_text()
 
         # The upgrade keeps the cluster secret in its own directory, and puts no secret on the disk.
-        store.program = LARDER
         store.start("a", env=VARIABLES)
-        self.assert_populated(store, member, revoked)
+        self.assert_populated(store, self.member, self.revoked)
         self.assertEqual((store / "keys/security/secret").read_text(), secret)
         self.assertEqual(private_files(store / "a"), [])
 
@@ -72,13 +73,17 @@ class OneMachine(ServerTest):
         store.run_larder("restore", store / "backup", "--db", store / "a/index")
         store.start("a", env=VARIABLES)
         store.run_larder("verify", "--repair")
-        self.assert_populated(store, member, revoked)
+        self.assert_populated(store, self.member, self.revoked)
 
 
 class SingleSignOn(WebIdentityTest):
     # These borrowed methods import users and policies from the S3 client `self.source`.
     run_import = ImportsUsers.run_import
     accounts = ImportsUsers.accounts
+
+    def setUp(self):
+        self.fixture = Fixture(self, EARLIER, "sign-on")
+        super().setUp()
 
     def import_policies(self, programs, policies):
         """Has a release import these policies, as if they came from MinIO."""
@@ -89,17 +94,23 @@ class SingleSignOn(WebIdentityTest):
         self.run_import(export(policies=documents), programs=programs)
 
     def test_a_session_keeps_its_claims_and_the_aliases_of_its_policies(self):
-        earlier = build_release(EARLIER)
-        self.start_sso_store("--oidc-policies", "*", release=earlier)
-        self.ok(self.s3.put("/home"))
-        self.import_policies(earlier, {
-            "home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
-            "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny"),
-        })
+        fixture = self.fixture
+        self.start_sso_store("--oidc-policies", "*", release=fixture.programs)
         claims = {"groups": ["home", "no deletes"], "preferred_username": "ann"}
+        if fixture.is_new:
+            self.ok(self.s3.put("/home"))
+            self.import_policies(fixture.programs, {
+                "home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
+                "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny"),
+            })
 
-        # The earlier release issues a session, whose groups name the two policies.
-        earlier_session = self.session(**claims)
+            # The earlier release issues a session, whose groups name the two policies.
+            self.session(**claims)  # The master fetches the issuer's keys while its certificate is valid.
+            with fixture.in_fifty_years():
+                session = self.session(**claims)
+            self.credentials = session.key, session.secret, session.token
+        fixture.load(self.cluster, remember=["credentials"])
+        earlier_session = Session(self.s3.port, *self.credentials)
 
         # After the upgrade, that session and a new one may write only to Ann's folder, and may not delete.
         self.cluster.restart_as(BIN)

@@ -11,6 +11,7 @@ compares objects in both stores.
 import shutil
 
 from command_runner import run_larder
+from fixtures import Fixture
 from harness import BIN, build_release, start_together
 from importing import HEADERS, ImportTest, hold, tagging
 from importing import LOCK as RETENTION_AND_HOLD
@@ -36,9 +37,24 @@ ALL_KEYS = [*SURVIVORS, DELETED]
 
 
 class Stamps(ImportTest):
-    def setUp(self):
-        self.earlier = build_release(RELEASE_1_3)
-        self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
+    def open_fixture(self, release, name, recipe=None):
+        """Starts the source, but not the target, whose versions are in `self.history`. Release 1.3.0 has
+        imported into the target. `release` has then run `recipe`, which gets its programs."""
+        fixture = Fixture(self, release, name)
+        source = self.new_cluster(**with_endpoint(volumes=1, start=False))
+        self.source = endpoint_of(source.master)
+        self.cluster = self.new_cluster(**with_endpoint(volumes=1, subvolumes=1, start=False))
+        self.master_url = self.cluster.url
+        if fixture.is_new:
+            source.restart_as(fixture.programs)
+            self.fill_source_and_import(build_release(RELEASE_1_3))
+            if recipe:
+                recipe(fixture.programs)
+            self.history = self.versions("/vault")
+        fixture.load(source, self.cluster, remember=["history"])
+        source.restart_as(BIN)
+
+    def fill_source_and_import(self, programs):
         self.put_at_source("/vault", b"", ENABLE_OBJECT_LOCK)
         for key in PLAIN, RETAGGED, DELETED:
             self.put_at_source(key, key.encode(), HEADERS)
@@ -46,11 +62,8 @@ class Stamps(ImportTest):
             self.put_at_source(key, key.encode(), RETENTION_AND_HOLD)
         self.give_parts(PARTS, [b"part"], HEADERS)
 
-        # Release 1.3.0 imports those objects into a target that runs the same release.
-        self.cluster = self.new_cluster(**with_endpoint(volumes=1, subvolumes=1, start=False))
-        self.master_url = self.cluster.url
-        self.restart_as(self.earlier)
-        self.run_import(programs=self.earlier, copied=len(ALL_KEYS))
+        self.restart_as(programs)
+        self.run_import(programs=programs, copied=len(ALL_KEYS))
 
     def restart_as(self, programs, rebuild_index=False):
         """Restarts the target with the programs of a release. BIN has those of this release."""
@@ -96,22 +109,23 @@ class Stamps(ImportTest):
         self.assertEqual(self.versions("/vault"), history)
 
     def test_an_earlier_import_needs_no_change(self):
-        history = self.versions("/vault")
+        self.open_fixture(RELEASE_1_3, "import-stamps")
         self.restart_as(BIN)
         self.assert_arrived(*ALL_KEYS)
         self.run_import(*SYNC_OPTIONS, "--replace-settings",
                         copied=0, updated=0, deleted=0, unchanged=len(ALL_KEYS))
         self.assert_arrived(*ALL_KEYS)
-        self.assertEqual(self.versions("/vault"), history)
+        self.assertEqual(self.versions("/vault"), self.history)
 
     def test_an_import_recognizes_the_stamps_of_release_1_4(self):
-        old_stamp = self.change_objects_and_import(build_release(RELEASE_1_4))
-        self.assert_new_stamps(old_stamp)
-        history = self.versions("/vault")
+        def import_changes(programs):
+            self.assert_new_stamps(self.change_objects_and_import(programs))
+
+        self.open_fixture(RELEASE_1_4, "import-stamps", import_changes)
 
         self.restart_as(BIN)
         self.run_import(*SYNC_OPTIONS, copied=0, updated=0, deleted=0, unchanged=len(SURVIVORS))
-        self.assert_intact(history)
+        self.assert_intact(self.history)
 
         # An import still tells its own changes from a legal hold that was set here.
         self.put_at_source(DELETED, b"back")
@@ -124,6 +138,7 @@ class Stamps(ImportTest):
         self.assertEqual(self.s3.head(CONFIRMED).headers["x-amz-object-lock-legal-hold"], "ON")
 
     def test_a_rebuild_keeps_the_new_stamps(self):
+        self.open_fixture(RELEASE_1_3, "import-stamps")
         old_stamp = self.change_objects_and_import(BIN)
         self.assert_new_stamps(old_stamp)
         history = self.versions("/vault")

@@ -3,29 +3,36 @@
 On ext4, a volume server writes parts in place: into one shared file that becomes the object. The part's own
 file is then only a stub without the content. uploads_on() lists the uploads that have such parts.
 """
-from harness import BIN, build_release
-from placed_parts import MIB, ON_ANY_EXT4, content, is_on_ext4, uploads_on
+from contents import compressible
+from fixtures import Fixture
+from harness import BIN
+from placed_parts import MIB, ON_ANY_EXT4, SIZE, uploads_on
 from s3 import S3Test
 
 WITHOUT_STUBS = "4fd1e56f"  # release 1.5.0
 WITH_STUBS = "dd3da6e7"  # release 1.6.0
-PARTS = [content(variant=1), content(variant=2), content(variant=3, size=MIB + 1)]
+PARTS = [compressible(1, SIZE), compressible(2, SIZE), compressible(3, MIB + 1)]
 
 
 class UpgradedUploads(S3Test):
     def test_an_upload_with_parts_in_separate_files_survives_the_upgrade(self):
-        self.finish_after_upgrade(build_release(WITHOUT_STUBS), places_parts=False)
+        self.finish_after_upgrade(WITHOUT_STUBS, places_parts=False)
 
     def test_an_upload_with_parts_in_place_survives_the_upgrade(self):
-        self.finish_after_upgrade(build_release(WITH_STUBS), places_parts=True)
+        self.finish_after_upgrade(WITH_STUBS, places_parts=True)
 
     def finish_after_upgrade(self, release, places_parts):
         """The earlier release gets the first part of an upload, and this release gets the others."""
-        cluster = self.start_s3_store(volumes=2, replicas=2, volume_options=ON_ANY_EXT4, release=release)
-        key = self.bucket + "/k"
-        upload = self.begin_multipart(key, PARTS[:1])
+        fixture = Fixture(self, release, "open-upload")
+        cluster = self.start_s3_store(volumes=2, replicas=2, volume_options=ON_ANY_EXT4,
+                                      release=fixture.programs)
+        if fixture.is_new:
+            self.upload = self.begin_multipart(self.bucket + "/k", PARTS[:1])
+        fixture.load(cluster, remember=["bucket", "upload"])
+        fixture.turn_back_clock()
+        key, upload = self.bucket + "/k", self.upload
         for volume in cluster.volumes:
-            self.assertEqual(bool(uploads_on(volume)), places_parts and is_on_ext4(volume))
+            self.assertEqual(bool(uploads_on(volume)), places_parts)
 
         cluster.restart_as(BIN)
         cluster.settle()

@@ -14,7 +14,7 @@ import os
 
 from command_runner import ANY
 from failover import ETCD, FailoverTest, roster, status
-from harness import build_release
+from fixtures import Fixture
 from supervised import objects
 from waiting import wait_for
 
@@ -29,15 +29,17 @@ class Upgrades(FailoverTest):
                            *curl_options, "https://127.0.0.1:2998" + path)
 
     def test_an_existing_store_waits_for_its_operator(self):
-        earlier_larder = build_release(RELEASE_WITHOUT_FAILOVER) + "/larder"
+        fixture = Fixture(self, RELEASE_WITHOUT_FAILOVER, "three-machines")
         machines = self.new_hosts(3)
         first, second, third = machines
-        for machine in machines:
-            machine.program = earlier_larder
-        self.found_store(first)
-        self.join(second, first)
-        self.join(third, first)
-        self.stored = self.fill(first, objects(5))
+        if fixture.is_new:
+            for machine in machines:
+                machine.program = fixture.programs + "/larder"
+            self.found_store(first)
+            self.join(second, first)
+            self.join(third, first)
+            self.stored = self.fill(first, objects(5))
+        fixture.load(*machines, remember=["stored"])
 
         # After the upgrade, the store suggests failover, but keeps its single master.
         self.upgrade_together(machines, "a")

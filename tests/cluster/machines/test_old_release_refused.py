@@ -1,6 +1,6 @@
 """The `larder` command refuses the servers of a release before the previous one, and changes nothing.
 
-start_old_store() gives two machines a store of release 1.1.0. Its first machine runs the only master.
+start_old_store() gives two machines a store of release 0.1.0. Its first machine runs the only master.
 """
 from command_runner import run_larder
 from failover import FailoverTest
@@ -8,15 +8,15 @@ from harness import ClusterTest, build_release, from_release
 from http11 import fetch
 from supervised import LARDER, objects
 
-RELEASE_1_1 = "48906a19"  # This is a commit.
-REFUSAL = "it runs larder 1.1.0"
+OLD_RELEASE = "86706ca"  # release 0.1.0
+REFUSAL = "it runs larder 0.1.0"
 UPGRADE_STEP = "stop all machines, upgrade them, and start them again"
 
 
 class OldReleaseTest(FailoverTest):
     def start_old_store(self):
         first, second = self.new_hosts(2)
-        first.program = second.program = build_release(RELEASE_1_1) + "/larder"
+        first.program = second.program = build_release(OLD_RELEASE) + "/larder"
         self.found_store(first)
         self.join(second, first)
         self.stored = self.fill(first, objects(3))
@@ -58,7 +58,7 @@ class OldReleaseTest(FailoverTest):
         """The first machine has no token to start from, so it finds its CA in another way."""
         machines = self.new_hosts(3)
         for machine in machines:
-            machine.program = build_release(RELEASE_1_1) + "/larder"
+            machine.program = build_release(OLD_RELEASE) + "/larder"
         first, *_ = self.start_cluster(*machines)
 
         first.stop()
@@ -68,7 +68,7 @@ class OldReleaseTest(FailoverTest):
 
 class SeparateServersTest(ClusterTest):
     def start_old_servers(self):
-        programs = build_release(RELEASE_1_1)
+        programs = build_release(OLD_RELEASE)
         store = self.new_cluster()
         for server in [store.master, *store.volumes]:
             server.stop()

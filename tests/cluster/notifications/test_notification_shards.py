@@ -15,7 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 from clocks import Clock
-from harness import BIN, build_release
+from fixtures import Fixture
+from harness import BIN
 from receivers import Receiver, targets_file
 from shards import Groups, ShardsTest
 from tool_cases import BackupTest
@@ -29,9 +30,15 @@ RELEASE_1_1 = "48906a19"
 RELEASE_1_3 = "bcd1197c"
 
 
+def writes_in(events):
+    """Returns the sequencer, the key and the size of each event."""
+    return [(event.object["sequencer"], event.key, event.object["size"]) for event in events]
+
+
 class SequencerTest(ShardsTest, BackupTest):
     layout = {}  # further arguments of new_store()
-    release = None  # the commit with which the store starts, if it is not the one under test
+    fixture = None  # A test of an earlier release sets this before setUp().
+    earlier_writes = ()  # the result of writes_in() for the events that such a release has delivered
 
     def setUp(self):
         super().setUp()
@@ -39,7 +46,7 @@ class SequencerTest(ShardsTest, BackupTest):
         self.rounds = 0  # the number of calls of write_round()
         options = ["--overwrite", "--webhooks", targets_file(app=self.receiver)]
         self.cluster = self.new_store(volumes=1, subvolumes=1, master_options=options,
-                                      release=self.release and build_release(self.release), **self.layout)
+                                      release=self.fixture and self.fixture.programs, **self.layout)
         self.cluster.run_larder("bucket", "photos", "--create", "--notify", "app")
 
     def write_round(self):
@@ -65,17 +72,16 @@ class SequencerTest(ShardsTest, BackupTest):
         return result
 
     def wait_for_events_of_all_rounds(self):
-        return self.receiver.wait(count=self.rounds * len(KEYS))
+        return self.receiver.wait(count=self.rounds * len(KEYS) - len(self.earlier_writes))
 
     def assert_rounds_in_order(self):
         """Checks that sorting the events by their sequencers puts each key's writes in order."""
-        events = self.wait_for_events_of_all_rounds()
+        writes = sorted([*self.earlier_writes, *writes_in(self.wait_for_events_of_all_rounds())])
 
         # All sequencers have 16 digits, so their order as text is their order as numbers.
-        self.assertEqual({len(event.object["sequencer"]) for event in events}, {16})
-        events.sort(key=lambda event: event.object["sequencer"])
+        self.assertEqual({len(sequencer) for sequencer, _, _ in writes}, {16})
         for key in KEYS:
-            rounds = [event.object["size"] for event in events if event.key == key]
+            rounds = [size for _, written_key, size in writes if written_key == key]
             self.assertEqual(rounds, list(range(1, self.rounds + 1)))
 
     def stopped_shard_with_rebuilt_index(self):
@@ -218,12 +224,19 @@ class SeveralMasters(SequencerTest):
 
 
 class QueuesOfAnEarlierRelease(SequencerTest):
-    release = RELEASE_1_1
+    def setUp(self):
+        self.fixture = Fixture(self, RELEASE_1_1, "queues-of-shards")
+        super().setUp()
 
     def test_its_events_keep_their_place_before_those_that_are_queued_after_the_upgrade(self):
         self.receiver.status = 500  # The events stay in the queues.
-        shard = self.cluster.join()
-        self.write_round()
+        if self.fixture.is_new:
+            shard = self.cluster.join()
+            self.write_round()
+        else:
+            shard = self.cluster.new_shard()
+        self.fixture.load(self.cluster, remember=["rounds"])
+        self.fixture.turn_back_clock()
 
         self.cluster.restart_as(BIN)
         self.cluster.wait_connected()
@@ -238,21 +251,28 @@ class QueuesOfAnEarlierRelease(SequencerTest):
 
 class LogOfAnEarlierRelease(SequencerTest):
     layout = SeveralMasters.layout
-    release = RELEASE_1_3
+
+    def setUp(self):
+        self.fixture = Fixture(self, RELEASE_1_3, "long-skip")
+        super().setUp()
 
     def test_its_long_skip_is_applied_after_the_upgrade(self):
         # The earlier leader makes a long skip while its follower is stopped.
-        (follower,) = self.cluster.followers()
-        follower.stop()
-        shard = self.stopped_shard_with_rebuilt_index()
-        self.restart_shard(shard)
-        self.write_round()
-        self.cluster.remove(shard)
-        self.write_round()
-        self.wait_for_events_of_all_rounds()
+        if self.fixture.is_new:
+            (follower,) = self.cluster.followers()
+            self.follower_number = self.cluster.masters.index(follower)
+            follower.stop()
+            shard = self.stopped_shard_with_rebuilt_index()
+            self.restart_shard(shard)
+            self.write_round()
+            self.cluster.remove(shard)
+            self.write_round()
+            self.earlier_writes = writes_in(self.wait_for_events_of_all_rounds())
+        self.fixture.load(self.cluster, remember=["follower_number", "rounds", "earlier_writes"])
+        self.receiver.accepted.clear()  # The recipe's events are in `earlier_writes`.
 
         # The upgraded follower can learn of the skip only from the log.
-        self.cluster.upgrade_to_sole_leader(follower)
+        self.cluster.upgrade_to_sole_leader(self.cluster.masters[self.follower_number])
         self.write_round()
 
         self.assert_rounds_in_order()

@@ -20,7 +20,7 @@ from waiting import wait_for
 
 UNSYNCED = ["--sync", "none"]
 BACKLOG = 100000 if ENFORCES_SPEED else 200
-RELEASE_1_1 = "48906a19"  # This is a commit.
+PREVIOUS_RELEASE = "3ec691d9"  # release 1.8.0
 
 
 def cpu_seconds(server):
@@ -108,10 +108,10 @@ class Speed(NotificationTest):
         speed_limit("repeated events", len(self.receiver.posts) - count, 5)
 
     @has_speed_limit
-    def test_a_quick_receiver_gets_its_backlog_as_fast_as_from_release_1_1(self):
-        """That release always sent 16 POSTs at once. Only `make bench` builds it."""
+    def test_a_quick_receiver_gets_its_backlog_as_fast_as_from_the_previous_release(self):
+        """Only `make bench` builds that release with optimization."""
         if ENFORCES_SPEED:
-            earlier = run_command(ROOT + "/tools/internal/build-commit.sh", RELEASE_1_1).stdout.strip()
+            earlier = run_command(ROOT + "/tools/internal/build-commit.sh", PREVIOUS_RELEASE).stdout.strip()
             rounds = 5
         else:
             earlier = BIN
@@ -129,5 +129,5 @@ class Speed(NotificationTest):
             earlier_seconds = seconds_with(earlier)
             ratios.append(current_seconds / earlier_seconds)
 
-        speed_limit("time for a quick receiver's backlog, relative to 48906a19",
+        speed_limit("time for a quick receiver's backlog, relative to the previous release",
                     statistics.median(ratios), 1.2)

@@ -16,7 +16,8 @@ import coding
 import procedures
 from command_runner import ANY, run_command
 from corruption import flip_in_file, url_of
-from harness import BIN, build_release, fetch
+from fixtures import Fixture
+from harness import BIN, fetch
 from healing import wait_state
 from locks import LATE, MODE, UNTIL, LockTest
 from masters import MastersTest, have_etcd
@@ -271,14 +272,18 @@ class Replicas(LossTest, LockTest):
         self.expect(self.ask_master_to_acknowledge(store, key, basic(ROOT)), 404)
 
     def test_an_acknowledgement_by_release_1_4_survives_the_upgrade(self):
-        store = self.small_store(release=build_release(RELEASE_1_4))
-        old_disk = self.put_and_lose_object(store)
-        self.acknowledge(store, "/lost")
+        fixture = Fixture(self, RELEASE_1_4, "acknowledged-loss")
+        store = self.small_store(release=fixture.programs)
+        if fixture.is_new:
+            self.old_disk = self.put_and_lose_object(store)
+            self.acknowledge(store, "/lost")
+        fixture.load(store, remember=["old_disk"])
 
         store.restart_as(BIN)
+        store.run_larder("confirm-clock")  # The status would warn that the store has been off for long.
 
         self.assert_healthy(store)
-        self.recover(store, old_disk, onto=store.volumes[0])
+        self.recover(store, self.old_disk, onto=store.volumes[0])
 
 
 class Remnants(LossTest, coding.CodedTest):

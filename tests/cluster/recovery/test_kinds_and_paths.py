@@ -17,6 +17,7 @@ from typing import NamedTuple
 import kinds
 import paths
 from coding import needs_replicas
+from fixtures import Fixture
 from harness import build_release, quote
 from s3 import texts
 from shards import ShardsTest
@@ -24,6 +25,7 @@ from shards import ShardsTest
 # A commit of each release.
 RELEASE_1_5 = "4fd1e56f"
 RELEASE_1_6 = "dd3da6e7"
+PREVIOUS_RELEASE = "3ec691d9"  # release 1.8.0
 
 # These patterns match the names of facts, such as "get: etag".
 TIME = "last-?modified"
@@ -118,20 +120,25 @@ DIFFERENCES = [
 ]
 
 
+def is_large_ciphertext(sample):
+    """Such an object would make a fixture too large, because it cannot be compressed."""
+    return bool(sample.client_key) and len(sample.content) >= kinds.MIB
+
+
 @needs_replicas("chooses which objects are coded")
 class Journey(ShardsTest):
     KINDS = kinds.KINDS
     STORE = paths.Store
 
-    def travel(self, *path_names, release=None):
-        """Fills a new store, and takes these paths of paths.py one after the other. Checks the objects after
-        each path, and returns the store. With `release`, the store starts with those programs."""
-        chosen_kinds = self.KINDS
-        if release:
-            # The earlier releases keep no times; see test_import_times.py.
-            chosen_kinds = [kind for kind in self.KINDS if not kind.is_imported]
-        store = self.STORE(self, kinds.samples_of(chosen_kinds), release)
-        before = store.observe()
+    def travel(self, *path_names):
+        """Fills a new store, takes these paths, and returns the store."""
+        store = self.STORE(self, kinds.samples_of(self.KINDS))
+        self.take_paths(store, store.observe(), path_names)
+        return store
+
+    def take_paths(self, store, before, path_names):
+        """Takes these paths of paths.py one after the other, and checks the objects after each. `before` has
+        the facts after the upload."""
         self.assert_no_changes(kinds.broken_promises(store.samples, before), "the upload")
 
         for name in path_names:
@@ -147,7 +154,6 @@ class Journey(ShardsTest):
             has_copied_to_other_buckets = store.suffix != ""
             if not has_copied_to_other_buckets:
                 before = after
-        return store
 
     def assert_only_intended_changes(self, path_name, before, after, output):
         """Checks that the path has caused its differences in DIFFERENCES, and no others."""
@@ -236,13 +242,34 @@ class Full(Journey):
     def test_objects_survive_moves_between_shards_and_an_import(self):
         self.travel("shard_joins", "copy_object", "first_shard_leaves", "larder_import")
 
-    def test_an_upgrade(self):
-        """Objects that release 1.5 has stored survive the upgrade and a rebuild."""
-        store = self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_5))
+    def upgrade_and_rebuild(self, release):
+        # The earlier releases keep no times; see test_import_times.py.
+        samples = [sample for sample in kinds.samples_of(self.KINDS)
+                   if not sample.kind.is_imported and not is_large_ciphertext(sample)]
+        fixture = Fixture(self, release, "kinds")
+        store = paths.Store(self, samples, fixture.programs, is_filled=fixture.is_new)
+        if fixture.is_new:
+            self.facts = store.observe()
+            self.receipts = [(sample.version, sample.upload, sample.completion) for sample in samples]
+        fixture.load(store.cluster, remember=["facts", "receipts"])
+        fixture.turn_back_clock()
+        for sample, receipt in zip(samples, self.receipts, strict=True):
+            sample.version, sample.upload, sample.completion = receipt
+
+        self.take_paths(store, self.facts, ["upgrade", "rebuild"])
         self.assert_healthy(store)
 
+    def test_an_upgrade(self):
+        """Objects that release 1.5 has stored survive the upgrade and a rebuild."""
+        self.upgrade_and_rebuild(RELEASE_1_5)
+
     def test_objects_of_release_1_6_survive_the_upgrade_and_a_rebuild(self):
-        store = self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_6))
+        self.upgrade_and_rebuild(RELEASE_1_6)
+
+    def test_large_encrypted_objects_of_1_8_survive_the_upgrade_and_a_rebuild(self):
+        samples = list(filter(is_large_ciphertext, kinds.samples_of(self.KINDS)))
+        store = paths.Store(self, samples, build_release(PREVIOUS_RELEASE))
+        self.take_paths(store, store.observe(), ["upgrade", "rebuild"])
         self.assert_healthy(store)
 
     def test_a_rebuild_saves_what_it_can_from_disks_without_attributes(self):

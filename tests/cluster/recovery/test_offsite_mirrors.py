@@ -13,7 +13,8 @@ import subprocess
 
 import kinds
 from client_keys import sse_c_headers
-from harness import BIN, build_release
+from fixtures import Fixture
+from harness import BIN
 from kinds import succeeded
 from offsite_copies import killer
 from offsite_drill import (ODD_NAMES, PUBLIC_BUT_PRIVATE, VERSIONING, Host, configure, needs_rclone,
@@ -23,34 +24,36 @@ from supervised import ServerTest
 RELEASE_1_6, RELEASE_1_7 = "dd3da6e7", "92c5e61c"  # These are commits.
 MIRRORED_KINDS = [kind for kind in kinds.KINDS
                   if kind.name in ("empty", "headers and tags", "one part", "old version")]
+NAMES = [*ODD_NAMES, "symbol \u240a", "tagged~abcdefghijklmnop.jpg"]
 # rclone would apply this metadata to a file.
 ATTRIBUTES = {"x-amz-meta-uid": "1234", "x-amz-meta-gid": "56", "x-amz-meta-mode": "4755",
               "x-amz-meta-mtime": "1000000000.25"}
 
 
 class OldHost(Host):
-    """A host whose store and command come from a release, until upgrade() is called."""
+    """A host whose store and command come from a fixture's release, until upgrade() is called."""
 
     OPTIONS = "disk", "--client-keys", "--root-user", "owner", "--root-password-file"
 
-    def __init__(self, test, commit):
+    def __init__(self, test, fixture):
         super().__init__(test)
-        self.old = build_release(commit) + "/larder"
+        self.fixture = fixture
         self.server = test.local_machine()
         self.server.more = {"master": ["--sync=none"], "volume": ["--sync=none"]}
-        (self.home / "password").write_text("for-this-test")
-        self.start_as(self.old)
-        self.env["LARDER_STORE"] = str(self.server.home)
-        (self.home / "server.conf").write_text(f"dir = {self.server.home}\n")
-        self.s3 = self.server.s3()
+        self.server.program = fixture.programs + "/larder"
+        self.env["LARDER_STORE"] = str(self.server / "disk")
+        if fixture.is_new:
+            (self.home / "password").write_text("for-this-test")
+            (self.home / "server.conf").write_text(f"dir = {self.server / 'disk'}\n")
+            self.start()
 
-    def start_as(self, program):
-        self.server.program = program
+    def start(self):
         self.server.start(*self.OPTIONS, self.home / "password")
+        self.s3, self.ca = self.server.s3(), self.server.settings["tls-ca"]
 
-    def upgrade(self):
-        self.server.stop()
-        self.start_as(BIN + "/larder")
+    def upgrade(self, *other_machines, remember=()):
+        self.fixture.load(self.server, *other_machines, remember=remember)
+        self.start()
 
     def command(self, program, has_input):
         return [self.server.program if program == "larder" else program]
@@ -73,21 +76,21 @@ def old_nights(directory):
 
 @needs_rclone
 class Releases(ServerTest):
-    """The real programs of each release make the mirrors."""
+    """The real programs of each release have made the mirrors."""
 
-    def setUp(self):
-        super().setUp()
+    def open_fixture(self, release, name):
+        """Returns the fixture and its host, and sets `self.target`."""
+        fixture = Fixture(self, release, name)
         self.target = new_directory(self)
+        return fixture, OldHost(self, fixture)
 
     def stock(self, host):
-        self.samples = kinds.samples_of(MIRRORED_KINDS)
         kinds.create_buckets(host.s3)
-        for sample in self.samples:
+        for sample in kinds.samples_of(MIRRORED_KINDS):
             sample.store(host.s3)
 
         configure(host.s3, "site", {"policy": PUBLIC_BUT_PRIVATE})
-        self.names = [*ODD_NAMES, "symbol \u240a", "tagged~abcdefghijklmnop.jpg"]
-        for name in self.names:
+        for name in NAMES:
             succeeded(host.s3.put("/site/" + name, name.encode()))
         succeeded(host.s3.put("/site/page.html", b"text", {"content-type": "text/plain"} | ATTRIBUTES))
 
@@ -96,7 +99,7 @@ class Releases(ServerTest):
         new = Host(self).start_store()
         output = new.larder("offsite", "restore", "--from", self.target, "--yes")
 
-        for sample in self.samples:
+        for sample in kinds.samples_of(MIRRORED_KINDS):
             if sample.kind.then:
                 self.assertEqual(new.s3.get(sample.key).body, b"a newer version")
                 continue
@@ -105,7 +108,7 @@ class Releases(ServerTest):
             for name, value in sample.kind.headers.items():
                 if re.match("content-|cache-|x-amz-meta-", name):
                     self.assertEqual(response.headers.get(name), value, f"{sample.label}: {name}")
-        for name in self.names:
+        for name in NAMES:
             self.assertEqual(succeeded(new.s3.get("/site/" + name)).body, name.encode())
 
         headers = succeeded(new.s3.get("/site/page.html")).headers
@@ -131,19 +134,16 @@ class Releases(ServerTest):
         # The old job has left its lineage, so the deletion is known to be a client's.
         self.assertEqual(list(self.target.glob("@larder/lists/*-held")), [])
 
-        # The old job would delete the new files.
-        self.assertIn("TARGET lacks", host.run(host.old, "offsite", "run", "--once", exit_status=1))
-        self.assertEqual(object_files(self.target), after)
-
     def read_at(self, host, key, time):
         directory = new_directory(self)
         host.larder("offsite", "restore", key, "--at", time, "--to", directory)
         return (directory / key).read_bytes()
 
     def test_a_mirror_of_1_6_restores_and_converts(self):
-        host = OldHost(self, RELEASE_1_6)
-        self.stock(host)
-        host.larder("offsite", "setup", self.target, "--nightly")
+        fixture, host = self.open_fixture(RELEASE_1_6, "mirror")
+        if fixture.is_new:
+            self.stock(host)
+            host.larder("offsite", "setup", self.target, "--nightly")
         host.upgrade()
 
         # That release let rclone change the file's owner and mode. Only root's files can have another owner.
@@ -154,12 +154,13 @@ class Releases(ServerTest):
         self.assert_converts(host)
 
     def test_a_mirror_of_1_7_restores_and_converts_with_its_nights(self):
-        host = OldHost(self, RELEASE_1_7)
-        self.stock(host)
-        succeeded(host.s3.put("/site/changed", b"first"))
-        host.larder("offsite", "setup", self.target, "--nightly")
-        succeeded(host.s3.put("/site/changed", b"second"))
-        host.larder("offsite", "run", "--once")
+        fixture, host = self.open_fixture(RELEASE_1_7, "mirror")
+        if fixture.is_new:
+            self.stock(host)
+            succeeded(host.s3.put("/site/changed", b"first"))
+            host.larder("offsite", "setup", self.target, "--nightly")
+            succeeded(host.s3.put("/site/changed", b"second"))
+            host.larder("offsite", "run", "--once")
         host.upgrade()
 
         first, second = old_nights(self.target)
@@ -172,13 +173,14 @@ class Releases(ServerTest):
         self.assertIn("--at " + first, host.larder("offsite", "check", "--at", "2020-01-01", exit_status=1))
 
     def test_nights_beneath_crypt_outlive_the_conversion(self):
-        host = OldHost(self, RELEASE_1_7)
-        host.run("rclone", "config", "create", "vault", "crypt", f"remote={self.target}", "password=phrase",
-                 "--obscure")
-        configure(host.s3, "site", {})
-        succeeded(host.s3.put("/site/line\nbreak", b"first"))
-        succeeded(host.s3.put("/site/kept", b"kept"))
-        host.larder("offsite", "setup", "vault:", "--nightly")
+        fixture, host = self.open_fixture(RELEASE_1_7, "mirror-beneath-crypt")
+        if fixture.is_new:
+            host.run("rclone", "config", "create", "vault", "crypt", f"remote={self.target}",
+                     "password=phrase", "--obscure")
+            configure(host.s3, "site", {})
+            succeeded(host.s3.put("/site/line\nbreak", b"first"))
+            succeeded(host.s3.put("/site/kept", b"kept"))
+            host.larder("offsite", "setup", "vault:", "--nightly")
         host.upgrade()
 
         succeeded(host.s3.delete("/site/line\nbreak"))
@@ -187,29 +189,34 @@ class Releases(ServerTest):
         self.assertEqual(self.read_at(host, "site/line\nbreak", old_nights(self.target)[0]), b"first")
 
     def test_the_versions_of_a_bucket_outlive_the_conversion(self):
-        host, site = OldHost(self, RELEASE_1_7), Host(self).start_store()
-        configure(site.s3, "copy", {"versioning": VERSIONING})
-        host.trust(site)
-        host.define_remote("far", site.s3)
-        configure(host.s3, "site", {})
-        succeeded(host.s3.put("/site/changed", b"first"))
-        host.larder("offsite", "setup", "far:copy", "--nightly")
+        fixture, host = self.open_fixture(RELEASE_1_7, "mirror-in-bucket")
+        site = OldHost(self, fixture)
+        if fixture.is_new:
+            configure(site.s3, "copy", {"versioning": VERSIONING})
+            host.trust(site)
+            host.define_remote("far", site.s3)
+            configure(host.s3, "site", {})
+            succeeded(host.s3.put("/site/changed", b"first"))
+            host.larder("offsite", "setup", "far:copy", "--nightly")
 
-        versions = succeeded(site.s3.get("/copy", versions="")).body.decode()
-        first = max(re.findall("<LastModified>(.*?)<", versions))
-        succeeded(host.s3.put("/site/changed", b"second"))
-        host.larder("offsite", "run", "--once")
-        host.upgrade()
+            versions = succeeded(site.s3.get("/copy", versions="")).body.decode()
+            self.first = max(re.findall("<LastModified>(.*?)<", versions))
+            succeeded(host.s3.put("/site/changed", b"second"))
+            host.larder("offsite", "run", "--once")
+        host.upgrade(site.server, remember=["first"])
+        site.start()
+        host.trust(site)
 
         host.larder("offsite", "run", "--once")
         self.assertEqual(host.run("rclone", "lsf", "far:copy/site").split(), ["changed"])
-        self.assertEqual(self.read_at(host, "site/changed", first), b"first")
+        self.assertEqual(self.read_at(host, "site/changed", self.first), b"first")
 
     def test_a_killed_conversion_loses_nothing(self):
-        host = OldHost(self, RELEASE_1_7)
-        configure(host.s3, "site", {"policy": PUBLIC_BUT_PRIVATE})
-        succeeded(host.s3.put("/site/x", b"x", {"x-amz-meta-colour": "blue"}))
-        host.larder("offsite", "setup", self.target, "--nightly")
+        fixture, host = self.open_fixture(RELEASE_1_7, "mirror-of-one-object")
+        if fixture.is_new:
+            configure(host.s3, "site", {"policy": PUBLIC_BUT_PRIVATE})
+            succeeded(host.s3.put("/site/x", b"x", {"x-amz-meta-colour": "blue"}))
+            host.larder("offsite", "setup", self.target, "--nightly")
         host.upgrade()
         mirror = new_directory(self) / "mirror"
         host.run("cp", "-a", self.target, mirror)

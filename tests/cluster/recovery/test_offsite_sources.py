@@ -7,7 +7,8 @@ import pathlib
 
 from access import Secret, file_with
 from coding import CodedTest
-from harness import BIN, build_release, file_path
+from fixtures import Fixture
+from harness import BIN, file_path
 from http_relay import HttpRelay
 from kinds import succeeded
 from masters import MastersTest
@@ -155,18 +156,17 @@ class Stores(CodedTest, ShardsTest, MastersTest):
         self.assert_copy_has(stored)
 
     @needs_rclone
-    def test_a_master_of_release_1_7_fails_the_night_before_the_conversion(self):
-        release = build_release(RELEASE_1_7)
-        cluster = self.start_s3_store(volumes=1, release=release)
-        stored = self.store_objects(self.s3, {self.bucket + "/a": b"content"})
+    def test_a_mirror_of_separate_servers_of_release_1_7_is_converted(self):
+        fixture = Fixture(self, RELEASE_1_7, "mirror-of-separate-servers")
+        self.host, self.target = Host(self), new_directory(self)
+        cluster = self.start_s3_store(volumes=1, release=fixture.programs)
         self.host.env["LARDER_MASTER"] = cluster.url
-        self.host.run(release + "/larder", "offsite", "setup", self.target, "--nightly")
-        mirror = tree_below(self.target)
-
-        self.assertRegex(self.offsite("run", "--once", exit_status=1), "runs larder 1.7.0.*To upgrade")
-        self.assertEqual(tree_below(self.target), mirror)
+        if fixture.is_new:
+            self.stored = self.store_objects(self.s3, {self.bucket + "/a": b"content"})
+            self.host.run(fixture.programs + "/larder", "offsite", "setup", self.target, "--nightly")
+        fixture.load(cluster, remember=["stored"])
 
         cluster.restart_as(BIN)
         self.assertIn("0 objects copied", self.offsite("run", "--once"))
         self.assertEqual(nights_in(self.target)[-1].kind, "night")
-        self.assert_copy_has(stored)
+        self.assert_copy_has(self.stored)

@@ -16,7 +16,8 @@ import shutil
 
 from coding import CodedTest, content, files_of
 from corruption import flip_in_file, url_of
-from harness import BIN, build_release, fetch, file_path, md5
+from fixtures import Fixture
+from harness import BIN, fetch, file_path, md5
 from healing import wait_state
 from locks import LATE, MODE, UNTIL
 from rebuilds import RebuildTest
@@ -128,20 +129,24 @@ class OneDisk(RebuildTest):
         self.rebuild(store, status=1)
         self.assertEqual(self.lost_lines(), [f"unreadable {self.object_key}, version {self.locked}"])
 
+    def upgrade_corrupt_store(self, release):
+        """Starts and returns a store in which the release has run corrupt_objects()."""
+        fixture = Fixture(self, release, "quarantine")
+        self.cluster = self.start_s3_store(volumes=1, subvolumes=1, release=fixture.programs)
+        if fixture.is_new:
+            self.corrupt_objects()
+        fixture.load(self.cluster, remember=["bucket", "object_key", "old", "intact", "locked"])
+        self.cluster.restart_as(BIN)
+        return self.cluster
+
     def test_a_rebuild_remembers_what_release_1_5_has_quarantined(self):
-        store = self.start_s3_store(volumes=1, subvolumes=1, release=build_release(RELEASE_1_5))
-        self.cluster = store
-        self.corrupt_objects()
-        store.restart_as(BIN)
+        store = self.upgrade_corrupt_store(RELEASE_1_5)
         self.rebuild(store, status=1)
         self.check_remembered()
 
     def test_plain_objects_that_release_1_4_has_quarantined_are_uncertain(self):
-        store = self.start_s3_store(volumes=1, subvolumes=1, release=build_release(RELEASE_1_4))
-        self.cluster = store
+        store = self.upgrade_corrupt_store(RELEASE_1_4)
         [volume] = store.volumes
-        self.corrupt_objects()
-        store.restart_as(BIN)
         self.assertNotIn("uncertain", store.run_larder("lost").output)  # This index knows of the deletion.
         self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
 

@@ -11,7 +11,8 @@ import shutil
 
 from command_runner import ANY
 from corruption import flip_in_file, start, url_of
-from harness import BIN, build_release, fetch, md5
+from fixtures import Fixture
+from harness import BIN, fetch, md5
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from placed_parts import ON_ANY_EXT4, is_on_ext4, uploads_on
 from s3 import MIB, files_of, with_endpoint
@@ -136,12 +137,16 @@ class PendingSalvage(LateTest):
         self.close_upload_and_assert_repaired()
 
     def test_an_upgrade_repairs_what_1_6_0_has_given_up(self):
-        paths = self.store_pending_object(replicas=2, release=build_release(RELEASE_1_6_0))
-        self.quarantine(paths[0], offset=MIB)
-        self.quarantine(paths[1], offset=6 * MIB)
+        fixture = Fixture(self, RELEASE_1_6_0, "lost-with-pending-md5")
+        paths = self.store_pending_object(replicas=2, release=fixture.programs)
+        if fixture.is_new:
+            self.quarantine(paths[0], offset=MIB)
+            self.quarantine(paths[1], offset=6 * MIB)
+            self.unfinished.close()
+            wait_for("the object is lost",
+                     lambda: self.key in self.cluster.run_larder("lost", exit_status=ANY).stdout)
         self.unfinished.close()
-        wait_for("the object is lost",
-                 lambda: self.key in self.cluster.run_larder("lost", exit_status=ANY).stdout)
+        fixture.load(self.cluster, remember=["key"])
 
         self.cluster.restart_as(BIN)
         self.cluster.run_larder("repair")

@@ -5,7 +5,8 @@ export file, and users(ann="a,b") gives "ann" the policies "a" and "b". UNENFORC
 variable, which larder cannot evaluate. A second larder store stands in for the MinIO server.
 """
 from access import file_with
-from harness import BIN, Cluster, build_release
+from fixtures import Fixture
+from harness import BIN, Cluster
 from imported_users import SECRET, UNENFORCEABLE, ImportsUsers, export, policy, statement, users
 from s3 import endpoint_of, with_endpoint
 from web_identity import WebIdentityTest
@@ -17,7 +18,7 @@ RELEASE_1_4 = "7081097b"
 
 
 class NamesTest(WebIdentityTest):
-    release = None  # the commit with which the store starts, if it is not the one under test
+    fixture = None  # A test of an earlier release sets this before setUp().
 
     # run_import() imports from `self.source`, and returns the output. accounts() lists the access keys.
     run_import = ImportsUsers.run_import
@@ -25,7 +26,9 @@ class NamesTest(WebIdentityTest):
 
     def setUp(self):
         super().setUp()
-        self.start_sso_store("--oidc-policies", "*", release=self.release and build_release(self.release))
+        self.start_sso_store("--oidc-policies", "*", release=self.fixture and self.fixture.programs)
+
+    def start_source(self):
         source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
         self.addCleanup(source.close)
         self.source = endpoint_of(source.master, account=("minio", "its-secret"))
@@ -39,6 +42,10 @@ class NamesTest(WebIdentityTest):
 
 
 class Names(NamesTest):
+    def setUp(self):
+        super().setUp()
+        self.start_source()
+
     def test_a_token_gets_no_more_than_on_minio(self):
         # "readwrite" and "consoleAdmin" are also built-in policies. larder does not allow a name such as "no
         # writes", but a token that has it must still get its Deny.
@@ -99,11 +106,16 @@ class Names(NamesTest):
 
 
 class EarlierRelease(NamesTest):
-    release = RELEASE_1_4
+    def setUp(self):
+        self.start_source()  # It is no part of the fixture.
+        self.fixture = Fixture(self, RELEASE_1_4, "imported-policy-names")
+        super().setUp()
 
     def test_a_second_import_corrects_that_of_release_1_4_0(self):
         path = export(policies={"readwrite": READING, "a b": READING}, **users(ann="readwrite,a b"))
-        self.run_import(path, programs=self.cluster.programs)
+        if self.fixture.is_new:
+            self.run_import(path, programs=self.fixture.programs)
+        self.fixture.load(self.cluster, remember=["bucket", "object"])
         self.cluster.restart_as(BIN)
 
         # Release 1.4.0 stores MinIO's "readwrite" under another name, so a token gets the built-in policy.

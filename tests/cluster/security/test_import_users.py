@@ -9,7 +9,8 @@ import json
 
 from access import file_with
 from command_runner import run_larder
-from harness import BIN, Cluster, ClusterTest, build_release, fetch, free_port
+from fixtures import Fixture
+from harness import BIN, Cluster, ClusterTest, fetch, free_port
 from imported_users import SECRET, UNENFORCEABLE, USER, ImportsUsers, export, group, policy, statement, users
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
@@ -30,12 +31,17 @@ def service(parent, inline=None, **more):
 
 class ImportCase(ImportsUsers):
     def start_source_and_fill_target(self, master):
-        """Sets `self.source` and `self.master`, and stores /files/a in the target."""
+        self.start_source()
+        self.fill_target(master)
+
+    def start_source(self):
         credentials = file_with("minio its-secret-key admin\n")
         source = Cluster(**with_endpoint("--credentials", credentials, volumes=1))
         self.addCleanup(source.close)
         self.source = endpoint_of(source.master, account=("minio", "its-secret-key"))
 
+    def fill_target(self, master):
+        """Sets `self.master`, and stores /files/a in the target."""
         self.master = master
         root = endpoint_of(master, account=ROOT)
         self.expect(root.put("/files", b""), 200)
@@ -270,14 +276,17 @@ class Groups(ImportCase, ClusterTest):
                                       "no writes": {"policy": "keep"}})
 
     def test_members_keep_their_rights_through_an_upgrade_until_they_leave_the_group(self):
-        earlier = build_release(RELEASE_1_4)
+        self.start_source()
+        fixture = Fixture(self, RELEASE_1_4, "imported-users")
         path = self.export_with_staff("ann", "bob")
-        cluster = self.new_cluster(**self.options("--s3", str(free_port())), release=earlier)
-        self.start_source_and_fill_target(cluster.master)
+        cluster = self.new_cluster(**self.options("--s3", str(free_port())), release=fixture.programs)
+        self.fill_target(cluster.master)
 
         # Release 1.4 has no groups, so the members get their groups' policies directly.
-        self.assertIn("Users: 3 added", self.run_import(path, programs=earlier))
-        self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
+        if fixture.is_new:
+            self.assertIn("Users: 3 added", self.run_import(path, programs=fixture.programs))
+            self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
+        fixture.load(cluster)
 
         # After the upgrade, a second import creates the groups.
         cluster.restart_as(BIN)
@@ -290,15 +299,18 @@ class Groups(ImportCase, ClusterTest):
         self.assert_rights(ann="", job="", bob="r", cat="r")
 
     def test_what_was_removed_under_release_1_7_stays_removed(self):
-        earlier = build_release(RELEASE_1_7)
-        cluster = self.new_cluster(**self.options("--s3", str(free_port())), release=earlier)
-        self.start_source_and_fill_target(cluster.master)
+        self.start_source()
+        fixture = Fixture(self, RELEASE_1_7, "removed-group")
+        cluster = self.new_cluster(**self.options("--s3", str(free_port())), release=fixture.programs)
+        self.fill_target(cluster.master)
         parts = {"policies": {"app": READING, "spare": READING},
                  "group_mappings": {"staff": {"policy": "app"}}}
-        self.run_import(export(**parts, groups={"staff": group()}), programs=earlier)
-        root = dict(zip(("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY"), ROOT), LARDER_MASTER=self.master.url)
-        run_larder("key", "group", "remove", "staff", variables=root, programs=earlier)
-        self.accounts(action="remove", policy="spare")
+        if fixture.is_new:
+            self.run_import(export(**parts, groups={"staff": group()}), programs=fixture.programs)
+            root = dict(zip(("LARDER_ACCESS_KEY", "LARDER_SECRET_KEY"), ROOT), LARDER_MASTER=self.master.url)
+            run_larder("key", "group", "remove", "staff", variables=root, programs=fixture.programs)
+            self.accounts(action="remove", policy="spare")
+        fixture.load(cluster)
         path = export(**parts, groups={"staff": group("bob")}, **users(ann="app", bob=""))
 
         # After the upgrade, only the new user who is not in the removed group arrives.

@@ -13,6 +13,7 @@ import shutil
 
 from access import Secret, basic, file_with
 from command_runner import run_larder
+from fixtures import Fixture
 from harness import BIN, build_release, fetch, free_port
 from masters import MastersTest
 from s3 import endpoint_of, with_endpoint
@@ -207,16 +208,24 @@ class OneMaster(GroupTest, BackupTest):
             cluster.restart_as(programs)
             self.programs = programs
 
-        cluster = self.start_store(release=build_release(RELEASE_1_5))
+        fixture = Fixture(self, RELEASE_1_5, "downgraded-group")
+        cluster = self.start_store(release=fixture.programs)
         only_open = policy(statement("s3:*", "arn:aws:s3:::docs/open"))
-        self.run_key("policy set readwrite -", data=only_open)
-        self.run_key("group add staff --policy readwrite")
-        users = self.clients_of_ann(cluster.master)
+        if fixture.is_new:
+            self.run_key("policy set readwrite -", data=only_open)
+            self.run_key("group add staff --policy readwrite")
+            with fixture.in_fifty_years():
+                _, _, session = self.clients_of_ann(cluster.master)
+            self.credentials = session.key, session.secret, session.token
 
-        # The store was downgraded to release 1.4 for a while, which knows no groups. Removing the policy
-        # there locks the members out.
-        restart_as(build_release(RELEASE_1_4))
-        self.run_key("policy remove readwrite")
+            # The store was downgraded to release 1.4 for a while, which knows no groups. Removing the policy
+            # there locks the members out.
+            restart_as(build_release(RELEASE_1_4))
+            self.run_key("policy remove readwrite")
+        fixture.load(cluster, remember=["credentials"])
+        users = [endpoint_of(cluster.master, account=(name, SECRET)) for name in ("ann", "job")]
+        users.append(Session(self.root.port, *self.credentials))
+
         restart_as(BIN)
         self.run_key("group show staff")
 

@@ -10,8 +10,9 @@ import shutil
 
 from access import basic
 from command_runner import run_larder
-from harness import build_release, fetch
-from supervised import LARDER, ServerTest, wipe
+from fixtures import Fixture
+from harness import fetch
+from supervised import ServerTest, wipe
 from timing import racing
 from waiting import wait_for
 
@@ -203,16 +204,18 @@ class OneMachine(MirrorTest):
                  ignoring=OSError)
 
     def test_access_keys_survive_an_upgrade(self):
+        fixture = Fixture(self, BEFORE_STORED_KEYS, "credentials-file")
         store = self.local_machine()
-        (store / "secret").write_text(SECRET)
-        store.program = build_release(BEFORE_STORED_KEYS) + "/larder"
-        store.start("a", "--secret", "secret")
-        store.stop()
-        monitor = self.add_key(store, "monitor", "--permissions", "admin")
-        gone = self.add_key(store, "gone")
+        if fixture.is_new:
+            (store / "secret").write_text(SECRET)
+            store.program = fixture.programs + "/larder"
+            store.start("a", "--secret", "secret")
+            store.stop()
+            self.users = self.add_key(store, "monitor", "--permissions", "admin"), self.add_key(store, "gone")
+        fixture.load(store, remember=["users"])
+        monitor, gone = self.users
         before = (store / "a/security/credentials").read_text()
 
-        store.program = LARDER
         with racing():  # The access keys must work before they are stored.
             store.start("a")
         self.assert_statuses(store, {monitor: 200, gone: 200})

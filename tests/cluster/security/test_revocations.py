@@ -6,12 +6,12 @@ it was written. A new store with a cluster secret creates the access key "admin"
 user.
 """
 import os
-from unittest.mock import patch
 
 from access import basic
 from command_runner import ANY
 from failover import FailoverTest
-from harness import build_release, fetch
+from fixtures import Fixture
+from harness import fetch
 from supervised import ServerTest
 from timing import racing, real_timeouts
 from waiting import wait_for
@@ -73,15 +73,21 @@ class OneOrTwoMachines(ServerTest):
         (store / "secret").write_text("a cluster secret that is long enough\n")
         return store.start(*args, "--secret", "secret", **how)
 
-    def join_second_machine(self, first):
+    def new_second_machine(self, first):
         host = self.local_machine().host
         second = self.machine(["--listen", host, "--port", first.port])
         second.host = host
-        second.program = first.program
+        return second
+
+    def join(self, second, first):
         second.start("a", "--token", first / "a/security/token")
         wait_for("the master keeps two replicas",
                  lambda: first.admin("status")["replicas"] == 2 and first.admin("status")["ready"],
                  ignoring=OSError)
+
+    def join_second_machine(self, first):
+        second = self.new_second_machine(first)
+        self.join(second, first)
         return second
 
     def test_removals_take_effect_although_the_mirror_is_too_large_to_be_stored(self):
@@ -170,18 +176,21 @@ class OneOrTwoMachines(ServerTest):
 
             replace_file(mirror(removed_on), without_access_key(mirror(removed_on).read_text(), name))
             await_mirror(added_on, "admin", "kept")
-            await_statuses(first, {f"{name}:by-hand": 403, kept: 200})
+            await_statuses(first, {f"{name}:by-hand": 403, self.kept: 200})
             wait_for("the mirrors agree", lambda: revision(first) == revision(second), ignoring=OSError)
 
         # Both machines begin with the earlier release.
-        earlier = build_release(EARLIER_COMMIT) + "/larder"
+        fixture = Fixture(self, EARLIER_COMMIT, "two-machines")
         first = self.local_machine()
-        with patch.object(first, "program", earlier):
+        second = self.new_second_machine(first)
+        if fixture.is_new:
+            first.program = second.program = fixture.programs + "/larder"
             self.start_with_cluster_secret(first, "a")
-            second = self.join_second_machine(first)
-            kept = add_key(first, "kept")
+            self.join(second, first)
+            self.kept = add_key(first, "kept")
             for machine in (first, second):
                 await_mirror(machine, "admin", "kept")
+        fixture.load(first, second, remember=["kept"])
 
         self.upgrade_together([first, second], "a")
         add_and_remove_by_hand("hand0", added_on=first, removed_on=second)

@@ -15,7 +15,8 @@ import urllib.request
 
 from access import Secret, basic, file_with
 from command_runner import run_larder
-from harness import SLOW, build_release, fetch
+from fixtures import Fixture
+from harness import SLOW, fetch
 from lossy_relay import LossyRelay
 from masters import MastersTest
 from s3 import endpoint_of
@@ -345,9 +346,9 @@ class TwoShards(SeparateMasters, ShardsTest):
 
 class EarlierRelease(ServerTest):
     def test_an_upgrade_keeps_the_demand_for_a_rotation(self):
-        def restart_with(program):
-            store.stop()
-            store.program = program
+        def restart():
+            if store.running():
+                store.stop()
             store.start("a", "--secret", "secret", env=ROOT_KEY)
 
         def status_demands_rotation(root=OLD_ROOT):
@@ -355,29 +356,31 @@ class EarlierRelease(ServerTest):
             self.assertEqual(health.status, 200)
             return b"the old secret keys still work" in health.body
 
-        earlier = build_release(RELEASE_1_7) + "/larder"
+        fixture = Fixture(self, RELEASE_1_7, "rotation-demanded")
         store = self.local_machine()
-        store.program = earlier
-        store.start("a", env=ROOT_KEY)
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a", env=ROOT_KEY)
 
-        # A new cluster secret makes the store demand a rotation.
-        # Its prefix, "larder-new-ca:", says that the old secrets have leaked.
-        write_secret(store)
-        restart_with(earlier)
-        old = [OLD_ROOT, add_key(store, "app")]
-        wait_for("the status warns", status_demands_rotation, ignoring=OSError, every=0.1)
+            # A new cluster secret makes the store demand a rotation.
+            # Its prefix, "larder-new-ca:", says that the old secrets have leaked.
+            write_secret(store)
+            restart()
+            self.app = add_key(store, "app")
+            wait_for("the status warns", status_demands_rotation, ignoring=OSError, every=0.1)
+        fixture.load(store, remember=["app"])
 
         # This release opens the access keys, and stores them again with the demand.
-        restart_with(LARDER)
-        old.append(add_key(store, "later"))
+        restart()
+        old = [OLD_ROOT, self.app, add_key(store, "later")]
         self.assertEqual(statuses(store, old), [200] * 3)
-        restart_with(LARDER)
+        restart()
         wait_for("the status still warns", status_demands_rotation, ignoring=OSError, every=0.1)
 
         # A rotation meets the demand.
         store.run_larder("key", "rotate-all", store / "keys")
         new = credentials_in(store / "keys")
         new_root = next(user for user in new if user.startswith("root:"))
-        restart_with(LARDER)
+        restart()
         assert_replaced(store, old=old, new=new, count=3)
         self.assertFalse(status_demands_rotation(new_root))

@@ -10,7 +10,9 @@ prefix="".
 """
 import shutil
 
-from harness import build_release
+from command_runner import ANY, run_command
+from fixtures import Fixture
+from harness import UNSHARE
 from store_secrets import ROOT, VARIABLES, in_force, private_files, write_secret
 from supervised import LARDER, ServerTest, objects, snapshot, wipe
 from waiting import wait_for
@@ -178,16 +180,36 @@ class SecretsDir(ServerTest):
         self.assert_same_secrets_and_objects(store)
         self.assertEqual(private_files(store / "a", store / "b"), [])
 
+    def stopped_store_of_release_1_4(self):
+        self.fixture = Fixture(self, RELEASE_1_4, "secrets-on-disks")
+        store = self.new_stopped_store(program=self.fixture.programs + "/larder")
+        self.fixture.load(store, remember=["secrets_at_start"])
+        return store
+
+    def test_an_upgrade_keeps_the_certificate(self):
+        """A certificate is replaced if it is old or lacks the host's name, so the store gets the time and
+        the name that it had."""
+        store = self.stopped_store_of_release_1_4()
+        store.prefix = [*UNSHARE, "--uts", "sh", "-c", 'hostname store && exec "$@"', "sh"]
+        if run_command(*store.prefix, "true", exit_status=ANY).exit_status:
+            self.skipTest("needs namespaces, which are not allowed here")
+        certificate = store / "a/security/server.pem"
+        before = certificate.read_bytes()
+        self.fixture.turn_back_clock()
+
+        store.launch("a", "b", env=VARIABLES + WEBHOOK)
+        store.await_banner()
+
+        self.assertEqual(certificate.read_bytes(), before)
+
     def test_an_upgrade_changes_nothing(self):
-        earlier = build_release(RELEASE_1_4) + "/larder"
-        store = self.new_stopped_store(program=earlier)
+        store = self.stopped_store_of_release_1_4()
         files = private_files(store / "a", store / "b")
         contents = snapshot(store / "a/security")
 
-        store.program = LARDER
         store.start("a", "b", env=VARIABLES + WEBHOOK)
         self.assertEqual(private_files(store / "a", store / "b"), files)
-        for name in "secret", "ca-key.pem", "server.pem":
+        for name in "secret", "ca-key.pem":
             path = store / "a/security" / name
             self.assertEqual(path.read_bytes(), contents[path])
         self.assert_same_secrets_and_objects(store)

@@ -8,17 +8,15 @@ followed by "w" if it may write. assert_ended() checks that it may do neither.
 import itertools
 import pathlib
 
-from harness import BIN, build_release, free_port, from_release
-from issuer import exchange
+from harness import free_port
 from masters import MastersTest
-from s3 import PART, S3, endpoint_of, text, with_endpoint
+from s3 import PART, endpoint_of, text, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
-from sessions import assume_role, policy, put_in_signed_chunks, statement
+from sessions import policy, put_in_signed_chunks, statement
 from shards import ShardsTest
 from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
-EARLIER = "3ec691d9"  # 1.8.0
 EVERYTHING = policy(statement("s3:*", "*"))
 READING = policy(statement("s3:GetObject", "*"))
 
@@ -108,52 +106,21 @@ class SeveralShards(TwoMastersTest, ShardsTest):
         self.check_everywhere(store.shards, list(keys.values()))
 
 
-class EarlierRelease(WebIdentityTest):
-    def restart_master_from(self, programs, *oidc_options):
-        self.master.stop()
-        self.master.argv = from_release(programs, self.cluster.new_master(
-            ["--s3", str(self.s3.port), *self.security, *oidc_options]).argv)
-        self.cluster.start_master()
-
-    def observe(self):
-        """Returns the results of various STS requests, and the listings of access keys and policies."""
-        anonymous = S3(self.s3.port)
-        responses = {
-            "a token": exchange(self.s3.port, self.token()),
-            "AssumeRole without a signature": assume_role(anonymous),
-            "a POST that is not for STS": anonymous.post("/", b"other"),
-            "a signed request without a token": assume_role(self.s3, Action="AssumeRoleWithWebIdentity"),
-            "an oversized AssumeRole": assume_role(self.s3, RoleArn="x" * 16384),
-            "AssumeRole with a token": assume_role(self.s3, WebIdentityToken="x"),
-            "a valid AssumeRole": assume_role(self.s3),
-        }
-
-        observed = {}
-        for case, response in responses.items():
-            # STS and S3 have their error codes at different places in the XML.
-            observed[case] = (response.status, text(response, "Error/Code") or text(response, "Code"))
-        observed["access keys"] = self.key("list", "--json")
-        observed["policies"] = self.key("policy", "list", "--json")
-        return observed
-
+class Library(WebIdentityTest):
     def has_libjose(self):
         """Returns whether the master has loaded the library that verifies tokens."""
         return "libjose" in pathlib.Path(f"/proc/{self.master.pid}/maps").read_text()
 
-    def test_a_store_without_an_issuer_behaves_as_in_the_earlier_release(self):
-        earlier = build_release(EARLIER)
+    def test_only_a_master_with_an_issuer_loads_libjose(self):
         self.cluster = self.new_cluster(**with_endpoint(*self.security, volumes=1,
                                                         volume_options=self.secret.options))
         self.store_sample_object(self.cluster.master)
-        observed = self.observe()
+        self.sts_refused(self.exchange(self.token()), 403, "AccessDenied")
         self.assertFalse(self.has_libjose())
         console = ConsoleClient(self.master, self.secret, issuer=None)
         self.expect(console.request("GET", "/admin/oidc"), 404)
 
-        self.restart_master_from(earlier)
-        self.assertEqual(observed, self.observe())
-
         # With an issuer, the library is loaded, so has_libjose() can detect it.
-        self.restart_master_from(BIN, *self.issuer.options(*GRANTS))
+        self.restart(*self.issuer.options(*GRANTS))
         self.session()
         self.assertTrue(self.has_libjose())

@@ -14,10 +14,11 @@ from typing import NamedTuple
 from access import basic
 from command_runner import run_larder
 from console_user import User
-from harness import build_release, curl, fetch
+from fixtures import Fixture
+from harness import curl, fetch
 from s3 import b64
 from sessions import assume_role
-from supervised import LARDER, Endpoint, ServerTest
+from supervised import Endpoint, ServerTest
 from waiting import wait_for
 
 CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
@@ -52,6 +53,9 @@ def stored_form(secret_key):
 
 class SecretsWithSpaces(ServerTest):
     def setUp(self):
+        self.use_new_machine()
+
+    def use_new_machine(self):
         self.store = self.local_machine()
         self.mirror = self.store / "a/security/credentials"
         console_url = f"https://{self.store.host}:{self.store.port + CONSOLE_OFFSET}"
@@ -226,33 +230,36 @@ class SecretsWithSpaces(ServerTest):
         self.assertNotIn(APP_WORD, banner)
 
     def test_those_of_release_1_4_survive_the_upgrade(self):
+        fixture = Fixture(self, RELEASE_1_4, "secrets-with-spaces")
+        self.use_new_machine()
         store = self.store
-        store.program = build_release(RELEASE_1_4) + "/larder"
         leaver = Account("leaver", "soon to be rotated")
-        store.start("a", env=root_variables(ROOT))
-        for account in APP, leaver, *LITERAL:
-            self.add_account(account)
-        store.run_larder("key", "add", "app", "--update", "--bucket", "photos")
-        for name, word in ("root", ROOT_WORD), ("app", APP_WORD), *LITERAL:
-            self.await_mirror(f"{name} {word} ")
-        self.await_mirror("/photos/")
-        store.stop()
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a", env=root_variables(ROOT))
+            for account in APP, leaver, *LITERAL:
+                self.add_account(account)
+            store.run_larder("key", "add", "app", "--update", "--bucket", "photos")
+            for name, word in ("root", ROOT_WORD), ("app", APP_WORD), *LITERAL:
+                self.await_mirror(f"{name} {word} ")
+            self.await_mirror("/photos/")
+            store.stop()
 
-        # While the store is stopped, an edit lets "app" write, and adds the access key "manual".
-        edited = self.mirror.read_text().replace(f"{APP_WORD} read ", f"{APP_WORD} read,write ")
-        self.mirror.write_text(edited + "manual with-spaces:by%20hand read\n")
+            # While the store is stopped, an edit lets "app" write, and adds the access key "manual".
+            edited = self.mirror.read_text().replace(f"{APP_WORD} read ", f"{APP_WORD} read,write ")
+            self.mirror.write_text(edited + "manual with-spaces:by%20hand read\n")
 
-        store.start("a")
-        rotated = store.run_larder("key", "add", "leaver", "--rotate", "--json").json()["secret_key"]
-        self.await_mirror(rotated)
-        store.stop()
+            store.start("a")
+            rotation = store.run_larder("key", "add", "leaver", "--rotate", "--json")
+            self.rotated = rotation.json()["secret_key"]
+            self.await_mirror(self.rotated)
+        fixture.load(store, remember=["rotated"])
 
         # A mirror without a #revision line must not revive the secret key that release 1.4 has revoked.
         self.mirror.write_text(f"root {ROOT_WORD} admin #+keys #root-user\n"
                                "leaver with-spaces:soon%20to%20be%20rotated read,write\n")
-        store.program = LARDER
         self.assertNotIn("root access key had another", store.start("a", env=root_variables(ROOT)))
-        for account in ROOT, APP, ("manual", "by hand"), ("leaver", rotated), *LITERAL:
+        for account in ROOT, APP, ("manual", "by hand"), ("leaver", self.rotated), *LITERAL:
             self.assertEqual(self.status_for(account), 200, account)
         self.assertEqual(self.status_for(leaver), 403)
         self.assert_is_no_administrator(APP)

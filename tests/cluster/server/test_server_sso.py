@@ -16,12 +16,13 @@ from urllib.parse import urlencode
 
 from command_runner import ANY, run_larder
 from failover import FailoverTest, status
-from harness import build_release
+from fixtures import Fixture
+from harness import free_port
 from issuer import CLIENT_ID, CLIENT_SECRET, DISCOVERY, Issuer
 from namespaces import CLONE_NEWNET, LIBC
 from s3 import text
 from sessions import FORM
-from supervised import LARDER, Endpoint, ServerTest
+from supervised import Endpoint, ServerTest
 from timing import real_timeouts
 from waiting import wait_for
 
@@ -61,7 +62,10 @@ def ignored(output):
 class WithIssuer:
     def setUp(self):
         super().setUp()
-        self.issuer = Issuer()
+        self.start_issuer()
+
+    def start_issuer(self):
+        self.issuer = Issuer(port=free_port())
         self.addCleanup(self.issuer.close)
 
     def openid_variables(self, suffix="", **changes):
@@ -415,13 +419,16 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertEqual(self.oidc_options(store), {})
 
     def test_a_store_of_release_1_3_ignores_the_variables(self):
+        fixture = Fixture(self, RELEASE_1_3, "openid-variables")
+        self.start_issuer()  # The issuer's port is part of the fixture.
         store = self.machine_with(MINIO_ROOT + self.openid_variables())
-        store.program = build_release(RELEASE_1_3) + "/larder"
-        store.start("a")
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a")
+        fixture.load(store)
 
         # After the upgrade, the variables are ignored, also on a machine that joins.
-        store.program = LARDER
-        banner = store.restart("a")
+        banner = store.start("a")
         self.assertCountEqual(ignored(banner), BASIC_VARIABLES)
         self.assert_sso_is_off(store)
         joined = self.machine_with(store.env)
@@ -429,17 +436,23 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertIn("CONFIG_URL", ignored(output))
 
     def test_a_store_of_release_1_4_keeps_its_sessions_secrets_and_pending_permissions(self):
+        fixture = Fixture(self, RELEASE_1_4, "sign-on")
+        self.start_issuer()  # The issuer's port is part of the fixture.
         store = self.machine_with(["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=with  spaces",
                                    "LARDER_BUCKETS=photos", *self.openid_variables()])
-        store.program = build_release(RELEASE_1_4) + "/larder"
-        store.start("a", "--oidc-ca", self.issuer.ca)
-        session = self.sign_in(store, policy="readwrite")
-        self.assert_works(store, session)
-        store.stop()
-        # This leaves a public bucket for the next start to create.
-        store.run("a", "--setup-only", "--buckets", "open:download")
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.start("a", "--oidc-ca", self.issuer.ca)
+            self.sign_in(store, policy="readwrite")  # This fetches the keys while the issuer's CA is valid.
+            with fixture.in_fifty_years():
+                self.credentials = tuple(self.sign_in(store, policy="readwrite"))
+            self.assert_works(store, Session(*self.credentials))
+            store.stop()
+            # This leaves a public bucket for the next start to create.
+            store.run("a", "--setup-only", "--buckets", "open:download")
+        fixture.load(store, remember=["credentials"])
+        session = Session(*self.credentials)
 
-        store.program = LARDER
         store.env = self.openid_variables()
         banner = store.start("a", "--oidc-ca", self.issuer.ca)
 
@@ -450,11 +463,13 @@ class OneMachine(WithIssuer, ServerTest):
         self.patiently(lambda: Endpoint(store.settings["s3"], None).get("/open"), 200)
 
     def test_a_store_of_release_1_4_admits_nobody_new_until_it_is_told_to(self):
+        fixture = Fixture(self, RELEASE_1_4, "minio-root")
         store = self.machine_with(MINIO_ROOT)
         trust = ["--oidc-ca", self.issuer.ca]
-        store.program = build_release(RELEASE_1_4) + "/larder"
-        store.run("a", "--setup-only")
-        store.program = LARDER
+        if fixture.is_new:
+            store.program = fixture.programs + "/larder"
+            store.run("a", "--setup-only")
+        fixture.load(store)
 
         # These variables enable nothing in a store of release 1.4, and the start says how to opt in.
         with_a_role = self.openid_variables(ROLE_POLICY="readonly")

@@ -1,8 +1,8 @@
 """The directories of `larder server` from earlier releases open intact, also in a cluster.
 
-EARLIER is a commit of the earlier release, which build_release() builds. A machine is upgraded by setting its
-`program` to LARDER before a start. record() reads members.json, in which a machine remembers its store, disks
-and volumes. The roster has what all machines must agree on, and a seat is a membership of etcd. In a cluster,
+EARLIER is a commit of the earlier release. A machine runs the release that its `program` names, and loading a
+fixture sets that to LARDER. record() reads members.json, in which a machine remembers its store, disks and
+volumes. The roster has what all machines must agree on, and a seat is a membership of etcd. In a cluster,
 assert_serves() checks that a machine accepts a write, and has all objects in `self.stored`.
 """
 import contextlib
@@ -13,9 +13,11 @@ import threading
 from access import basic
 from access_logs import await_line, lines
 from client_keys import sse_c_headers
-from coding import content, labels_of
+from coding import LARGE, labels_of
 from command_runner import ANY
+from contents import compressible
 from failover import FailoverTest, roster
+from fixtures import Fixture
 from harness import build_release, fetch
 from histories import versioning
 from receivers import Receiver, document, rule
@@ -35,15 +37,15 @@ DOCUMENTS = {
     ("/photos/held", "tagging"): b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet>"
                                  b"</Tagging>",
     ("/photos/held", "legal-hold"): b"<LegalHold><Status>ON</Status></LegalHold>"}
+POPULATION = ["kept", "removed", "versions", "documents"]  # populate() sets these attributes.
 
 
 class EarlierStore:
     """Gives a store of the release EARLIER access keys, versions and settings, and checks them later."""
 
-    def use_earlier(self, *machines):
-        program = build_release(self.EARLIER) + "/larder"
+    def use_programs(self, programs, *machines):
         for machine in machines:
-            machine.program = program
+            machine.program = programs + "/larder"
 
     def add_key(self, machine, name, *options):
         """Returns the new access key and its secret key."""
@@ -59,8 +61,7 @@ class EarlierStore:
         wait_for(f"the access key {account[0]} gets {status}", has_status, every=0.1, ignoring=OSError)
 
     def populate(self, machine):
-        """Fills the store, and remembers in `kept`, `removed`, `versions` and `documents` what
-        assert_populated() expects."""
+        """Fills the store, and notes what assert_populated() expects."""
         self.kept = self.add_key(machine, "kept")
         self.removed = self.add_key(machine, "removed")
         self.await_key(machine, self.removed, 200)
@@ -102,15 +103,17 @@ class OneMachine(EarlierStore, ServerTest):
     EARLIER = "86706ca"  # release 0.1.0
 
     def test_a_store_keeps_its_objects_settings_and_root_key(self):
+        fixture = Fixture(self, self.EARLIER, "machine")
         store = self.local_machine()
-        self.use_earlier(store)
-        store.start("a", "b", "--state-file", "has-store", "--zone", "cellar", env=VARIABLES)
-        stored = self.fill(store, objects(5))
-        self.populate(store)
-        before = store.record()
-        store.stop()
+        stored = objects(5)
+        if fixture.is_new:
+            self.use_programs(fixture.programs, store)
+            store.start("a", "b", "--state-file", "has-store", "--zone", "cellar", env=VARIABLES)
+            self.fill(store, stored)
+            self.populate(store)
+            self.record = store.record()
+        fixture.load(store, remember=[*POPULATION, "record"])
 
-        store.program = LARDER
         # The earlier release's state file still keeps an empty directory from becoming a new store.
         self.assert_refused(store, ["c", "--state-file", "has-store"], "this machine has had a store")
 
@@ -119,7 +122,7 @@ class OneMachine(EarlierStore, ServerTest):
         self.assert_populated(store)
         self.assert_readable(store, stored)
         for name in "store", "machine", "replicas", "settings":
-            self.assertEqual(store.record()[name], before[name])
+            self.assertEqual(store.record()[name], self.record[name])
         store.run_larder("verify", "--deep")
 
         # The store still knows which access key is the root key, so a new name removes it.
@@ -132,39 +135,51 @@ class OneMachine(EarlierStore, ServerTest):
 class NotifyingMachine(EarlierStore, ServerTest):
     EARLIER = "48906a19"  # release 1.1.0
 
+    def queue_events(self, store, receiver):
+        """Makes two changes, which the store logs, and whose events it cannot deliver. Notes the bucket's
+        `rules`, and the `refused_event`."""
+        s3 = Endpoint(store.settings["s3"], ROOT)
+        self.expect(s3.put("/photos", document(rule("app", prefix="new/")), notification=""), 200)
+        self.rules = self.expect(s3.get("/photos", notification=""), 200).body
+
+        receiver.status = 503
+        self.expect(s3.put("/photos/new/a", b"queued", {"x-amz-meta-owner": "ann"}), 200)
+        self.expect(s3.delete("/photos/new/a"), 204)
+        self.refused_event = wait_for("the receiver refuses the first event", lambda: receiver.posts)[0].json
+        await_line(store.home / "access-log", "changes", operation="DeleteObject", object="new/a")
+
     def test_queued_events_sessions_and_the_access_log_survive(self):
-        receiver = Receiver(self, 503)  # The webhook responds with 503 until the upgrade.
+        fixture = Fixture(self, self.EARLIER, "machine")
+        receiver = Receiver(self)
         store = self.local_machine()
         store.env = [f"MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP={receiver.url}",
                      "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_APP=token"]
-
-        # The earlier release logs two changes, and cannot deliver their events.
-        self.use_earlier(store)
-        store.start("a", env=MINIO_VARIABLES)
-        scraper = self.add_key(store, "scraper", "--permissions", "metrics")
-        self.populate(store)
-        s3 = Endpoint(store.settings["s3"], ROOT)
-        session = Session.of(Endpoint(store.settings["s3"], self.kept),
-                             Policy=policy(statement("s3:GetObject", "arn:aws:s3:::photos/new/*")))
-        self.expect(s3.put("/photos", document(rule("app", prefix="new/")), notification=""), 200)
-        rules = self.expect(s3.get("/photos", notification=""), 200).body
-        self.expect(s3.put("/photos/new/a", b"queued", {"x-amz-meta-owner": "ann"}), 200)
-        self.expect(s3.delete("/photos/new/a"), 204)
-        refused = wait_for("the receiver refuses the first event", lambda: receiver.posts)[0]
-        log = store.home / "access-log"
-        await_line(log, "changes", operation="DeleteObject", object="new/a")
-        store.stop()
+        if fixture.is_new:
+            self.use_programs(fixture.programs, store)
+            store.start("a", env=MINIO_VARIABLES)
+            self.scraper = self.add_key(store, "scraper", "--permissions", "metrics")
+            self.populate(store)
+            with fixture.in_fifty_years():
+                session = Session.of(Endpoint(store.settings["s3"], self.kept),
+                                     Policy=policy(statement("s3:GetObject", "arn:aws:s3:::photos/new/*")))
+            self.session_account, self.session_token = session.account, session.token
+            self.queue_events(store, receiver)
+        fixture.load(store, remember=[*POPULATION, "scraper", "session_account", "session_token", "rules",
+                                      "refused_event"])
+        log = store / "a/access-log"
         logged = lines(log, "changes")
-        targets = (store.home / "minio-webhooks").read_text()
+        targets = (store / "a/minio-webhooks").read_text()
 
         # After the upgrade, the webhook and its rules are the same.
-        store.program = LARDER
         receiver.status = 200
+        # A master counts at most 31 days for the time that it was stopped, so the events never expire.
+        store.more["master"] = ["--webhook-max-age=32d"]
         banner = store.start("a", env=MINIO_VARIABLES)
+        s3 = Endpoint(store.settings["s3"], ROOT)
         self.assertNotIn("are ignored", banner)
         self.assert_populated(store)
         self.assertEqual((store.home / "minio-webhooks").read_text(), targets)
-        self.assertEqual(self.expect(s3.get("/photos", notification=""), 200).body, rules)
+        self.assertEqual(self.expect(s3.get("/photos", notification=""), 200).body, self.rules)
 
         # The queued events arrive with all that they had, and before a new one.
         self.patiently(lambda: s3.put("/photos/new/a", b"upgraded"), 200)
@@ -179,18 +194,18 @@ class NotifyingMachine(EarlierStore, ServerTest):
         for added in ("userIdentity", "requestParameters", "responseElements", "source"):
             del queued_put.record[added]
         del queued_put.record["s3"]["bucket"]["ownerIdentity"]
-        self.assertEqual(queued_put.json, refused.json)
+        self.assertEqual(queued_put.json, self.refused_event)
 
         # The access log continues.
         wait_for("the access log grows", lambda: len(lines(log, "changes")) > len(logged), ignoring=OSError)
         self.assertEqual(lines(log, "changes")[:len(logged)], logged)
 
         # The session and the metrics key keep their permissions.
-        temporary = Endpoint(store.settings["s3"], session.account)
-        token = {"x-amz-security-token": session.token}
+        temporary = Endpoint(store.settings["s3"], self.session_account)
+        token = {"x-amz-security-token": self.session_token}
         self.assertEqual(self.expect(temporary.get("/photos/new/a", token), 200).body, b"upgraded")
         self.expect(temporary.get("/photos/held", token), 403)
-        as_scraper = basic(":".join(scraper))
+        as_scraper = basic(":".join(self.scraper))
         self.expect(fetch("GET", store.url + "/admin/metrics", headers=as_scraper), 200)
         self.expect(fetch("GET", store.url + "/photos/held", headers=as_scraper), 403)
 
@@ -199,9 +214,10 @@ class CodedMachine(EarlierStore, ServerTest):
     EARLIER = "bcd1197c"  # release 1.3.0
 
     def test_the_erasure_code_key_policies_and_minios_options_survive(self):
+        fixture = Fixture(self, self.EARLIER, "machine")
         store = self.local_machine()
         origin = "https://app.example"
-        large = content("large")
+        large = compressible("large", LARGE)
         store.env = [*MINIO_VARIABLES, f"MINIO_API_CORS_ALLOW_ORIGIN={origin}"]
         store.more["master"] = ["--erasure-pause=0"]
         (store / "policy.json").write_text(policy(statement("s3:*", "arn:aws:s3:::photos/ann/*"),
@@ -222,22 +238,22 @@ class CodedMachine(EarlierStore, ServerTest):
             return fetch("OPTIONS", store.settings["s3"] + "/photos/a", headers=headers).status
 
         # The earlier release gets a policy, an access key with a child, and an erasure-coded object.
-        self.use_earlier(store)
-        store.start("a", "b", "c", "--erasure", "2+1")
-        store.run_larder("key", "policy", "set", "home", store / "policy.json")
-        ann = self.add_key(store, "ann", "--policy", "home")
-        job = self.add_key(store, "job", "--parent", "ann")
-        self.populate(store)
-        put_and_await_fragments("/photos/ann/large")
-        store.stop()
+        if fixture.is_new:
+            self.use_programs(fixture.programs, store)
+            store.start("a", "b", "c", "--erasure", "2+1")
+            store.run_larder("key", "policy", "set", "home", store / "policy.json")
+            self.ann = self.add_key(store, "ann", "--policy", "home")
+            self.job = self.add_key(store, "job", "--parent", "ann")
+            self.populate(store)
+            put_and_await_fragments("/photos/ann/large")
+        fixture.load(store, remember=[*POPULATION, "ann", "job"])
 
-        store.program = LARDER
         banner = store.start("a", "b", "c")
         self.assertNotIn("ignored", banner)
         self.assert_populated(store)
 
         # The policy still applies to the access key and to its child.
-        for account in ann, job:
+        for account in self.ann, self.job:
             s3 = Endpoint(store.settings["s3"], account)
             self.assertTrue(self.expect(s3.get("/photos/ann/large"), 200).body == large)
             self.expect(s3.put("/photos/ann/new", b"allowed"), 200)
@@ -255,36 +271,44 @@ class ThreeMachines(EarlierStore, FailoverTest):
     EARLIER = "86706ca"  # release 0.1.0
     LATER_LINES = ()  # The lines that the master's configuration file has during the upgrade.
 
-    def upgrade(self, machines):
-        self.upgrade_together(machines, "a")
-        self.await_cluster(*machines)
-        for machine in machines:
-            self.assert_serves(machine)
-            self.assert_populated(machine)
-
-    def test_a_cluster_keeps_its_objects_settings_and_members(self):
-        machines = self.new_hosts(3)
-        first, second, third = machines
-        self.use_earlier(*machines)
+    def create_cluster(self, programs):
+        """Starts and fills a cluster with these programs. Notes its `roster`, and the machines' `seats`."""
+        first, second, _ = self.machines
+        self.use_programs(programs, *self.machines)
         first.env = VARIABLES
         first.more["master"] = ["--repair-share=50"]  # This is a line for the master's configuration file.
-        self.start_cluster(*machines)
+        self.start_cluster(*self.machines)
         self.populate(second)
 
         # The roster has taken over the master's option, so later starts need no settings.
         first.env = []
         first.more["master"] = list(self.LATER_LINES)
-        before = roster(first)
-        self.assertEqual(before["options"]["repair-share"], "50")
+        self.roster = roster(first)
+        self.assertEqual(self.roster["options"]["repair-share"], "50")
         self.assertEqual(first.record()["format"], 2)  # This marks the record of a machine in a cluster.
-        seats = [machine.record()["seat"] for machine in machines]
+        self.seats = [machine.record()["seat"] for machine in self.machines]
 
-        self.upgrade(machines)
+    def create_and_upgrade_cluster(self):
+        fixture = Fixture(self, self.EARLIER, "three-machines")
+        self.machines = self.new_hosts(3)
+        if fixture.is_new:
+            self.create_cluster(fixture.programs)
+        fixture.load(*self.machines, remember=[*POPULATION, "stored", "roster", "seats"])
+
+        self.upgrade_together(self.machines, "a")
+        self.await_cluster(*self.machines)
+        for machine in self.machines:
+            self.assert_serves(machine)
+            self.assert_populated(machine)
+
+    def test_a_cluster_keeps_its_objects_settings_and_members(self):
+        self.create_and_upgrade_cluster()
+        first, _, third = self.machines
 
         # The cluster is still the same one, with the same members of etcd.
         for name in "log", "seats", "options", "replicas":
-            self.assertEqual(roster(third)[name], before[name])
-        for machine, seat in zip(machines, seats, strict=True):
+            self.assertEqual(roster(third)[name], self.roster[name])
+        for machine, seat in zip(self.machines, self.seats, strict=True):
             self.assertEqual(machine.record()["seat"]["peers"], seat["peers"])
             self.assertFalse((machine / "a/index.old").exists())
         wait_for("the store is intact",
@@ -349,9 +373,11 @@ class BackupReleaseMachines(EncryptingMachines):
             thread.join()
         self.stored |= written
 
-    def upgrade(self, machines):
+    def create_and_upgrade_cluster(self):
         """Upgrades one machine at a time, while clients write through another one over TLS."""
-        first, second, third = machines
+        first, second, third = machines = self.machines = self.new_hosts(3)
+        self.create_cluster(build_release(self.EARLIER))
+
         for machine, other in (second, third), (first, second), (third, first):
             self.assertTrue(other.url.startswith("https://"))
             with self.writing(other):
@@ -370,19 +396,25 @@ class ListedMachines(EarlierStore, FailoverTest):
     EARLIER = "48906a19"  # release 1.1.0
 
     def test_a_cluster_that_was_created_with_a_list_of_machines_keeps_its_identity(self):
+        fixture = Fixture(self, self.EARLIER, "listed-machines")
         machines = self.new_hosts(3)
         first, second, _ = machines
-        self.use_earlier(*machines)
         command = ["a", "--secret", "secret", "--machines", ",".join(machine.host for machine in machines)]
         for machine in machines:
-            (machine / "secret").write_text("0123456789abcdef" * 4)
             machine.env = MINIO_VARIABLES
-            machine.launch(*command, "--s3-url", S3_URL)
-        for machine in machines:
-            machine.await_banner()
-        self.await_cluster(*machines)
-        self.stored = self.fill(first, objects(3))
-        before = roster(first)
+
+        if fixture.is_new:
+            self.use_programs(fixture.programs, *machines)
+            for machine in machines:
+                (machine / "secret").write_text("0123456789abcdef" * 4)
+                machine.launch(*command, "--s3-url", S3_URL)
+            for machine in machines:
+                machine.await_banner()
+            self.await_cluster(*machines)
+            self.stored = self.fill(first, objects(3))
+            self.roster = roster(first)
+        fixture.load(*machines, remember=["stored", "roster"])
+        before = self.roster
         self.assertTrue(before["minio_root"])  # The store was created with MinIO's variables.
         self.assertEqual(before["options"]["s3-url"], S3_URL)
 

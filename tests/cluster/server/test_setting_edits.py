@@ -16,8 +16,9 @@ import time
 from access import basic
 from command_runner import ANY
 from failover import FailoverTest, roster
-from harness import build_release, fetch, seed
-from supervised import LARDER, ServerTest
+from fixtures import Fixture
+from harness import fetch, seed
+from supervised import ServerTest
 from waiting import wait_for
 
 RELEASE_1_7 = "92c5e61c"
@@ -252,20 +253,23 @@ class SeveralMachines(FailoverTest):
         self.assertEqual(status_with("the-third-password"), 404)
 
     def test_an_upgrade_from_release_1_7_keeps_the_settings(self):
-        first, second, third = machines = self.new_hosts(3)
-        for machine in machines:
-            machine.program = build_release(RELEASE_1_7) + "/larder"
-        self.start_cluster(*machines)
-
         def restart(machine, lines):
             start(machine, lines)
             self.await_cluster(*machines)
 
-        # In that release, the second machine's line overrides the first machine's.
-        restart(first, {"cors": "https://a.example", "protect": "on"})
-        restart(second, {"cors": "https://b.example"})
+        fixture = Fixture(self, RELEASE_1_7, "settings-of-three-machines")
+        first, second, third = machines = self.new_hosts(3)
         expected = {"cors": "https://b.example", "protect": "on"}
-        await_values(first, expected)
+        if fixture.is_new:
+            for machine in machines:
+                machine.program = fixture.programs + "/larder"
+            self.start_cluster(*machines)
+
+            # In that release, the second machine's line overrides the first machine's.
+            restart(first, {"cors": "https://a.example", "protect": "on"})
+            restart(second, {"cors": "https://b.example"})
+            await_values(first, expected)
+        fixture.load(*machines)
 
         # The first machine's old line is no edit, but a line that changes with the upgrade is. So is the
         # variable of a setting that the earlier release does not know.
@@ -387,16 +391,18 @@ class OneMachine(ServerTest):
 
     def test_an_upgrade_keeps_the_settings_and_follows_the_lines(self):
         lines = {"protect": "on", "max-value": "1G", "name": "a.example", "client-keys": "off"}
-        for case, root_key in (("without a roster", []),
-                               ("with one", ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=the-password"])):
+        for case, root_key in (("without-roster", []),
+                               ("in-roster", ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=password"])):
             with self.subTest(case):
+                fixture = Fixture(self, RELEASE_1_7, "settings-" + case)
                 store = self.local_machine()
                 store.env = root_key
-                store.program = build_release(RELEASE_1_7) + "/larder"
-                start(store, lines)
+                if fixture.is_new:
+                    store.program = fixture.programs + "/larder"
+                    start(store, lines)
+                fixture.load(store)
 
                 # That release would have reset max-value, and remembered the name.
-                store.program = LARDER
                 output = start(store, {"protect": "on", "client-keys": "off"})
 
                 await_values(store, lines | {"max-value": "no limit"})

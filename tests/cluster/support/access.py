@@ -10,6 +10,8 @@ import urllib.parse
 
 import http11
 
+pinned_secret = None  # A test with a fixture gets this cluster secret; see fixtures.py.
+
 
 def file_with(content):
     """Returns the path of a new file, which is deleted when the process ends."""
@@ -28,7 +30,7 @@ def basic(user):
 class Secret:
     def __init__(self, path=None):
         """Creates a cluster secret, or reads it from the first line of a file."""
-        self.path = path or file_with(os.urandom(16).hex() + "\n")
+        self.path = path or file_with((pinned_secret or os.urandom(16).hex()) + "\n")
         with open(self.path, errors="replace") as file:
             self.text = file.readline().strip()
         self.options = ["--secret", self.path]

@@ -1,10 +1,10 @@
 """Stores whose followers deposit large uploads, and the volume servers' counts of those deposits."""
 import contextlib
 import glob
-import random
 
 import http11
 from access import Secret
+from contents import compressible
 from harness import SLOW
 from masters import MastersTest
 from replicas import metric
@@ -12,7 +12,7 @@ from s3 import S3Test, endpoint_of
 from s3_stores import S3Masters
 from waiting import wait_for
 
-BODY = random.Random(3).randbytes(256 * 1024)  # This is the smallest body that a follower deposits.
+BODY = compressible(3, 256 * 1024)  # This is the smallest body that a follower deposits.
 SECRET = Secret()
 
 

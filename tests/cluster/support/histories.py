@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 
+from contents import compressible
 from s3 import S3Test, text, texts
 from waiting import wait_for
 
@@ -54,7 +55,7 @@ class HistoryTest(S3Test):
             self.write(key, b"null of " + key.encode())
         self.set_versioning()
         for n, key in enumerate(keys):
-            for data in (os.urandom(100 if n else 1200000), None, os.urandom(100)):
+            for data in (compressible(key, 100 if n else 1200000), None, os.urandom(100)):
                 self.write(key, data)
             if n % 2:
                 self.write(key, None)

@@ -8,7 +8,7 @@ from command_runner import LIMIT
 from harness import BIN, md5
 from http_relay import HttpRelay, Response
 from notifying import NotificationTest
-from s3 import b64, texts
+from s3 import b64, endpoint_of, texts, with_endpoint
 from s3_stores import ROOT
 
 ODD_KEYS = [
@@ -93,6 +93,13 @@ class ImportTest(NotificationTest):
             "AWS_ACCESS_KEY_ID": name,
             "AWS_SECRET_ACCESS_KEY": secret,
         }
+
+    def start_source(self, release=None):
+        """Starts a larder store as the source, and returns it. If a fixture has imported objects, it also
+        needs their source, because their stamps depend on its URL."""
+        store = self.new_cluster(**with_endpoint(volumes=1), release=release)
+        self.source = endpoint_of(store.master)
+        return store
 
     def relay(self, alter, certificate=None):
         """Returns the URL of a new SourceRelay."""

@@ -2,20 +2,20 @@
 import dataclasses
 import hashlib
 import itertools
-import random
 import zlib
 from collections.abc import Callable
 from urllib.parse import parse_qsl
 from xml.etree import ElementTree
 
 from client_keys import FRAME_TEXT, OTHER_KEY, sse_c_headers
+from contents import compressible
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL
 from s3 import MIB, b64, joined_etag, text
 
 UNVERSIONED, VERSIONED = BUCKETS = "/unversioned", "/versioned"
 PART = 5 * MIB
 MAX_VALUE = 2 * PART + 4
-NOISE = random.Random(1).randbytes(MAX_VALUE + MIB)
+NOISE = compressible(1, MAX_VALUE + MIB)
 
 HEADERS = {"content-type": "text/odd; charset=x", "cache-control": "no-store", "content-language": "de, en",
            "content-encoding": "br", "content-disposition": 'attachment; filename="a b"',

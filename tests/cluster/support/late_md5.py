@@ -2,11 +2,12 @@
 import os
 import threading
 
+from contents import compressible
 from harness import fetch, md5
-from s3 import MIB, PART, S3Test, etag, files_of, joined_etag, text
+from s3 import MIB, S3Test, etag, files_of, joined_etag, text
 from waiting import wait_for
 
-PARTS = [PART, PART[:3 << 20] + b"the end"]
+PARTS = [compressible(1, 5 * MIB), compressible(2, 3 * MIB) + b"the end"]
 WHOLE = b"".join(PARTS)
 MD5 = etag(WHOLE).strip('"')
 

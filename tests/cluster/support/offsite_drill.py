@@ -8,15 +8,13 @@ import pathlib
 import re
 import shlex
 import shutil
-import tempfile
 import threading
 import unittest
 
-import http11
 import kinds
 from client_keys import sse_c_headers
 from command_runner import run_command
-from harness import BIN, COMPLAINTS
+from harness import BIN, COMPLAINTS, temporary_directory
 from kinds import succeeded
 from prerequisites import version_of
 from supervised import Endpoint
@@ -79,7 +77,7 @@ SETTINGS = {
 
 
 def new_directory(test):
-    path = tempfile.mkdtemp(prefix="larder-offsite.", dir=http11.temp_root())
+    path = temporary_directory("larder-offsite.")
     test.addCleanup(shutil.rmtree, path, ignore_errors=True)
     return pathlib.Path(path)
 

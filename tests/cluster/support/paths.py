@@ -41,17 +41,21 @@ class Store:
     backup        a backup with all samples
     """
 
-    def __init__(self, test, samples, release=None):
+    def __init__(self, test, samples, release=None, is_filled=True):
         self.test = test
         self.samples = samples
         self.output = ""
         self.start_empty(release)
+        if is_filled:
+            self.fill()
+
+    def fill(self):
         kinds.create_buckets(self.s3)
-        succeeded(self.s3.put(samples[0].key, b"will be replaced", {"x-amz-meta-colour": "outdated"}))
+        succeeded(self.s3.put(self.samples[0].key, b"will be replaced", {"x-amz-meta-colour": "outdated"}))
         self.early_backup = self.back_up("early")
 
         succeeded(self.s3.put(EMPTY_BUCKET))
-        for sample in samples:
+        for sample in self.samples:
             sample.store(self.s3)
             if sample.kind.is_coded:
                 coding.convert(self.cluster, sample.key, "2+1")
@@ -138,11 +142,11 @@ class Store:
 class PendingStore(Store):
     """A store in which an open upload keeps the MD5s pending, until repair_reported() ends it."""
 
-    def __init__(self, test, samples, release=None):
+    def __init__(self, test, samples):
         self.test = test
         self.samples = samples
         self.output = ""
-        self.start_empty(release)
+        self.start_empty()
         self.restart_master()  # With a code, the MD5s would not wait.
         kinds.create_buckets(self.s3)
 

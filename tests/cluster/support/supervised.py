@@ -8,7 +8,6 @@ import re
 import shutil
 import signal
 import sys
-import tempfile
 
 import http11
 import settling
@@ -16,7 +15,7 @@ import timing
 from access import basic
 from command_runner import run_larder
 from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port,
-                     from_release, patience)
+                     from_release, patience, temporary_directory)
 from s3 import S3
 from survivors import watch_survivors
 from waiting import wait_for
@@ -84,7 +83,7 @@ class Machine:
     """
 
     def __init__(self, options=(), prefix=()):
-        self.root = pathlib.Path(tempfile.mkdtemp(prefix="larder-server.", dir=http11.temp_root())).resolve()
+        self.root = pathlib.Path(temporary_directory("larder-server.")).resolve()
         self.top = self.root / "disks"
         self.top.mkdir()
         self.options, self.prefix = list(options), list(prefix)

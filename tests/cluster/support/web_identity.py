@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit
 
 from access import Secret, file_with
 from command_runner import run_larder
-from harness import fetch
+from harness import fetch, free_port
 from issuer import Issuer, assume, b64url, exchange
 from mc_admin import HEADER, TAG, gcm
 from s3 import S3Test, b64, endpoint_of, text, with_endpoint
@@ -30,7 +30,7 @@ class WebIdentityTest(S3Test):
     """After start_sso_store(), a test has an `issuer`, a `cluster`, and a `bucket` with one `object`."""
 
     def setUp(self):
-        self.issuer, self.secret = self.new_issuer(), Secret()
+        self.issuer, self.secret = self.new_issuer(port=free_port()), Secret()
         self.security = ["--credentials", file_with("%s %s keys\n" % ROOT), *self.secret.options]
 
     def new_issuer(self, **options):

@@ -5,7 +5,8 @@ Each loopback address stands for a machine. In a key's record, "volumes" is wher
 """
 import shutil
 
-from harness import BIN, ClusterTest, build_release, from_release, start_together
+from fixtures import Fixture
+from harness import BIN, ClusterTest, start_together
 from waiting import wait_for
 
 MACHINES = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
@@ -78,17 +79,18 @@ class HostZones(ClusterTest):
         self.assertNotIn("may not survive", store.run_larder("status").stdout)
 
     def test_an_upgraded_master_spreads_the_objects_of_release_1_7(self):
-        earlier = build_release(RELEASE_1_7)
+        fixture = Fixture(self, RELEASE_1_7, "servers-without-zones")
         store = self.new_cluster(volumes=0, replicas=3, subvolumes=1, start=False,
                                  master_options=["--grace", "0"])
-        volumes = [self.add_server(store, host) for host in MACHINES * 3]
+        for host in MACHINES * 3:
+            self.add_server(store, host)
         store.master = store.new_master()
 
-        for server in store.master, *volumes:
-            server.argv = from_release(earlier, server.argv)
-        start_together(volumes)
-        store.start_master()
-        keys = self.put_objects(store)
+        if fixture.is_new:
+            store.restart_as(fixture.programs)
+            self.keys = self.put_objects(store)
+        fixture.load(store, remember=["keys"])
+        keys = self.keys
         self.assertLess(self.fewest_machines(store, keys), 3)
 
         store.restart_as(BIN)
