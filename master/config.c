@@ -16,6 +16,7 @@
 #include "common/access/accounts/account_merge.h"
 #include "common/access/oidc_extra.h"
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/cores.h"
 #include "common/base/options/options_groups.h"
@@ -512,11 +513,9 @@ static bool finish_config(struct config *config)
         return false;
 
     if (!config->listen)
-        config->listen = strdup("127.0.0.1");
+        config->listen = xstrdup("127.0.0.1");
     if (!config->cluster_prefix)
-        config->cluster_prefix = strdup("/larder");
-    if (!config->listen || !config->cluster_prefix)
-        return usage_error("out of memory");
+        config->cluster_prefix = xstrdup("/larder");
 
     (void)gethostname(config->host_name, sizeof config->host_name - 1);
     address_trim_host(config->listen);

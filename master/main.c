@@ -125,10 +125,9 @@ static int exec_rebuild(const struct config *config, const char *self)
     (void)snprintf(replicas, sizeof replicas, "%u", config->replicas);
     (void)snprintf(subvolumes, sizeof subvolumes, "%u", config->subvolumes);
 
-    if (buf_ok(&path) && buf_ok(&volumes))
-        (void)execlp(buf_text(&path), "larder", "rebuild", "--db", config->db, "--volumes",
-                     buf_text(&volumes), "--proxy", "", "--replicas", replicas, "--subvolumes",
-                     subvolumes, (char *)NULL);
+    (void)execlp(buf_text(&path), "larder", "rebuild", "--db", config->db, "--volumes",
+                 buf_text(&volumes), "--proxy", "", "--replicas", replicas, "--subvolumes",
+                 subvolumes, (char *)NULL);
     (void)fprintf(stderr, "larder-master: cannot run %s: %s\n", buf_text(&path), strerror(errno));
     return EXIT_FAILURE;
 }
@@ -148,9 +147,6 @@ static pid_t fork_rebalance(const struct config *config, const char *self, unsig
     /* With TLS, use the advertised name, because the certificate is issued for that name. */
     buf_addf(&url, "%s%s", url_scheme(),
              url_scheme_is_tls() && config->advertise ? config->advertise : local);
-
-    if (!buf_ok(&path) || !buf_ok(&url) || !buf_ok(&volumes))
-        return -1;
 
     pid_t child = fork();
     if (child == 0) {
@@ -280,10 +276,6 @@ int main(int argc, char **argv)
 
     rewrite_ambiguous_options(argc, argv);
     argv = volumes_option_repeat(&argc, argv);
-    if (!argv) {
-        (void)fputs("larder-master: out of memory\n", stderr);
-        return EXIT_FAILURE;
-    }
 
     enum options_result options = config_read(&config, argc, argv, &rest);
     if (options == OPTIONS_EXIT) {

@@ -3,21 +3,14 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "master/context.h"
 
 void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job), uint64_t ms)
 {
-    struct timed_job *job = calloc(1, size);
-    if (!job)
-        return NULL;
-
+    struct timed_job *job = xcalloc(1, size);
     job->timer = loop_timer_new(worker->loop, tick, job);
-    if (!job->timer) {
-        free(job);
-        return NULL;
-    }
-
     job->worker = worker;
     loop_timer_set(job->timer, ms);
     return job;

@@ -17,7 +17,7 @@ struct timed_job {
     atomic_bool stopped;
 };
 
-/* Returns a zeroed job of `size` bytes whose first tick is in `ms`, or NULL if out of memory. */
+/* Returns a zeroed job of `size` bytes whose first tick is in `ms`. */
 void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job),
                     uint64_t ms) MUST_CHECK;
 /* timed_job_stop() prevents further ticks, and timed_job_idle() returns true once the work in

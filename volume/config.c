@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/cores.h"
 #include "common/base/log.h"
 #include "common/base/options/options_groups.h"
@@ -118,16 +119,16 @@ static const struct option_group help_groups[] = {
 };
 
 /*
- * Fills in the defaults, and returns false if memory runs out.
+ * Fills in the defaults.
  *
  * The default of --pool-threads is 32 because that many threads sync about four times as many files
  * per second as one does. The file system's journal combines their syncs.
  */
-static bool set_defaults(struct config *c)
+static void set_defaults(struct config *c)
 {
     *c = (struct config){
         .port = 3001,
-        .listen = strdup("127.0.0.1"),
+        .listen = xstrdup("127.0.0.1"),
         .base_path = "",
         .all_users = true,
         .sync = CONFIG_SYNC_FULL,
@@ -140,7 +141,6 @@ static bool set_defaults(struct config *c)
         .reserve = ULLONG_MAX,
         .scrub_days = 30,
     };
-    return c->listen != NULL;
 }
 
 /* Removes the scheme and a trailing '/' from the address in *text, because masters compare volume
@@ -155,14 +155,8 @@ static bool normalize(const char *option, char **text)
         return false;
     }
 
-    char *copy = strdup(host);
-    if (!copy) {
-        (void)fprintf(stderr, "%s: out of memory\n", name);
-        return false;
-    }
-
     free(*text);
-    *text = copy;
+    *text = xstrdup(host);
     return true;
 }
 
@@ -258,10 +252,7 @@ static bool validate(struct config *c)
 enum options_result config_parse(struct config *config, int argc, char **argv)
 {
     int rest = argc;
-    if (!set_defaults(&parsed)) {
-        (void)fprintf(stderr, "%s: out of memory\n", name);
-        return OPTIONS_BAD;
-    }
+    set_defaults(&parsed);
 
     options_set_groups(help_groups);
     enum options_result result = options_parse(&program, argc, argv, &rest);
@@ -292,5 +283,5 @@ char *config_base(const struct config *config, uint16_t port)
 {
     char base[ADDRESS_HOST_SIZE + 8];
     (void)address_format(base, sizeof base, config->listen, port);
-    return strdup(config->base ? config->base : base);
+    return xstrdup(config->base ? config->base : base);
 }

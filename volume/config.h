@@ -56,5 +56,5 @@ enum options_result config_parse(struct config *config, int argc, char **argv) M
 void config_free(struct config *config);
 
 /* Returns the address that is registered with the masters: --base if it was given, otherwise the
- * listening address with `port`. The caller frees the string. Returns NULL if memory runs out. */
+ * listening address with `port`. The caller frees the string. */
 char *config_base(const struct config *config, uint16_t port) MUST_CHECK;

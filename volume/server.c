@@ -24,6 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -213,17 +214,14 @@ static enum status start_lane(struct server *server, unsigned i, uint16_t port)
 /* Gives each lane a Unix socket. A volume whose --base has a path gets none, because it may share
  * its HOST:PORT with other volumes behind a proxy. Neither does a process with very few
  * descriptors, which needs them for its disks. */
-static enum status listen_locally(struct server *server)
+static void listen_locally(struct server *server)
 {
     enum { FEW_DESCRIPTORS = 256 };
     const struct config *config = server->service.config;
     if (!config->socket_dir || *config->base_path || sysconf(_SC_OPEN_MAX) < FEW_DESCRIPTORS)
-        return ST_OK;
+        return;
 
     char *base = config_base(config, server_port(server));
-    if (!base)
-        return ST_NO_MEMORY;
-
     int fd = 0;
     for (unsigned i = 0; i < server->lanes; i++) {
         fd = http_local_listen(base, i);
@@ -238,7 +236,6 @@ static enum status listen_locally(struct server *server)
                   errno == EPERM ? "it must be a directory to which only this user can write"
                                  : strerror(errno));
     free(base);
-    return ST_OK;
 }
 
 static void stop_if_idle(void *arg);
@@ -252,14 +249,14 @@ static enum status make_lanes(struct server *server)
         lane->shared.next = i + 1 < server->lanes ? &server->lane[i + 1].shared : NULL;
         lane->shared.loop = loop_new();
         lane->shared.latency = http_latency_new();
-        if (!lane->shared.loop || !lane->shared.latency)
-            return ST_NO_MEMORY;
+        if (!lane->shared.loop)
+            return ST_BUSY;
 
         lane->idle_timer = loop_timer_new(lane->shared.loop, stop_if_idle, lane);
         lane->shared.client = http_client_new(lane->shared.loop, IDLE_CONNECTIONS);
         lane->shared.missing = missing_new(lane->shared.client, server->service.masters);
-        if (!lane->idle_timer || !lane->shared.client || !lane->shared.missing)
-            return ST_NO_MEMORY;
+        if (!lane->shared.client)
+            return ST_BUSY;
 
         /* With --port 0, the other lanes must use the port that the first one got. */
         uint16_t port = i ? server_port(server) : (uint16_t)server->service.config->port;
@@ -267,7 +264,8 @@ static enum status make_lanes(struct server *server)
         if (st)
             return st;
     }
-    return listen_locally(server);
+    listen_locally(server);
+    return ST_OK;
 }
 
 static void *run_lane(void *arg)
@@ -301,10 +299,8 @@ static enum status start_scrub(struct server *server)
         .hours = server->service.config->wake_hours,
     };
 
-    if (!options.base)
-        return ST_NO_MEMORY;
     server->service.scrub = scrub_new(&options);
-    return server->service.scrub ? ST_OK : ST_NO_MEMORY;
+    return server->service.scrub ? ST_OK : ST_BUSY;
 }
 
 /* Checks the disks for the first time, and starts the periodic checks and the registration. */
@@ -314,8 +310,8 @@ static enum status start_services(struct server *server)
     server->check_pool = pool_new(CHECKS, CHECKS);
     server->check_timer = loop_timer_new(loop, start_check, server);
     server->owner_timer = loop_timer_new(loop, tick_owners, server);
-    if (!server->check_pool || !server->check_timer || !server->owner_timer)
-        return ST_NO_MEMORY;
+    if (!server->check_pool)
+        return ST_BUSY;
 
     tick_owners(server);
 
@@ -329,8 +325,10 @@ static enum status start_services(struct server *server)
         return ST_OK;
     server->registrar = registrar_new(loop, server->service.config, server->service.masters,
                                       subvolumes_id(server->service.disks), server_port(server));
-    return server->registrar ? ST_OK : ST_NO_MEMORY;
+    return server->registrar ? ST_OK : ST_BUSY;
 }
+
+#define NO_RESOURCES "too few open files or threads are allowed; raise 'ulimit -n' or 'ulimit -u'"
 
 static enum status open_directory(struct server *server, const struct disk *disk)
 {
@@ -349,9 +347,12 @@ static enum status open_directory(struct server *server, const struct disk *disk
         .spin_up_ms = wake_hours_spin_up_ms(config->wake_hours),
     };
 
-    enum status st = ST_NO_MEMORY;
-    if (options.queues)
-        st = subvolumes_open(&server->service.disks, &options, &error);
+    if (!options.queues) {
+        (void)fprintf(stderr, "larder-volume: cannot start: " NO_RESOURCES "\n");
+        return ST_BUSY;
+    }
+
+    enum status st = subvolumes_open(&server->service.disks, &options, &error);
     if (st)
         (void)fprintf(stderr, "larder-volume: %s\n", error ? error : status_text(st));
     free(error);
@@ -372,17 +373,14 @@ static enum status make_service(struct service *service)
     service->holds = holds_new();
     service->verified = verified_cache_new();
     service->budget = memory_budget_new(MEMORY_BUDGET_BYTES);
+    service->bodies = memory_budget_new(MEMORY_BUDGET_BYTES);
     service->chunks = put_chunks_new();
     service->huge_chunks = put_huge_chunks_new();
     service->backfills = backfills_new();
     service->early_joins = early_joins_new(service->backfills);
     service->deposits = deposits_new();
 
-    bool ok = service->name && service->pulls && service->masters && service->shards &&
-              service->lookups && service->verified && service->budget && service->chunks &&
-              service->huge_chunks && service->backfills && service->early_joins &&
-              service->deposits && service->peers && service->slow && service->holds;
-    return ok ? ST_OK : ST_NO_MEMORY;
+    return service->pulls && service->lookups ? ST_OK : ST_BUSY;
 }
 
 /* Starts all parts. After a failure, exactly one error has been printed. */
@@ -408,19 +406,14 @@ static enum status start_all(struct server *server, const struct disk *disk)
     if (st)
         (void)fprintf(stderr, "larder-volume: cannot start on %s port %u: %s\n",
                       server->service.config->listen, server->service.config->port,
-                      status_text(st));
+                      st == ST_BUSY ? NO_RESOURCES : status_text(st));
     return st;
 }
 
 enum status server_start(struct server **server, const struct config *config,
                          const struct disk *disk)
 {
-    struct server *new = calloc(1, sizeof *new + config->threads * sizeof new->lane[0]);
-    if (!new) {
-        (void)fprintf(stderr, "larder-volume: out of memory\n");
-        return ST_NO_MEMORY;
-    }
-
+    struct server *new = xcalloc(1, sizeof *new + config->threads * sizeof new->lane[0]);
     new->service.config = config;
     new->lanes = config->threads;
     new->service.started_ms = loop_wall_ms();
@@ -548,6 +541,7 @@ void server_free(struct server *server)
     verified_cache_free(server->service.verified);
     backfills_free(server->service.backfills);
     memory_budget_free(server->service.budget);
+    memory_budget_free(server->service.bodies);
     buffer_pool_free(server->service.chunks);
     buffer_pool_free(server->service.huge_chunks);
     store_name_free(server->service.name);

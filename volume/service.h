@@ -54,6 +54,7 @@ struct service {
     struct early_joins *early_joins;  /* joins of parts whose uploads are still in progress */
     struct deposits *deposits;        /* uploads from followers that wait for the leader */
     struct memory_budget *budget;     /* limits the memory for GET buffers and for batches */
+    struct memory_budget *bodies;     /* limits the memory for flow_read_body() */
     struct buffer_pool *chunks;       /* buffers for uploads */
     struct buffer_pool *huge_chunks;  /* larger ones, for a few very large uploads */
     const struct service_lane *lanes; /* the first lane of the list */

@@ -186,7 +186,7 @@ enum status canonical_v4(struct buf *out, const struct http_head *head, const ch
     }
 
     buf_addf(out, "\n\n%s\n%s", names, body_hash);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 static void add_decoded(struct buf *out, const char *value)
@@ -290,5 +290,5 @@ enum status canonical_v2(struct buf *out, const struct http_head *head, const ch
         add_decoded(out, p->value);
     }
 
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }

@@ -13,7 +13,7 @@ struct buf;
  * If `as_sent` is set, the path and query are not normalized, which is how curl 7 signs them.
  *
  * Returns ST_BAD_REQUEST for an invalid escape, for more than 100 parameters or names, or if the
- * signed headers make the text too long. May also return ST_NO_MEMORY.
+ * signed headers make the text too long.
  */
 enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
                          const char *body_hash, bool as_sent) MUST_CHECK;
@@ -28,7 +28,7 @@ enum v2_form {
 
 /* Appends the StringToSign of a version 2 signature. `host_bucket` is the bucket in the host name,
  * or NULL. Returns ST_BAD_REQUEST for an invalid escape, or if the query is ambiguous or has more
- * than 100 parameters. May also return ST_NO_MEMORY. */
+ * than 100 parameters. */
 enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
                          const char *host_bucket, enum v2_form form) MUST_CHECK;
 

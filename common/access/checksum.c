@@ -201,7 +201,7 @@ enum status checksum_begin(struct checksum *sum, enum checksum_algorithm algorit
     if (!algorithm || checksum_is_crc(algorithm))
         return ST_OK;
     sum->hash = crypto_hash_new(algorithm == CHECKSUM_SHA1 ? CRYPTO_SHA1 : CRYPTO_SHA256);
-    return sum->hash ? ST_OK : ST_NO_MEMORY;
+    return sum->hash ? ST_OK : ST_INTERNAL;
 }
 
 void checksum_add(struct checksum *sum, const void *data, size_t len)
@@ -245,7 +245,7 @@ enum status checksum_end(struct checksum *sum, struct checksum_value *result)
         uint64_t big_endian = htobe64(size == 4 ? sum->crc << 32 : sum->crc);
         memcpy(bytes, &big_endian, sizeof big_endian);
     } else if (!crypto_hash_end(sum->hash, bytes)) {
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     }
 
     *result = (struct checksum_value){.algorithm = sum->algorithm, .parts = sum->parts};

@@ -81,8 +81,8 @@ struct checksum {
     struct crypto_hash *hash;
 };
 
-/* Start and finish a computation. The only error is ST_NO_MEMORY. Call checksum_free() afterwards,
- * even after an error. */
+/* Start and finish a computation. The only error is ST_INTERNAL, if OpenSSL lacks the algorithm.
+ * Call checksum_free() afterwards, even after an error. */
 enum status checksum_begin(struct checksum *sum, enum checksum_algorithm algorithm) MUST_CHECK;
 enum status checksum_end(struct checksum *sum, struct checksum_value *result) MUST_CHECK;
 void checksum_add(struct checksum *sum, const void *data, size_t len);

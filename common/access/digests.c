@@ -11,6 +11,7 @@
 #include <strings.h>
 
 #include "common/access/checksum.h"
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/http/http_head.h"
 
@@ -109,9 +110,7 @@ static enum status read_header(struct digests **out, const struct http_head *hea
             continue;
 
         if (!*out)
-            *out = calloc(1, sizeof **out);
-        if (!*out)
-            return ST_NO_MEMORY;
+            *out = xcalloc(1, sizeof **out);
 
         present = true;
         enum status st = read_list(*out, head->headers[i].value, &known);
@@ -137,18 +136,18 @@ static enum status begin(struct digests *digests)
 {
     for (enum checksum_algorithm i = CHECKSUM_CRC32; i < CHECKSUM_ALGORITHMS; i++)
         if (digests->expected[i][0] && checksum_begin(&digests->sums[i], i))
-            return ST_NO_MEMORY;
+            return ST_INTERNAL;
 
     if (digests->expected[DIGEST_SHA512][0]) {
         digests->sha512 = crypto_hash_new(CRYPTO_SHA512);
         if (!digests->sha512)
-            return ST_NO_MEMORY;
+            return ST_INTERNAL;
     }
 
     if (digests->expected[DIGEST_MD5][0]) {
         digests->md5 = md5_new();
         if (!digests->md5)
-            return ST_NO_MEMORY;
+            return ST_INTERNAL;
     }
     return ST_OK;
 }
@@ -194,7 +193,7 @@ static enum status check_one(struct digests *digests, size_t algorithm)
 
     enum status st;
     if (algorithm == DIGEST_SHA512)
-        st = crypto_hash_end(digests->sha512, bytes) ? ST_OK : ST_NO_MEMORY;
+        st = crypto_hash_end(digests->sha512, bytes) ? ST_OK : ST_INTERNAL;
     else if (algorithm == DIGEST_MD5)
         st = md5_finish(digests->md5, bytes);
     else

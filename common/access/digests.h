@@ -21,7 +21,8 @@ struct http_head;
     "Repr-Digest or Digest as a header"
 
 /* Parses the digest headers. Sets `*out` to NULL if the request has none. On ST_BAD_REQUEST or
- * ST_CHECKSUM, sets `*why` to a static message for the client. May also return ST_NO_MEMORY. */
+ * ST_CHECKSUM, sets `*why` to a static message for the client. Returns ST_INTERNAL if OpenSSL lacks
+ * an algorithm. */
 enum status digests_new(struct digests **out, const struct http_head *head,
                         const char **why) MUST_CHECK;
 /* These three functions accept NULL. digests_check() returns ST_CHECKSUM if the bytes that were

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
@@ -31,24 +32,20 @@ static bool next_word(const char **at, struct buf *word, struct buf *why)
 
     if (is_quoted)
         return fail(why, "a double quote is not closed");
-    if (!buf_ok(word))
-        return fail(why, "out of memory");
     return true;
 }
 
-static bool set(const struct option_spec *option, const char *value)
+static void set(const struct option_spec *option, const char *value)
 {
-    if (option->kind == OPTION_LIST)
-        return options_list_add(option->target, value);
-    if (option->kind == OPTION_FLAG) {
+    if (option->kind == OPTION_LIST) {
+        options_list_add(option->target, value);
+    } else if (option->kind == OPTION_FLAG) {
         *(bool *)option->target = true;
-        return true;
+    } else {
+        char **text = option->target;
+        free(*text);
+        *text = xstrdup(value);
     }
-
-    char **text = option->target;
-    free(*text);
-    *text = strdup(value);
-    return *text != NULL;
 }
 
 /*
@@ -68,8 +65,7 @@ static bool apply_word(struct oidc_options *extra, const char *word, struct buf 
         if (!has_name || is_flag != !*value)
             continue;
 
-        if (!set(&specs[i], value))
-            return fail(why, "out of memory");
+        set(&specs[i], value);
         return true;
     }
 
@@ -90,9 +86,7 @@ static bool read_item(struct oidc_options *extra, const char *item, struct buf *
                          "the words with spaces, and repeat a word to give several values");
 
     if (!extra->issuer)
-        extra->issuer = strdup(word.data);
-    if (!extra->issuer)
-        return fail(why, "out of memory");
+        extra->issuer = xstrdup(word.data);
     oidc_normalize_issuer(extra->issuer);
 
     while (*item)
@@ -109,8 +103,8 @@ static bool set_id(struct oidc_options *extra, struct buf *why)
     SCOPED_BUF text = {};
     buf_addf(&text, "%.*s\n%s", (int)oidc_issuer_length(extra->issuer), extra->issuer,
              extra->client_id ? extra->client_id : "");
-    if (!buf_ok(&text) || !crypto_digest(CRYPTO_SHA256, text.data, text.len, digest))
-        return fail(why, "out of memory");
+    if (!crypto_digest(CRYPTO_SHA256, text.data, text.len, digest))
+        return fail(why, "OpenSSL cannot compute SHA-256");
 
     crypto_hex(digest, hex);
     memcpy(extra->id, hex, sizeof extra->id - 1);
@@ -124,10 +118,8 @@ static bool add_item(struct oidc_options *options, const char *item, struct buf 
     for (; last->next; last = last->next)
         count++;
 
-    struct oidc_options *added = calloc(1, sizeof *added);
+    struct oidc_options *added = xcalloc(1, sizeof *added);
     last->next = added;
-    if (!added)
-        return fail(why, "out of memory");
     if (!read_item(added, item, why) || !set_id(added, why))
         return false;
 

@@ -14,6 +14,7 @@
 #include "common/access/checksum.h"
 #include "common/access/digests.h"
 #include "common/access/signature.h"
+#include "common/base/alloc.h"
 
 /* How the SHA-256 in `hash` will be verified: not at all, against x-amz-content-sha256, or against
  * the signature of each chunk. In the last case, the state advances from CHUNK_SIGNATURES to
@@ -54,7 +55,7 @@ static enum status check_signature(struct payload *p, bool trailer)
 {
     unsigned char digest[SHA256_SIZE];
     if (!crypto_hash_end(p->hash, digest))
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     return signature_check_chunk(&p->signer, trailer, digest, p->chunk.value);
 }
 
@@ -131,7 +132,7 @@ static enum status check_body(struct payload *p)
     if (p->proof == BODY_HASH) {
         unsigned char digest[SHA256_SIZE];
         if (!crypto_hash_end(p->hash, digest))
-            return ST_NO_MEMORY;
+            return ST_INTERNAL;
         if (!crypto_equal(digest, p->body_hash, sizeof digest))
             return ST_PAYLOAD_HASH;
     }
@@ -258,7 +259,7 @@ static enum status read_proof(struct payload *p, const struct http_head *head)
         return ST_OK;
 
     p->hash = crypto_hash_new(CRYPTO_SHA256);
-    return p->hash ? ST_OK : ST_NO_MEMORY;
+    return p->hash ? ST_OK : ST_INTERNAL;
 }
 
 static enum status read_length(struct payload *p, const struct http_head *head)
@@ -319,10 +320,8 @@ enum status payload_new(struct payload **out, struct http_request *req,
 {
     *why = NULL;
     *out = NULL;
-    struct payload *p = calloc(1, sizeof *p);
-    if (!p)
-        return ST_NO_MEMORY;
 
+    struct payload *p = xcalloc(1, sizeof *p);
     p->source = (struct http_source){.read = source_read, .resume = source_resume};
     p->req = req;
     p->signer = *signer;

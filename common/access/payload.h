@@ -20,7 +20,9 @@ struct signer;
  * `checksums` if the x-amz-checksum- headers describe something other than this body.
  *
  * Returns ST_PAYLOAD_HASH, ST_CHECKSUM or ST_INCOMPLETE if no body could match the headers,
- * ST_BAD_REQUEST if the headers contradict each other or name something unknown, or ST_NO_MEMORY.
+ * ST_BAD_REQUEST if the headers contradict each other or name something unknown, or ST_INTERNAL if
+ * OpenSSL lacks an algorithm.
+ *
  * `*why` is set to a static message for the client, or to NULL if the status needs no explanation.
  */
 enum status payload_new(struct payload **out, struct http_request *req,

@@ -71,28 +71,28 @@ static void add_strict_json(struct buf *out, const char *text)
 static struct json *decode(struct check *c, const char *policy)
 {
     SCOPED_BUF bytes = {}, text = {}, strict = {};
-    struct json *json = NULL;
     char error[200];
 
     for (; *policy; policy++)
         if (!strchr(SPACE, *policy))
             buf_addc(&text, *policy);
     char *to = buf_extend(&bytes, text.len + 1);
-    long len = to ? base64_decode(to, text.len, buf_text(&text), text.len) : -1;
-
-    buf_truncate(&text, 0);
-    if (len > 0 && text_decode(&text, to, (size_t)len))
-        add_strict_json(&strict, buf_text(&text));
-
-    if (!to || !buf_ok(&text) || !buf_ok(&strict)) {
-        refuse(c, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
-    } else if (len <= 0) {
+    long len = base64_decode(to, text.len, buf_text(&text), text.len);
+    if (len <= 0) {
         refuse(c, ST_BAD_REQUEST, "Invalid Policy: the field 'policy' is not valid base64");
-    } else {
-        json = json_parse(buf_text(&strict), strict.len, error);
-        if (!json)
-            refuse(c, ST_BAD_REQUEST, "Invalid Policy: Invalid JSON: %s", error);
+        return NULL;
     }
+
+    buf_clear(&text);
+    if (!text_decode(&text, to, (size_t)len)) {
+        refuse(c, ST_BAD_REQUEST, "Invalid Policy: this server cannot read UTF-16; use UTF-8");
+        return NULL;
+    }
+
+    add_strict_json(&strict, buf_text(&text));
+    struct json *json = json_parse(buf_text(&strict), strict.len, error);
+    if (!json)
+        refuse(c, ST_BAD_REQUEST, "Invalid Policy: Invalid JSON: %s", error);
     return json;
 }
 
@@ -226,9 +226,6 @@ static void check_conditions(struct check *c, const struct json *conditions)
 static void check_coverage(struct check *c)
 {
     struct http_header field;
-    if (!buf_ok(&c->covered))
-        refuse(c, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
-
     for (size_t at = 0; !c->st && multipart_next_field(c->fields, &at, &field.name, &field.value);)
         if (!allow_list_has_header(exempt_fields, &field) &&
             !multipart_field(&c->covered, field.name))

@@ -18,7 +18,7 @@ struct post_verdict {
 };
 
 /* `fields` has the format of multipart.h, and includes "bucket". Returns ST_BAD_REQUEST if the
- * policy is malformed, ST_DENIED if it has expired or does not allow the fields, or
- * ST_NO_MEMORY. The policy's signature is not checked here. */
+ * policy is malformed, or ST_DENIED if it has expired or does not allow the fields. The policy's
+ * signature is not checked here. */
 enum status post_policy_check(const char *policy, const struct buf *fields, uint64_t now_ms,
                               struct post_verdict *verdict) MUST_CHECK;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/allow_list.h"
 
@@ -114,9 +115,7 @@ enum status query_headers_merge(const struct http_head *head, struct http_head *
     if (!size)
         return ST_OK;
 
-    struct merged *copy = malloc(sizeof *copy + size);
-    if (!copy)
-        return ST_NO_MEMORY;
+    struct merged *copy = xmalloc(sizeof *copy + size);
     copy->head = *head;
 
     char *space = copy->text;

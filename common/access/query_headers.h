@@ -16,6 +16,6 @@ bool query_headers_covers(const struct parameter *parameter) MUST_CHECK;
  * query has none. The caller frees the copy, which points into the same bytes as `head`.
  *
  * Returns ST_BAD_REQUEST if a name or a value is not valid in a header, or if an x-amz- name has
- * two different values; ST_METADATA_TOO_LARGE if there are too many headers; or ST_NO_MEMORY.
+ * two different values. Returns ST_METADATA_TOO_LARGE if there are too many headers.
  */
 enum status query_headers_merge(const struct http_head *head, struct http_head **merged) MUST_CHECK;

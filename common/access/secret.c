@@ -72,7 +72,7 @@ static bool is_covered(const char *name)
            !strcasecmp(name, "Content-Type") || stored_headers_accepts(name);
 }
 
-/* Computes the proof, and returns false for an invalid path or if memory runs out. The path is
+/* Computes the proof, and returns false for an invalid path or if OpenSSL fails. The path is
  * signed in decoded form, because clients re-encode a Location in different ways. A decoded path
  * may contain newlines, so it comes last in the text, where it cannot be mistaken for other
  * lines. */
@@ -96,8 +96,7 @@ static bool prove(const struct cluster_secret *secret, const struct subject *s,
     buf_addc(&text, '\n');
     buf_add(&text, path, (size_t)path_len);
 
-    if (!buf_ok(&text) ||
-        !crypto_hmac(CRYPTO_SHA256, secret->key, sizeof secret->key, text.data, text.len, mac))
+    if (!crypto_hmac(CRYPTO_SHA256, secret->key, sizeof secret->key, text.data, text.len, mac))
         return false;
     crypto_hex(mac, hex);
     (void)snprintf(proof, PROOF_SIZE, "%" PRIu64 ".%s", s->until, hex);
@@ -142,26 +141,27 @@ bool secret_derive_previous(const char *purpose, unsigned char derived[SECRET_DE
 
 /* --- Signing --- */
 
-void secret_sign(const struct cluster_secret *secret, struct buf *lines,
+bool secret_sign(const struct cluster_secret *secret, struct buf *lines,
                  const struct http_head *head)
 {
     char proof[PROOF_SIZE];
     const struct subject subject = subject_of(head);
-    if (prove(secret, &subject, proof))
-        buf_addf(lines, HEADER_SIGNATURE ": %s\r\n", proof);
-    else
-        lines->failed = true;
+    if (!prove(secret, &subject, proof))
+        return false;
+
+    buf_addf(lines, HEADER_SIGNATURE ": %s\r\n", proof);
+    return true;
 }
 
-static void sign_request(struct buf *lines, const struct http_head *head)
+static bool sign_request(struct buf *lines, const struct http_head *head)
 {
-    secret_sign(&own, lines, head);
+    return secret_sign(&own, lines, head);
 }
 
-void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request)
+bool secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request)
 {
-    if (!is_set || !buf_ok(url))
-        return;
+    if (!is_set)
+        return true;
 
     char proof[PROOF_SIZE];
     struct subject s = subject_of(request);
@@ -181,14 +181,13 @@ void secret_add_ticket(struct buf *url, enum ticket_for target, const struct htt
     s.query_len = strlen(s.query);
     (void)split_ticket(s.query, &s.query_len, proof);
 
-    if (!prove(&own, &s, proof)) {
-        url->failed = true;
-        return;
-    }
+    if (!prove(&own, &s, proof))
+        return false;
 
     const char *end = s.query_len ? s.query + s.query_len : s.path + s.path_len;
     buf_truncate(url, (size_t)(end - url->data));
     buf_addf(url, "%c" TICKET "%s", s.query_len ? '&' : '?', proof);
+    return true;
 }
 
 /* The holder is stored as a second parameter with the ticket's name, "larder-ticket=for.NAME",
@@ -290,17 +289,17 @@ static bool prove_browser(struct subject s, const char *address, char proof[PROO
            prove(&own, &s, proof);
 }
 
-void secret_add_browser(struct buf *lines, const struct http_head *head, const char *address)
+bool secret_add_browser(struct buf *lines, const struct http_head *head, const char *address)
 {
-    char proof[PROOF_SIZE];
     buf_addf(lines, HEADER_BROWSER ": %s\r\n", address);
     if (!is_set)
-        return;
+        return true;
 
-    if (prove_browser(subject_of(head), address, proof))
-        buf_addf(lines, HEADER_BROWSER_PROOF ": %s\r\n", proof);
-    else
-        lines->failed = true;
+    char proof[PROOF_SIZE];
+    if (!prove_browser(subject_of(head), address, proof))
+        return false;
+    buf_addf(lines, HEADER_BROWSER_PROOF ": %s\r\n", proof);
+    return true;
 }
 
 const char *secret_proven_browser(const struct http_head *head)
@@ -345,7 +344,7 @@ bool secret_normalize(struct buf *out, const struct buf *raw)
     buf_truncate(out, is_text ? drop_white_space(out->data) : 0);
     if (!is_text)
         buf_add(out, buf_text(raw), raw->len);
-    return buf_ok(out);
+    return true;
 }
 
 /* Derives the HMAC key from the contents of the file. Returns an error message, or NULL. */
@@ -353,12 +352,12 @@ static const char *derive_key(const struct buf *raw, unsigned char derived[SHA25
 {
     SCOPED_BUF text = {};
     if (!secret_normalize(&text, raw))
-        return status_text(ST_NO_MEMORY);
+        return "it looks like UTF-16, which the C library cannot convert";
     if (text.len < SECRET_MIN)
         return "it has fewer than 16 characters";
 
     if (!crypto_digest(CRYPTO_SHA256, text.data, text.len, derived))
-        return status_text(ST_NO_MEMORY);
+        return "OpenSSL cannot compute SHA-256";
     if (derived == own.key)
         follows_leak = strncasecmp(text.data, NEW_CA_PREFIX, strlen(NEW_CA_PREFIX)) == 0;
     return NULL;

@@ -38,16 +38,17 @@ bool secret_is_set(void) MUST_CHECK;
 const struct cluster_secret *secret_of_process(void);
 /* Reads a secret like secret_setup(), but does not make it the secret of the process. */
 bool secret_read(struct cluster_secret *secret, const char *path, char why[SECRET_WHY]) MUST_CHECK;
-/* Appends the signature to a request's header lines. On failure, marks `lines` as failed. */
-void secret_sign(const struct cluster_secret *secret, struct buf *lines,
-                 const struct http_head *head);
+/* Appends the signature to a request's header lines. Returns false if the path is invalid, or if
+ * OpenSSL fails. */
+bool secret_sign(const struct cluster_secret *secret, struct buf *lines,
+                 const struct http_head *head) MUST_CHECK;
 /* A secret with this prefix replaces secrets that have leaked, including the store's CA. */
 #define NEW_CA_PREFIX "larder-new-ca:"
 /* Returns whether the secret of secret_setup() has that prefix. */
 bool secret_follows_leak(void) MUST_CHECK;
 /* Fills an empty buffer with the secret in a file's content. For a text file, the encoding and
  * white space are ignored, so it does not matter how an editor saved it. A binary file is used
- * unchanged. Returns false if memory runs out. */
+ * unchanged. Returns false if text_decode() fails. */
 bool secret_normalize(struct buf *out, const struct buf *raw) MUST_CHECK;
 /* Checks that the file at `path` still holds the secret in use. Call it during a reload, because a
  * reload cannot change the secret. If the file differs or cannot be read, logs the reason and
@@ -68,9 +69,10 @@ bool secret_derive_previous(const char *purpose,
                             unsigned char derived[SECRET_DERIVED_SIZE]) MUST_CHECK;
 
 /* Appends a ticket to `url`, to which `request` is being redirected. Does nothing if there is no
- * secret. If `request` has a ticket itself, the new ticket expires no later than that one. On
- * failure, marks `url` as failed. */
-void secret_add_ticket(struct buf *url, enum ticket_for target, const struct http_head *request);
+ * secret. If `request` has a ticket itself, the new ticket expires no later than that one. It fails
+ * like secret_sign(). */
+bool secret_add_ticket(struct buf *url, enum ticket_for target,
+                       const struct http_head *request) MUST_CHECK;
 
 /* Names the access key for which a ticket is issued, or "" for an unsigned request. Call it
  * directly before secret_add_ticket(), for a request that has no ticket. Later tickets keep the
@@ -80,8 +82,10 @@ void secret_add_holder(struct buf *url, const char *access_key);
 bool secret_ticket_holder(const struct http_head *head, char *access_key, size_t size) MUST_CHECK;
 
 /* Appends HEADER_BROWSER to a request's header lines, and a proof of it if there is a secret.
- * Unlike a signature, the proof authorizes nothing. On failure, marks `lines` as failed. */
-void secret_add_browser(struct buf *lines, const struct http_head *head, const char *address);
+ * Unlike a signature, the proof authorizes nothing. It fails like secret_sign(), or if the address
+ * is too long. */
+bool secret_add_browser(struct buf *lines, const struct http_head *head,
+                        const char *address) MUST_CHECK;
 /* Returns the value of HEADER_BROWSER if the request has a valid proof of it, and otherwise
  * NULL. */
 const char *secret_proven_browser(const struct http_head *head) MUST_CHECK;

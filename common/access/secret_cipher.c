@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
@@ -16,8 +17,8 @@ enum { NONCE_SIZE = 12, TAG_SIZE = 16, OVERHEAD = NONCE_SIZE + TAG_SIZE };
 static bool encrypt_box(const unsigned char *key, const void *text, int len, unsigned char *box)
 {
     unsigned char *tag = box + NONCE_SIZE + len;
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    bool ok = cipher && RAND_bytes(box, NONCE_SIZE) == 1 &&
+    EVP_CIPHER_CTX *cipher = allocated(EVP_CIPHER_CTX_new());
+    bool ok = RAND_bytes(box, NONCE_SIZE) == 1 &&
               EVP_EncryptInit_ex2(cipher, EVP_aes_256_gcm(), key, box, NULL) &&
               EVP_EncryptUpdate(cipher, box + NONCE_SIZE, &len, text, len) &&
               EVP_EncryptFinal_ex(cipher, tag, &len) &&
@@ -29,8 +30,8 @@ static bool encrypt_box(const unsigned char *key, const void *text, int len, uns
 static bool decrypt_box(const unsigned char *key, unsigned char *box, int len, void *text)
 {
     unsigned char *tag = box + NONCE_SIZE + len;
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
-    bool ok = cipher && EVP_DecryptInit_ex2(cipher, EVP_aes_256_gcm(), key, box, NULL) &&
+    EVP_CIPHER_CTX *cipher = allocated(EVP_CIPHER_CTX_new());
+    bool ok = EVP_DecryptInit_ex2(cipher, EVP_aes_256_gcm(), key, box, NULL) &&
               EVP_DecryptUpdate(cipher, text, &len, box + NONCE_SIZE, len) &&
               EVP_CIPHER_CTX_ctrl(cipher, EVP_CTRL_AEAD_SET_TAG, TAG_SIZE, tag) > 0 &&
               EVP_DecryptFinal_ex(cipher, tag, &len) > 0;
@@ -41,19 +42,16 @@ static bool decrypt_box(const unsigned char *key, unsigned char *box, int len, v
 bool secret_encrypt_with(const struct cluster_secret *secret, struct buf *out, const char *purpose,
                          const struct buf *text)
 {
-    if (text->len >= INT_MAX)
-        return false;
-    unsigned char *box = malloc(text->len + OVERHEAD);
-    if (!box)
+    unsigned char key[SECRET_DERIVED_SIZE];
+    if (text->len >= INT_MAX || !secret_derive_from(secret, purpose, key))
         return false;
 
-    unsigned char key[SECRET_DERIVED_SIZE];
-    bool ok = buf_ok(text) && secret_derive_from(secret, purpose, key) &&
-              encrypt_box(key, buf_text(text), (int)text->len, box);
+    unsigned char *box = xmalloc(text->len + OVERHEAD);
+    bool ok = encrypt_box(key, buf_text(text), (int)text->len, box);
     if (ok)
         base64_add(out, box, text->len + OVERHEAD);
     free(box);
-    return ok && buf_ok(out);
+    return ok;
 }
 
 enum decrypted secret_decrypt_with(const struct cluster_secret *secret, struct buf *out,
@@ -62,10 +60,8 @@ enum decrypted secret_decrypt_with(const struct cluster_secret *secret, struct b
     buf_clear(out);
     if (len <= OVERHEAD || len >= INT_MAX)
         return DECRYPT_FAILED;
-    unsigned char *box = malloc(len);
-    if (!box)
-        return DECRYPT_FAILED;
 
+    unsigned char *box = xmalloc(len);
     int size = (int)base64_decode((char *)box, len, encrypted, len) - OVERHEAD;
     char *text = NULL;
     if (size >= 0)

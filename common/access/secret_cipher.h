@@ -12,12 +12,12 @@
 struct buf;
 struct cluster_secret;
 
-/* Appends the encrypted form of `text`. Returns false if there is no secret, or if memory runs
- * out. */
+/* Appends the encrypted form of `text`. Returns false if there is no secret, or if OpenSSL fails.
+ */
 bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text) MUST_CHECK;
 
 enum decrypted {
-    DECRYPT_FAILED, /* The text was changed or encrypted with another secret, or memory ran out. */
+    DECRYPT_FAILED, /* The text was changed or encrypted with another secret. */
     DECRYPTED,
     DECRYPTED_PREVIOUS /* It was encrypted with the previous secret (secret_setup_previous()). */
 };

@@ -21,7 +21,7 @@ bool signing_key_identify(const char *secret, const char *scope, struct signing_
     SCOPED_BUF text = {};
     buf_add(&text, scope, strlen(scope) + 1);
     buf_adds(&text, secret);
-    return buf_ok(&text) && crypto_digest(CRYPTO_SHA256, text.data, text.len, id->digest);
+    return crypto_digest(CRYPTO_SHA256, text.data, text.len, id->digest);
 }
 
 /* The HMAC of each component of the scope is the key for the next one. */
@@ -31,8 +31,7 @@ bool signing_key_derive(const char *secret, const char *scope, unsigned char key
     buf_adds(&first, "AWS4");
     buf_adds(&first, secret);
 
-    bool ok = buf_ok(&first) &&
-              crypto_hmac(CRYPTO_SHA256, first.data, first.len, scope, strcspn(scope, "/"), key);
+    bool ok = crypto_hmac(CRYPTO_SHA256, first.data, first.len, scope, strcspn(scope, "/"), key);
     for (const char *at = strchr(scope, '/'); ok && at; at = strchr(at + 1, '/'))
         ok = crypto_hmac(CRYPTO_SHA256, key, SHA256_SIZE, at + 1, strcspn(at + 1, "/"), key);
     return ok;

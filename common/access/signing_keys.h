@@ -15,7 +15,7 @@ struct signing_key_id {
     unsigned char digest[SHA256_SIZE];
 };
 
-/* These two functions return false if memory runs out. `scope` has the form
+/* These two functions return false if OpenSSL fails. `scope` has the form
  * DAY/REGION/SERVICE/aws4_request. */
 bool signing_key_identify(const char *secret, const char *scope,
                           struct signing_key_id *id) MUST_CHECK;

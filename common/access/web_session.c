@@ -110,10 +110,10 @@ static void add_issuer(struct buf *out, const char *url)
 
 /* A principal is "oidc:SUBJECT", or "oidc@ISSUER:SUBJECT" for another than the main issuer. One
  * that would be too long ends with '#' and a digest instead. No access key contains ':' or '#', so
- * a web identity cannot be mistaken for one. */
-static void add_principal(struct buf *out, const struct oidc_options *issuer, const char *subject)
+ * a web identity cannot be mistaken for one. Returns false if OpenSSL fails. */
+static bool add_principal(struct buf *out, const struct oidc_options *issuer, const char *subject)
 {
-    unsigned char digest[SHA256_SIZE] = {};
+    unsigned char digest[SHA256_SIZE];
     char hex[SHA256_HEX + 1];
     buf_adds(out, "oidc");
     if (!has_main_url(issuer))
@@ -121,13 +121,15 @@ static void add_principal(struct buf *out, const struct oidc_options *issuer, co
     buf_addc(out, ':');
     add_encoded(out, subject, SIZE_MAX);
     if (out->len <= PRINCIPAL_MAX)
-        return;
+        return true;
 
     const char *unique = has_main_url(issuer) ? subject : out->data;
-    out->failed |= !crypto_digest(CRYPTO_SHA256, unique, strlen(unique), digest);
+    if (!crypto_digest(CRYPTO_SHA256, unique, strlen(unique), digest))
+        return false;
     crypto_hex(digest, hex);
     buf_truncate(out, PRINCIPAL_MAX - SHA256_HEX - 1);
     buf_addf(out, "#%s", hex);
+    return true;
 }
 
 bool web_session_has_role(const struct oidc_options *issuer, const char *audience)
@@ -160,23 +162,25 @@ static void add_policy(struct buf *list, const char *name)
 
 /*
  * Lists the policies that the identity gets now: those in `claimed` that the options still allow,
- * and those of its subject and its role. Only the main issuer's claim counts. `list` is marked as
- * failed if too many policies are claimed.
+ * and those of its subject and its role. Only the main issuer's claim counts. Returns false if too
+ * many policies are claimed.
  */
-static void add_policies(struct buf *list, const struct oidc_options *issuer, const char *subject,
+static bool add_policies(struct buf *list, const struct oidc_options *issuer, const char *subject,
                          const char *audience, char *claimed)
 {
     for (size_t i = 0; claimed && i < POLICIES_ATTACHED_MAX; i++) {
         const char *name = strsep(&claimed, ",");
         add_policy(list, issuer == options && web_session_may_claim(name) ? name : NULL);
     }
-    list->failed |= claimed != NULL;
+    if (claimed)
+        return false;
 
     for (size_t i = 0; i < issuer->subjects.count; i++)
         add_policy(list, oidc_options_policy_for(issuer->subjects.items[i], subject));
     for (size_t i = 0; web_session_has_role(issuer, audience) && i < issuer->role_policies.count;
          i++)
         add_policy(list, issuer->role_policies.items[i]);
+    return true;
 }
 
 /* The salt depends on the cluster secret, and on the options that give a description its
@@ -188,7 +192,7 @@ static bool make_salt(char salt[SHA256_HEX + 1], const struct oidc_options *issu
     buf_add(&text, issuer->issuer, oidc_issuer_length(issuer->issuer));
     buf_addf(&text, "\n%s\n%s", oidc_options_claim(issuer), is_admin ? issuer->admin : "");
 
-    bool ok = buf_ok(&text) && secret_derive("web sessions", key) &&
+    bool ok = secret_derive("web sessions", key) &&
               crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, mac);
     if (ok)
         crypto_hex(mac, salt);
@@ -224,7 +228,7 @@ struct account *web_session_open(struct credentials *credentials, const char *de
      * Split the description (web_session.h). `audience` points to the rest, and so ends at the last
      * word.
      */
-    char *audience = buf_ok(&words) ? words.data : NULL;
+    char *audience = words.data;
     char *id = strsep(&audience, " ");
     const char *kind = strsep(&id, "@");
     const struct oidc_options *issuer = find_issuer(id);
@@ -246,12 +250,13 @@ struct account *web_session_open(struct credentials *credentials, const char *de
     if (!is_console && strcmp(kind, kinds[WEB_S3]) != 0)
         return NULL;
 
-    add_principal(&principal, issuer, subject);
+    if (!add_principal(&principal, issuer, subject))
+        return NULL;
     buf_addf(&display_name, "%s%s", buf_text(&principal), *name ? "/" : "");
     add_encoded(&display_name, name, NAME_SHOWN);
-    if (!web_session_missing_policy(credentials, issuer, subject, audience))
-        add_policies(&policies, issuer, subject, audience, claimed);
-    if (!buf_ok(&principal) || !buf_ok(&display_name) || !buf_ok(&policies))
+
+    bool lacks_policy = web_session_missing_policy(credentials, issuer, subject, audience);
+    if (!lacks_policy && !add_policies(&policies, issuer, subject, audience, claimed))
         return NULL;
 
     if (!make_salt(salt, issuer, is_admin))
@@ -286,7 +291,6 @@ bool web_session_replace_secret(struct account_table *table)
     buf_adds(&entry.secret, random);
     account_text_set(&entry, DETAIL_DOCUMENT, POLICY_DENY_ALL);
     account_text_compose(&line, WEB_SECRET_ENTRY, &entry, &entry);
-    if (buf_ok(&line))
-        account_table_set(table, WEB_SECRET_ENTRY, line.data);
-    return buf_ok(&line);
+    account_table_set(table, WEB_SECRET_ENTRY, line.data);
+    return true;
 }

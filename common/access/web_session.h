@@ -70,11 +70,10 @@ struct web_description {
 };
 void web_session_describe(struct buf *out, const struct web_description *description);
 /* Returns the account of a description. Returns NULL if the description is malformed, if its
- * audience is no longer accepted, if there is no issuer or no sign-in secret, or if memory runs
- * out. */
+ * audience is no longer accepted, or if there is no issuer or no sign-in secret. */
 struct account *web_session_open(struct credentials *credentials,
                                  const char *description) MUST_CHECK;
 
 bool web_session_has_secret(struct credentials *credentials) MUST_CHECK;
-/* Gives the table a new sign-in secret. Returns false if that fails. */
+/* Gives the table a new sign-in secret. Returns false if no random bytes are available. */
 bool web_session_replace_secret(struct account_table *table) MUST_CHECK;

@@ -10,48 +10,36 @@
 #include <stdlib.h>
 #include <string.h>
 
-/*
- * Ensures that there is space for `more` bytes and a NUL. Returns false, and keeps the content, if
- * there is not enough memory.
- *
- * The capacity doubles, so that appending byte by byte needs few reallocations. The size is limited
- * to half of the address space, so that neither the sum nor the doubling can overflow.
- */
-static bool reserve(struct buf *b, size_t more)
+#include "common/base/alloc.h"
+
+/* Ensures that there is space for `more` bytes and a NUL. The capacity doubles, so that appending
+ * byte by byte needs few reallocations. The size is limited to half of the address space, so that
+ * neither the sum nor the doubling can overflow. */
+static void reserve(struct buf *b, size_t more)
 {
-    if (b->failed || more >= SIZE_MAX / 2 - b->len) {
-        b->failed = true;
-        return false;
-    }
+    if (more >= SIZE_MAX / 2 - b->len)
+        out_of_memory();
 
     size_t need = b->len + more + 1;
     if (b->data && need <= b->cap)
-        return true;
+        return;
 
     size_t cap = b->cap ? b->cap : 64;
     while (cap < need)
         cap *= 2;
-    char *data = realloc(b->data, cap);
-    if (!data) {
-        b->failed = true;
-        return false;
-    }
-
-    b->data = data;
+    b->data = allocated(realloc(b->data, cap));
     b->cap = cap;
-    return true;
 }
 
 void buf_reserve(struct buf *b, size_t more)
 {
-    if (reserve(b, more))
-        b->data[b->len] = 0;
+    reserve(b, more);
+    b->data[b->len] = 0;
 }
 
 char *buf_extend(struct buf *b, size_t len)
 {
-    if (!reserve(b, len))
-        return NULL;
+    reserve(b, len);
     char *at = b->data + b->len;
     b->len += len;
     b->data[b->len] = 0;
@@ -61,7 +49,7 @@ char *buf_extend(struct buf *b, size_t len)
 void buf_add(struct buf *b, const void *data, size_t len)
 {
     char *at = buf_extend(b, len);
-    if (at && len)
+    if (len)
         memcpy(at, data, len);
 }
 
@@ -95,18 +83,15 @@ void buf_addf(struct buf *b, const char *format, ...)
     va_list args_copy;
     va_copy(args_copy, args);
 
-    size_t space = b->data && !b->failed ? b->cap - b->len : 0;
+    size_t space = b->data ? b->cap - b->len : 0;
     int len = vsnprintf(space ? b->data + b->len : NULL, space, format, args);
-    bool fits = len >= 0 && (size_t)len < space;
     if (len < 0)
-        b->failed = true;
-    else if (!fits && reserve(b, (size_t)len))
+        out_of_memory(); /* The C library has no memory, or the text exceeds 2 GiB. */
+    if ((size_t)len >= space) {
+        reserve(b, (size_t)len);
         (void)vsnprintf(b->data + b->len, (size_t)len + 1, format, args_copy);
-
-    if (!b->failed)
-        b->len += (size_t)len;
-    else if (space)
-        b->data[b->len] = 0; /* Discard the truncated output. */
+    }
+    b->len += (size_t)len;
 
     va_end(args_copy);
     va_end(args);
@@ -115,7 +100,6 @@ void buf_addf(struct buf *b, const char *format, ...)
 void buf_clear(struct buf *b)
 {
     buf_truncate(b, 0);
-    b->failed = false;
 }
 
 void buf_assign(struct buf *b, const struct buf *from)
@@ -130,11 +114,6 @@ void buf_truncate(struct buf *b, size_t len)
         return;
     b->len = len;
     b->data[len] = 0;
-}
-
-bool buf_ok(const struct buf *b)
-{
-    return !b->failed;
 }
 
 const char *buf_text(const struct buf *b)

@@ -1,7 +1,6 @@
 /*
- * A buf is a byte buffer that grows as needed. If an allocation fails, the buffer records the
- * failure and ignores further appends. Code that builds a text therefore needs only one buf_ok()
- * check, at the end.
+ * A buf is a byte buffer that grows as needed. Appending cannot fail (alloc.h), so code that
+ * appends what a client or a file supplies must limit the length itself.
  *
  * A zeroed struct is an empty buffer. The struct owns its memory. After copying the struct, use
  * only one of the two copies. A buffer has no lock, so only one thread at a time may use it.
@@ -14,10 +13,9 @@
 #include "common/base/attr.h"
 
 struct buf {
-    char *data;  /* The NUL-terminated content, or NULL if nothing has been allocated. */
-    size_t len;  /* The length of the content in bytes, without the NUL. */
-    size_t cap;  /* The number of bytes allocated. */
-    bool failed; /* An append has failed, so the content is incomplete. */
+    char *data; /* The NUL-terminated content, or NULL if nothing has been allocated. */
+    size_t len; /* The length of the content in bytes, without the NUL. */
+    size_t cap; /* The number of bytes allocated. */
 };
 
 /* Declares local buffers that are freed when their scope ends, as in `SCOPED_BUF url = {}`.
@@ -36,20 +34,17 @@ void buf_add_number(struct buf *b, uint64_t number);
 /* Allocates space for `more` bytes at once, which saves growing the buffer in small steps. */
 void buf_reserve(struct buf *b, size_t more);
 
-/* Appends `len` uninitialized bytes and returns a pointer to them, or NULL if there is not enough
- * memory. The caller must fill them before it appends anything else. */
+/* Appends `len` uninitialized bytes and returns a pointer to them. The caller must fill them before
+ * it appends anything else. */
 char *buf_extend(struct buf *b, size_t len) MUST_CHECK;
 
-/* Empties the buffer and resets `failed`, but keeps the memory. */
+/* Empties the buffer, but keeps the memory. */
 void buf_clear(struct buf *b);
 
 /* Replaces the content with that of another buffer. */
 void buf_assign(struct buf *b, const struct buf *from);
-/* Shortens the content to at most `len` bytes. It does not reset `failed`. */
+/* Shortens the content to at most `len` bytes. */
 void buf_truncate(struct buf *b, size_t len);
-
-/* Returns true if every append since the last buf_clear() has succeeded. */
-bool buf_ok(const struct buf *b) MUST_CHECK;
 
 /* Returns the content as a string that belongs to the buffer. The result is never NULL. */
 const char *buf_text(const struct buf *b);

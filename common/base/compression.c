@@ -1,13 +1,13 @@
 /* Keeps zlib's types out of the other modules. */
 #include "common/base/compression.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include <zlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 
 enum { CHUNK_SIZE = 64 * 1024 };
@@ -25,11 +25,10 @@ struct inflater {
 
 struct inflater *inflater_new(void)
 {
-    struct inflater *inflater = calloc(1, sizeof *inflater);
-    if (inflater && inflateInit2(&inflater->stream, -MAX_WBITS) == Z_OK)
-        return inflater;
-    free(inflater);
-    return NULL;
+    struct inflater *inflater = xcalloc(1, sizeof *inflater);
+    if (inflateInit2(&inflater->stream, -MAX_WBITS) != Z_OK)
+        out_of_memory();
+    return inflater;
 }
 
 void inflater_free(struct inflater *inflater)
@@ -48,6 +47,8 @@ enum inflater_result inflater_run(struct inflater *inflater, struct inflation *i
     stream->next_out = (Bytef *)to;
     stream->avail_out = (uInt)max;
     int result = inflate(stream, Z_NO_FLUSH);
+    if (result == Z_MEM_ERROR)
+        out_of_memory();
 
     *inflation = (struct inflation){.input = (const char *)stream->next_in,
                                     .input_len = stream->avail_in,
@@ -63,11 +64,11 @@ enum inflater_result inflater_run(struct inflater *inflater, struct inflation *i
 static struct gzip *open_gzip(int file, const char *mode)
 {
     int duplicate = fcntl(file, F_DUPFD_CLOEXEC, 0);
-    gzFile gzip = duplicate < 0 ? NULL : gzdopen(duplicate, mode);
-    if (gzip)
-        (void)gzbuffer(gzip, CHUNK_SIZE);
-    else if (duplicate >= 0)
-        (void)close(duplicate);
+    if (duplicate < 0)
+        return NULL;
+
+    gzFile gzip = allocated(gzdopen(duplicate, mode));
+    (void)gzbuffer(gzip, CHUNK_SIZE);
     return (struct gzip *)gzip;
 }
 
@@ -96,11 +97,8 @@ static enum gzip_result judge_end(gzFile file, const struct buf *line)
 {
     int error;
     (void)gzerror(file, &error);
-    if (error == Z_MEM_ERROR || !buf_ok(line)) {
-        errno = ENOMEM;
-        return GZIP_FAILED;
-    }
-
+    if (error == Z_MEM_ERROR)
+        out_of_memory();
     if (error == Z_ERRNO)
         return GZIP_FAILED;
     return error == Z_OK && !line->len ? GZIP_END : GZIP_CORRUPT;
@@ -112,7 +110,7 @@ enum gzip_result gzip_read_line(struct gzip *gzip, struct buf *line, size_t max)
     char chunk[CHUNK_SIZE];
     buf_clear(line);
 
-    while (buf_ok(line) && gzgets(file, chunk, sizeof chunk)) {
+    while (gzgets(file, chunk, sizeof chunk)) {
         size_t len = strlen(chunk);
         bool is_complete = len && chunk[len - 1] == '\n';
         buf_add(line, chunk, len);
@@ -120,7 +118,7 @@ enum gzip_result gzip_read_line(struct gzip *gzip, struct buf *line, size_t max)
         /* zlib passes a file that is not gzip through, and then checks nothing. */
         if (gzdirect(file) || line->len > max || (!is_complete && len < sizeof chunk - 1))
             return GZIP_CORRUPT;
-        if (is_complete && buf_ok(line))
+        if (is_complete)
             return GZIP_LINE;
     }
     return judge_end(file, line);

@@ -15,7 +15,6 @@ uint32_t compression_crc32_combine(uint32_t first, uint32_t second, uint64_t sec
 
 struct inflater;
 
-/* Returns NULL if memory runs out. */
 struct inflater *inflater_new(void) MUST_CHECK;
 void inflater_free(struct inflater *inflater); /* Accepts NULL. */
 

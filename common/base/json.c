@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/control_characters.h"
 #include "common/base/text.h"
@@ -46,6 +47,12 @@ void json_add_string(struct buf *out, const void *bytes, size_t len)
     }
 
     buf_addc(out, '"');
+}
+
+/* jansson would otherwise report a lack of memory as invalid JSON. */
+[[gnu::constructor]] static void use_allocator(void)
+{
+    json_set_alloc_funcs(xmalloc, free);
 }
 
 /* `struct json` is never defined. A pointer to it is really a pointer to jansson's json_t. */
@@ -103,9 +110,8 @@ struct json *json_parse_names(const char *text, size_t len, char *error)
     if (json)
         return json;
 
-    char *copy = malloc(len ? len : 1);
-    if (copy)
-        json = json_parse(copy, replace_non_ascii(copy, text, len), NULL);
+    char *copy = xmalloc(len);
+    json = json_parse(copy, replace_non_ascii(copy, text, len), NULL);
     free(copy);
     return json;
 }
@@ -118,10 +124,7 @@ void json_free(struct json *json)
 void json_add_value(struct buf *out, const struct json *value)
 {
     char *text = json_dumps(unwrap(value), JSON_COMPACT | JSON_ENCODE_ANY);
-    if (text)
-        buf_adds(out, text);
-    else
-        out->failed = true;
+    buf_adds(out, text ? text : "null");
     free(text);
 }
 

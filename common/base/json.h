@@ -15,8 +15,8 @@ struct json;
 void json_add_string(struct buf *out, const void *bytes, size_t len);
 
 /*
- * Parses a JSON text. Returns NULL if the text is invalid, if an object has duplicate members, or
- * if memory runs out. The reason is then written to `error`, which is either NULL or a buffer of at
+ * Parses a JSON text. Returns NULL if the text is invalid, or if an object has duplicate members.
+ * The reason is then written to `error`, which is either NULL or a buffer of at
  * least 200 bytes.
  *
  * Free the result with json_free(). The values that the accessors below return belong to the
@@ -35,7 +35,8 @@ static inline void json_free_at(struct json **json)
 }
 /* Declares a local document that is freed when its scope ends, as in `SCOPED_JSON *page = NULL`. */
 #define SCOPED_JSON __attribute__((cleanup(json_free_at))) struct json
-/* Appends a parsed value as JSON text, on one line. Members keep their order. */
+/* Appends a parsed value as JSON text, on one line. Members keep their order. A missing
+ * value is written as null. */
 void json_add_value(struct buf *out, const struct json *value);
 
 /* The accessors accept NULL and values of the wrong type. They then return NULL, false, 0 or

@@ -11,7 +11,7 @@
  *
  * `name` is the member's name, or NULL for an element of an array. The writer has no state: it adds
  * a comma unless the buffer is empty or ends in '{' or '['. One function can therefore add members
- * to an object that another has opened. The caller checks buf_ok() at the end.
+ * to an object that another has opened.
  */
 #pragma once
 

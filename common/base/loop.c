@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/nanoseconds.h"
@@ -137,10 +138,7 @@ static bool has_descriptors(int fd)
  * ThreadSanitizer builds do not use the option. */
 static struct event_base *new_base(void)
 {
-    struct event_config *config = event_config_new();
-    if (!config)
-        return NULL;
-
+    struct event_config *config = allocated(event_config_new());
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_NOLOCK);
 #ifndef __SANITIZE_THREAD__
     (void)event_config_set_flag(config, EVENT_BASE_FLAG_EPOLL_USE_CHANGELIST);
@@ -169,9 +167,7 @@ struct loop *loop_new(void)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, set_callbacks);
 
-    struct loop *loop = calloc(1, sizeof *loop);
-    if (!loop)
-        return NULL;
+    struct loop *loop = xcalloc(1, sizeof *loop);
     loop->last = &loop->first;
     loop->later_last = &loop->later;
 
@@ -188,7 +184,8 @@ struct loop *loop_new(void)
         log_event(LOG_ERROR, "loop",
                   "event=not_created why=\"too many open files; see 'ulimit -n'\"");
     if (loop->base)
-        loop->wake = event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, on_wake, loop);
+        loop->wake =
+            allocated(event_new(loop->base, loop->wake_fd, EV_READ | EV_PERSIST, on_wake, loop));
     if (loop->wake && event_add(loop->wake, NULL) == 0)
         return loop;
 
@@ -364,18 +361,11 @@ static void on_timer(evutil_socket_t, short, void *arg)
 
 struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void *arg)
 {
-    struct loop_timer *timer = malloc(sizeof *timer);
-    if (!timer)
-        return NULL;
-
+    struct loop_timer *timer = xmalloc(sizeof *timer);
     timer->loop = loop;
     timer->fn = fn;
     timer->arg = arg;
-    timer->event = event_new(loop->base, -1, 0, on_timer, timer);
-    if (!timer->event) {
-        free(timer);
-        return NULL;
-    }
+    timer->event = allocated(event_new(loop->base, -1, 0, on_timer, timer));
     return timer;
 }
 
@@ -395,7 +385,8 @@ void loop_timer_set(struct loop_timer *timer, uint64_t ms)
 {
     uint64_t us = rounded_delay_us(timer->loop, ms);
     struct timeval delay = {(time_t)(us / 1000000), (suseconds_t)(us % 1000000)};
-    (void)event_add(timer->event, &delay);
+    if (event_add(timer->event, &delay)) /* libevent's heap of timers cannot grow. */
+        out_of_memory();
 }
 
 void loop_timer_clear(struct loop_timer *timer)
@@ -422,15 +413,13 @@ static void on_watch(evutil_socket_t, short what, void *arg)
 struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool writable,
                                   void (*fn)(void *arg, bool readable, bool writable), void *arg)
 {
-    struct loop_watch *watch = malloc(sizeof *watch);
-    if (!watch)
-        return NULL;
-
+    struct loop_watch *watch = xmalloc(sizeof *watch);
     watch->fn = fn;
     watch->arg = arg;
+
     int what = EV_PERSIST | (readable ? EV_READ : 0) | (writable ? EV_WRITE : 0);
-    watch->event = event_new(loop->base, fd, (short)what, on_watch, watch);
-    if (!watch->event || event_add(watch->event, NULL)) {
+    watch->event = allocated(event_new(loop->base, fd, (short)what, on_watch, watch));
+    if (event_add(watch->event, NULL)) {
         loop_watch_free(watch);
         return NULL;
     }
@@ -441,8 +430,7 @@ void loop_watch_free(struct loop_watch *watch)
 {
     if (!watch)
         return;
-    if (watch->event)
-        event_free(watch->event);
+    event_free(watch->event);
     free(watch);
 }
 

@@ -12,11 +12,7 @@
  * The callback rule applies to all of larder: a function that takes a completion callback never
  * calls it before returning. Even an immediate result goes through the loop, for example with
  * loop_post(). The caller can therefore keep using its state after the call, and callbacks do not
- * nest. Two kinds of functions may call the callback before they return:
- *
- * - Functions on hot paths whose names end in `_eager`.
- * - A few functions in master/shards, if they cannot allocate their own state. Their comments say
- *   so.
+ * nest. The exceptions are functions on hot paths whose names end in `_eager`.
  */
 #pragma once
 
@@ -30,7 +26,7 @@ struct loop;
 struct loop_timer;
 struct loop_watch;
 
-/* Creates a loop. Returns NULL if there is not enough memory or there are too few descriptors. */
+/* Creates a loop. Returns NULL if there are too few descriptors. */
 struct loop *loop_new(void) MUST_CHECK;
 
 /* Frees a loop that is not running, after its timers and watches have been freed. Pending messages
@@ -95,8 +91,8 @@ void loop_later(struct loop *loop, struct loop_later *later);
 /* Cancels a deferred call. It does nothing if the call is not scheduled. */
 void loop_later_clear(struct loop *loop, struct loop_later *later);
 
-/* Creates a timer that is not yet set. Returns NULL if there is not enough memory. `fn` runs on the
- * loop's thread, and may set the timer again or free it. */
+/* Creates a timer that is not yet set. `fn` runs on the loop's thread, and may set the timer again
+ * or free it. */
 struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void *arg) MUST_CHECK;
 /* Sets the timer to fire once after `ms` milliseconds, replacing any earlier setting. With 0, it
  * fires in the next iteration. libevent measures the delay from the start of the current iteration,
@@ -110,7 +106,7 @@ void loop_timer_free(struct loop_timer *timer);
 /*
  * Creates a watch that calls `fn` in every iteration in which `fd` is readable or writable, as
  * requested (level-triggered). An error or a hangup is reported as the requested readiness, so that
- * the next read or write detects it. Returns NULL on failure.
+ * the next read or write detects it. Returns NULL if epoll refuses the descriptor.
  *
  * The watch does not own `fd`, and must be freed before `fd` is closed. It may be freed by `fn`.
  */

@@ -21,6 +21,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/thread.h"
 
@@ -130,10 +131,7 @@ static void *work(void *arg)
 
 struct pool *pool_new(unsigned threads, size_t max_queued)
 {
-    struct pool *pool = calloc(1, sizeof *pool + threads * sizeof pool->thread[0]);
-    if (!pool)
-        return NULL;
-
+    struct pool *pool = xcalloc(1, sizeof *pool + threads * sizeof pool->thread[0]);
     pool->last = &pool->first;
     pool->max_queued = max_queued;
     pool->max_threads = threads;

@@ -24,7 +24,7 @@ struct pool_job {
 
 /* Creates a pool of up to `threads` threads (at least 1), which are started on demand and have all
  * signals blocked. At most `max_queued` jobs may wait, in addition to the running ones. Returns
- * NULL if there is not enough memory or the first thread cannot be started. */
+ * NULL if the first thread cannot be started. */
 struct pool *pool_new(unsigned threads, size_t max_queued) MUST_CHECK;
 
 /* Waits for all jobs to run, and frees the pool. No job may be submitted meanwhile. The `done`

@@ -37,11 +37,7 @@ void reload_respond(const siginfo_t *hangup, const struct buf *failures)
         return;
 
     socklen_t len = address_of(&address, hangup->si_value.sival_int);
-    const char *result = success;
-    if (!buf_ok(failures))
-        result = strerror(ENOMEM);
-    else if (failures->len)
-        result = buf_text(failures);
+    const char *result = failures->len ? buf_text(failures) : success;
 
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0)

@@ -7,6 +7,8 @@
 #include <sys/random.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
+
 /* Early in the boot, the kernel may have no random numbers yet. The time is then used instead. */
 uint64_t hash_seed(void)
 {
@@ -41,17 +43,13 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len)
 /* The initial capacity of a list. It is small because most lists stay short. */
 enum { FIRST_CAPACITY = 8 };
 
-/* reallocarray() fails if the size would overflow. */
 void *grow_list(void *list, size_t count, size_t *capacity, size_t size)
 {
     if (count < *capacity)
         return list;
 
-    size_t doubled = *capacity ? *capacity * 2 : FIRST_CAPACITY;
-    void *grown = reallocarray(list, doubled, size);
-    if (grown)
-        *capacity = doubled;
-    return grown;
+    *capacity = *capacity ? *capacity * 2 : FIRST_CAPACITY;
+    return xreallocarray(list, *capacity, size);
 }
 
 /* Huge pages are turned off, because writing a single byte would commit a whole huge page. */

@@ -17,8 +17,7 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len);
 
 /* Ensures that `list`, which holds `count` items of `size` bytes, has space for one more. If
  * necessary, it doubles *capacity and reallocates the list. A new list is NULL with a capacity of
- * 0. Returns the list, which may have moved. Returns NULL, and changes nothing, if there is not
- * enough memory. */
+ * 0. Returns the list, which may have moved. */
 void *grow_list(void *list, size_t count, size_t *capacity, size_t size) MUST_CHECK;
 
 /* Maps `len` bytes of zeroed, page-aligned memory for a table that fills gradually. A page uses no

@@ -161,14 +161,13 @@ bool text_is_printable_ascii(const char *text)
 
 /* Converts UTF-16 to UTF-8. An unpaired surrogate becomes U+FFFD, the replacement character, and an
  * incomplete character at the end is dropped. That must not change, because the key of a binary
- * cluster secret depends on it if the secret happens to begin like UTF-16. */
-static void add_utf16(struct buf *out, const char *text, size_t len, bool big_endian)
+ * cluster secret depends on it if the secret happens to begin like UTF-16. Returns false if the C
+ * library has no converter. */
+static bool add_utf16(struct buf *out, const char *text, size_t len, bool big_endian)
 {
     iconv_t converter = iconv_open("UTF-8", big_endian ? "UTF-16BE" : "UTF-16LE");
-    if ((intptr_t)converter == -1) {
-        out->failed = true;
-        return;
-    }
+    if ((intptr_t)converter == -1)
+        return false;
 
     for (char *from = (char *)text; len;) {
         char piece[1024], *to = piece;
@@ -185,6 +184,7 @@ static void add_utf16(struct buf *out, const char *text, size_t len, bool big_en
         }
     }
     (void)iconv_close(converter);
+    return true;
 }
 
 enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_len)
@@ -209,11 +209,11 @@ bool text_decode(struct buf *out, const char *text, size_t len)
     size_t mark_len;
     enum text_encoding encoding = text_encoding_of(text, len, &mark_len);
     const char *start = mark_len ? text + mark_len : text; /* An empty text may be NULL. */
-    if (encoding == TEXT_BYTES)
-        buf_add(out, start, len - mark_len);
-    else
-        add_utf16(out, start, len - mark_len, encoding == TEXT_UTF16_BE);
-    return buf_ok(out);
+    if (encoding != TEXT_BYTES)
+        return add_utf16(out, start, len - mark_len, encoding == TEXT_UTF16_BE);
+
+    buf_add(out, start, len - mark_len);
+    return true;
 }
 
 /* --- White space and words --- */

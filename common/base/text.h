@@ -128,8 +128,8 @@ long base64_decode(char *to, size_t max, const char *text, size_t len) MUST_CHEC
 
 /* Appends the text to `out` as UTF-8 without a byte order mark. The text is taken to be UTF-16 if
  * it has a UTF-16 byte order mark, or if exactly one of its first two bytes is zero, as in an ASCII
- * character in UTF-16. Text in any other encoding is copied unchanged. Returns false if there is
- * not enough memory, or if the C library cannot load its module for UTF-16. */
+ * character in UTF-16. Text in any other encoding is copied unchanged. Returns false if the C
+ * library cannot load its module for UTF-16. */
 bool text_decode(struct buf *out, const char *text, size_t len) MUST_CHECK;
 enum text_encoding { TEXT_BYTES, TEXT_UTF16_LE, TEXT_UTF16_BE };
 /* Returns the encoding that text_decode() assumes, and sets *mark_len to the length of the byte

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/format_marks.h"
@@ -81,13 +82,11 @@ static enum status write_block(struct buf *out, char type, const void *payload, 
     buf_addc(out, type);
     add_number(out, 4, len);
     buf_add(out, payload, len);
-    if (!buf_ok(out))
-        return ST_NO_MEMORY;
 
     enum status st =
         md5_pair(point->chain, MD5_SIZE, out->data + start, out->len - start, point->chain);
     buf_add(out, point->chain, sizeof point->chain);
-    return !st && !buf_ok(out) ? ST_NO_MEMORY : st;
+    return st;
 }
 
 enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *head,
@@ -120,8 +119,6 @@ void checkpoint_add(struct buf *entries, const void *key, size_t key_len, const 
 enum status checkpoint_block(struct buf *out, const struct buf *entries, uint64_t count,
                              struct checkpoint_position *point)
 {
-    if (!buf_ok(entries))
-        return ST_NO_MEMORY;
     enum status st = write_block(out, 'D', entries->data, entries->len, point);
     point->entries += count;
     point->bytes += entries->len - count * ENTRY_SIZE;
@@ -140,9 +137,8 @@ enum status checkpoint_end(struct buf *out, struct checkpoint_position *point)
 
 struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink, void *arg)
 {
-    struct checkpoint_reader *reader = calloc(1, sizeof *reader);
-    if (reader)
-        *reader = (struct checkpoint_reader){.sink = sink, .arg = arg};
+    struct checkpoint_reader *reader = xmalloc(sizeof *reader);
+    *reader = (struct checkpoint_reader){.sink = sink, .arg = arg};
     return reader;
 }
 
@@ -231,8 +227,6 @@ static enum status read_entry(struct checkpoint_reader *reader, const char *payl
 
     buf_clear(last_key);
     buf_add(last_key, key, key_len);
-    if (!buf_ok(last_key))
-        return ST_NO_MEMORY;
 
     *at += ENTRY_SIZE + key_len + value_len;
     reader->point.entries++;
@@ -324,8 +318,8 @@ enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void 
         return reader->failure;
 
     buf_add(pending, data, len);
-    enum status st = buf_ok(pending) ? ST_OK : ST_NO_MEMORY;
 
+    enum status st = ST_OK;
     size_t at = 0;
     while (!st && at < pending->len) {
         size_t size;

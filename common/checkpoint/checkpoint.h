@@ -73,8 +73,8 @@ struct checkpoint_position {
 /*
  * --- Writing ---
  *
- * The functions that take `out` append to it and advance `point`. They return ST_OK, ST_NO_MEMORY
- * or ST_INTERNAL.
+ * The functions that take `out` append to it and advance `point`. They return ST_INTERNAL if
+ * the MD5 cannot be computed.
  */
 
 /* Writes the start of a checkpoint, and initializes *point. */
@@ -111,15 +111,15 @@ struct checkpoint_sink {
     enum status (*block)(void *arg, const char *bytes, size_t len);
 };
 
-/* Creates a reader, which `sink` must outlive. Returns NULL if out of memory. */
+/* Creates a reader, which `sink` must outlive. */
 struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink,
                                                 void *arg) MUST_CHECK;
 void checkpoint_reader_free(struct checkpoint_reader *reader);
 
 /* Processes the next bytes of the stream. Returns ST_CORRUPT if they are not a valid checkpoint, or
  * ST_NOT_IMPLEMENTED if the format version is not supported; checkpoint_reader_error() has the
- * details. May also return ST_NO_MEMORY or an error from the sink. After a failure, every further
- * call returns the same error. */
+ * details. May also return an error from the sink. After a failure, every further call
+ * returns the same error. */
 enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void *data,
                                    size_t len) MUST_CHECK;
 

@@ -152,16 +152,11 @@ static void attempt(struct fetch_state *state)
                                         .done = fetch_done,
                                         .arg = state,
                                         .connect_timeout_ms = 3000};
-    state->call = NULL;
-    if (buf_ok(&url))
-        state->call = http_call_start(state->client, &call);
-    state->sent = ST_NO_MEMORY;
+    state->call = http_call_start(state->client, &call);
 
-    if (state->call) {
-        loop_timer_set(state->tick, TICK_MS);
-        loop_run(state->loop);
-        loop_timer_clear(state->tick);
-    }
+    loop_timer_set(state->tick, TICK_MS);
+    loop_run(state->loop);
+    loop_timer_clear(state->tick);
 }
 
 /* --- Retries and errors --- */
@@ -239,8 +234,6 @@ static enum status prepare_retry(struct fetch_state *state)
         return state->read;
     if (asked_to_stop(state))
         return ST_CLOSED;
-    if (state->sent == ST_NO_MEMORY)
-        return ST_NO_MEMORY;
 
     if (state->http == 410 && checkpoint_reader_begun(state->spec->reader))
         return restart(state);
@@ -269,12 +262,16 @@ enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *w
     state.offset = checkpoint_reader_offset(fetch->reader);
 
     state.loop = loop_new();
-    if (state.loop)
-        state.client = http_client_new(state.loop, 1);
-    if (state.client)
-        state.tick = loop_timer_new(state.loop, fetch_tick, &state);
-    enum status st = state.tick ? ST_OK : ST_NO_MEMORY;
+    state.client = state.loop ? http_client_new(state.loop, 1) : NULL;
+    if (!state.client) {
+        if (why)
+            buf_adds(why, "could not create an HTTP client; check the limit on open files");
+        loop_free(state.loop);
+        return ST_BUSY;
+    }
+    state.tick = loop_timer_new(state.loop, fetch_tick, &state);
 
+    enum status st = ST_OK;
     while (!st && !checkpoint_reader_complete(fetch->reader)) {
         attempt(&state);
         if (!checkpoint_reader_complete(fetch->reader) || state.read)

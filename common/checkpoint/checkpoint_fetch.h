@@ -39,10 +39,10 @@ struct checkpoint_fetch {
  *   started and the last master in the list is unreachable, this error is returned at once.
  * - ST_PEER or ST_PEER_TIMEOUT if the download was refused, or failed repeatedly.
  * - ST_CORRUPT or ST_NOT_IMPLEMENTED; see checkpoint_reader_error().
- * - ST_NO_MEMORY.
+ * - ST_BUSY if no HTTP client can be created, normally for lack of descriptors.
  * - An error from the reader's sink or from the `restart` callback.
  *
- * On failure, a message is appended to `why`, which may be NULL. If the sink failed or the reader
- * ran out of memory, the caller must supply the message instead. Nothing is logged.
+ * On failure, a message is appended to `why`, which may be NULL. If the sink failed, the caller
+ * must supply the message instead. Nothing is logged.
  */
 enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why) MUST_CHECK;

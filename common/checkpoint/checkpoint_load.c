@@ -23,6 +23,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
@@ -72,15 +73,13 @@ static enum status explain(enum status st, struct buf *why, const char *format, 
     return st;
 }
 
-/* Returns an allocated string that consists of `dir`, without trailing slashes, and `suffix`.
- * Returns NULL if out of memory. */
+/* Returns an allocated string that consists of `dir`, without trailing slashes, and `suffix`. */
 static char *sibling_path(const char *dir, const char *suffix)
 {
     size_t len = strlen(dir);
-    char *path = NULL;
     while (len > 1 && dir[len - 1] == '/')
         len--;
-    return asprintf(&path, "%.*s%s", (int)len, dir, suffix) < 0 ? NULL : path;
+    return xasprintf("%.*s%s", (int)len, dir, suffix);
 }
 
 /* Returns true if the path exists. A dangling symbolic link counts. */
@@ -158,17 +157,12 @@ enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
                                   enum checkpoint_load_kind kind, struct buf *why)
 {
     *out = NULL;
-    struct checkpoint_load *load = calloc(1, sizeof *load);
-    if (!load)
-        return ST_NO_MEMORY;
-
+    struct checkpoint_load *load = xcalloc(1, sizeof *load);
     load->kind = kind;
     load->path = sibling_path(dir, ".checkpoint-new");
     load->batch = ldb_batch_new();
 
-    enum status st = ST_NO_MEMORY;
-    if (load->path && load->batch)
-        st = open_fresh(load, why);
+    enum status st = open_fresh(load, why);
     if (st) {
         checkpoint_load_free(load);
         return st;
@@ -253,9 +247,6 @@ static enum status mark_restored(struct checkpoint_load *load)
     json_put_uint(&text, "made", load->head.made_ms);
     json_put_uint(&text, "sequence", load->head.sequence);
     json_close_object(&text);
-
-    if (!buf_ok(&text))
-        return ST_NO_MEMORY;
     return put(load, INDEX_RESTORED, strlen(INDEX_RESTORED), text.data, text.len);
 }
 
@@ -306,9 +297,6 @@ static enum status put_restore_entries(struct checkpoint_load *load)
 static enum status sum_database(struct ldb *db, struct sum *sum)
 {
     struct ldb_iter *iter = ldb_iter_new(db);
-    if (!iter)
-        return ST_NO_MEMORY;
-
     enum status st = ST_OK;
     for (ldb_iter_seek(iter, "", 0); ldb_iter_valid(iter) && !st; ldb_iter_next(iter)) {
         size_t key_len;
@@ -401,9 +389,7 @@ enum status checkpoint_load_swap(const char *dir, struct buf *why)
     char *fresh = sibling_path(dir, ".checkpoint-new");
     char *old = sibling_path(dir, ".checkpoint-old");
 
-    enum status st = ST_NO_MEMORY;
-    if (plain_dir && fresh && old)
-        st = put_in_place(plain_dir, fresh, old, why);
+    enum status st = put_in_place(plain_dir, fresh, old, why);
     /* If this fails, the next start of the master removes the old index. */
     if (!st && path_exists(old))
         (void)!ldb_destroy(old);
@@ -432,9 +418,6 @@ static bool is_locked(const char *dir)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     char *path = sibling_path(dir, "/LOCK");
-    if (!path)
-        return false;
-
     int fd = open(path, O_RDWR | O_CLOEXEC);
     bool held = fd >= 0 && fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
     if (fd >= 0)
@@ -459,9 +442,9 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why)
     char *plain_dir = sibling_path(dir, "");
     char *fresh = sibling_path(dir, ".checkpoint-new");
     char *old = sibling_path(dir, ".checkpoint-old");
-    enum status st = plain_dir && fresh && old ? ST_OK : ST_NO_MEMORY;
 
-    bool any = !st && (path_exists(fresh) || path_exists(old));
+    enum status st = ST_OK;
+    bool any = path_exists(fresh) || path_exists(old);
     if (any && is_locked(dir))
         st = explain(ST_LOCKED, why, "%s is in use by a restore or by another master", dir);
 
@@ -512,24 +495,19 @@ enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
                                   struct checkpoint_header *head, struct buf *why)
 {
     struct joining joining = {NULL, stopped, arg};
-    struct checkpoint_reader *reader = NULL;
     enum status st = checkpoint_load_begin(&joining.load, dir, CHECKPOINT_LOAD_COPY, why);
-    if (!st) {
-        reader = checkpoint_reader_new(&checkpoint_load_sink, joining.load);
-        if (!reader)
-            st = ST_NO_MEMORY;
-    }
+    if (st)
+        return st;
 
-    if (!st) {
-        const struct checkpoint_fetch fetch = {.masters = masters,
-                                               .reader = reader,
-                                               .restart = joining_restart,
-                                               .stopped = joining_stopped,
-                                               .local = true,
-                                               .arg = &joining};
-        st = checkpoint_fetch(&fetch, why);
-        (void)checkpoint_load_explain(joining.load, st, why);
-    }
+    struct checkpoint_reader *reader = checkpoint_reader_new(&checkpoint_load_sink, joining.load);
+    const struct checkpoint_fetch fetch = {.masters = masters,
+                                           .reader = reader,
+                                           .restart = joining_restart,
+                                           .stopped = joining_stopped,
+                                           .local = true,
+                                           .arg = &joining};
+    st = checkpoint_fetch(&fetch, why);
+    (void)checkpoint_load_explain(joining.load, st, why);
 
     if (!st)
         st = checkpoint_load_finish(joining.load, why);

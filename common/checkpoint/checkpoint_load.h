@@ -5,7 +5,7 @@
  * intact.
  *
  * All functions block. On failure, those that take `why` store a message in it, unless `why` is
- * NULL. There may be no message for ST_NO_MEMORY.
+ * NULL.
  */
 #pragma once
 

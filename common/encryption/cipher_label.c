@@ -113,10 +113,10 @@ static bool add_joined(struct buf *lines, const char *header, struct cipher_labe
 {
     label.kind = CIPHER_JOINED;
     label.layout = buf_text(layout);
-    if (!buf_ok(layout) || !derive_layout_seal(&label))
+    if (!derive_layout_seal(&label))
         return false;
     add_line(lines, header, &label);
-    return buf_ok(lines);
+    return true;
 }
 
 bool cipher_label_join(struct buf *lines, struct buf *index_lines,

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/key.h"
 
 enum { FORMAT = 1, AT_LAST = 1, AT_PART = 2, AT_LENGTH = 4, AT_ID = 8, AT_SALT = 24 };
@@ -27,17 +28,9 @@ struct frames {
 struct frames *frames_new(const struct client_key *key, const struct key *name,
                           const unsigned char id[OBJECT_ID_SIZE])
 {
-    struct frames *frames = calloc(1, sizeof *frames);
     assert(key->is_set);
-    if (!frames)
-        return NULL;
-
-    frames->cipher = EVP_CIPHER_CTX_new();
-    if (!frames->cipher) {
-        free(frames);
-        return NULL;
-    }
-
+    struct frames *frames = xcalloc(1, sizeof *frames);
+    frames->cipher = allocated(EVP_CIPHER_CTX_new());
     frames->key = *key;
     frames->name = *name;
     memcpy(frames->salt, id, OBJECT_ID_SIZE);

@@ -27,7 +27,7 @@ bool frame_read_head(struct frame_head *head, const unsigned char *frame) MUST_C
 /* Guesses from the first FRAME_HEAD bytes whether a file of this size is an encrypted object. */
 bool frames_are_likely(const unsigned char *start, int64_t size) MUST_CHECK;
 
-/* `name` is the object's name for clients. Returns NULL if memory runs out. */
+/* `name` is the object's name for clients. */
 struct frames *frames_new(const struct client_key *key, const struct key *name,
                           const unsigned char id[OBJECT_ID_SIZE]) MUST_CHECK;
 void frames_free(struct frames *frames);

@@ -88,7 +88,7 @@ struct frame_span layout_cache_span(struct layout_read *read, struct segment_cur
     return span;
 }
 
-/* Adds the first unknown frame. If memory runs out, a later read adds it. */
+/* Adds the first unknown frame. */
 static void extend(struct known_layout *known, const struct frame_head *head)
 {
     known->last_use = ++uses;
@@ -97,10 +97,7 @@ static void extend(struct known_layout *known, const struct frame_head *head)
         return;
     }
 
-    uint64_t *sizes = grow_list(known->sizes, known->count, &known->capacity, sizeof *sizes);
-    if (!sizes)
-        return;
-    known->sizes = sizes;
+    known->sizes = grow_list(known->sizes, known->count, &known->capacity, sizeof *known->sizes);
     known->sizes[known->count++] = known->frames * FRAME_TEXT + head->length;
     known->frames = 0;
 }

@@ -183,7 +183,7 @@ enum status entry_encode(struct buf *out, const struct entry *entry)
 
     buf_add(out, head, sizeof head);
     buf_add(out, entry->ops, entry->ops_len);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 static bool operations_are_valid(const struct entry *entry)

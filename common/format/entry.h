@@ -30,7 +30,7 @@ struct entry {
     size_t ops_len;
 };
 
-/* Appends the encoded entry to `out`. Returns ST_OK, ST_TOO_LARGE, ST_NO_MEMORY or ST_INTERNAL. */
+/* Appends the encoded entry to `out`. Returns ST_OK, ST_TOO_LARGE or ST_INTERNAL. */
 enum status entry_encode(struct buf *out, const struct entry *entry) MUST_CHECK;
 /* Decodes an entry, whose `ops` then points into `bytes`. Returns ST_CORRUPT if the entry or any of
  * its operations is invalid, so the operations need no further checks when they are applied. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 
@@ -41,10 +42,7 @@ static enum status parse_bytes(const struct json *object, const char *name, char
     if (value && !text)
         return ST_PEER;
 
-    *to = malloc(text_len / 4 * 3 + 1);
-    if (!*to)
-        return ST_NO_MEMORY;
-
+    *to = xmalloc(text_len / 4 * 3 + 1);
     long n = text_len ? base64_decode(*to, text_len / 4 * 3, text, text_len) : 0;
     *len = n > 0 ? (size_t)n : 0;
     (*to)[*len] = 0;
@@ -76,13 +74,9 @@ static enum status parse_range(struct etcd_response *response, const struct json
     if (!count)
         return ST_OK;
 
-    struct etcd_kv *all = realloc(response->kvs, (response->count + count) * sizeof *all);
-    if (!all)
-        return ST_NO_MEMORY;
-    response->kvs = all;
-
+    response->kvs = xreallocarray(response->kvs, response->count + count, sizeof *response->kvs);
     for (size_t i = 0; i < count; i++) {
-        struct etcd_kv *kv = &all[response->count++];
+        struct etcd_kv *kv = &response->kvs[response->count++];
         memset(kv, 0, sizeof *kv);
         enum status st = parse_kv(kv, json_item(kvs, i));
         if (st)

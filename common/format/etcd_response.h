@@ -43,8 +43,8 @@ struct etcd_response {
 };
 
 /* Parses `text` into *response, which the caller must free with etcd_response_free() even after a
- * failure. Returns ST_PEER if the text is not a response from etcd, or ST_NO_MEMORY. An error that
- * etcd reports is returned as ST_OK with `code` set. */
+ * failure. Returns ST_PEER if the text is not a response from etcd. An error that etcd reports is
+ * returned as ST_OK with `code` set. */
 enum status etcd_response_parse(struct etcd_response *response, const char *text,
                                 size_t len) MUST_CHECK;
 /* Frees the contents of the response and leaves it empty, so that freeing it again is safe. */

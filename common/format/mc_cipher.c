@@ -12,6 +12,8 @@
 #include <openssl/rand.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 enum { NONCE_AT = MC_SALT_SIZE + 1, NONCE_SIZE = 8, HEADER_SIZE = NONCE_AT + NONCE_SIZE };
 enum { IV_SIZE = 12, TAG_SIZE = MC_TAG_SIZE, LAST_MARK = 0x80 };
 enum { KDF_KIB = 64 * 1024, KDF_LANES = 4, PBKDF2_ROUNDS = 8192 };
@@ -87,9 +89,9 @@ static bool convert(struct stream *stream, bool encrypts, const void *from, size
     for (unsigned i = 0; i < IV_SIZE - NONCE_SIZE; i++)
         stream->iv[NONCE_SIZE + i] = (unsigned char)(stream->number >> 8 * i);
 
-    EVP_CIPHER_CTX *cipher = EVP_CIPHER_CTX_new();
+    EVP_CIPHER_CTX *cipher = allocated(EVP_CIPHER_CTX_new());
     bool ok = false;
-    if (cipher && EVP_CipherInit_ex2(cipher, kind, stream->key->bytes, stream->iv, encrypts, NULL))
+    if (EVP_CipherInit_ex2(cipher, kind, stream->key->bytes, stream->iv, encrypts, NULL))
         ok = run_cipher(cipher, stream, encrypts, from, len, to, tag);
     EVP_CIPHER_CTX_free(cipher);
 
@@ -124,7 +126,7 @@ bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *ou
             stream.associated[0] = LAST_MARK;
 
         char *to = buf_extend(out, len + TAG_SIZE);
-        if (!to || !convert(&stream, true, buf_text(text) + at, len, to, to + len))
+        if (!convert(&stream, true, buf_text(text) + at, len, to, to + len))
             return false;
     }
     return true;
@@ -146,7 +148,7 @@ bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf 
             stream.associated[0] = LAST_MARK;
 
         char *from = message->data + at, *to = buf_extend(out, len);
-        if (!to || !convert(&stream, false, from, len, to, from + len))
+        if (!convert(&stream, false, from, len, to, from + len))
             return false;
     }
     return true;

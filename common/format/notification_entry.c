@@ -93,7 +93,6 @@ static void put_form_encoded(struct buf *out, const char *member, const char *na
             key_encode(&text, name, 1);
     }
     json_put_text(out, member, buf_text(&text));
-    out->failed |= !buf_ok(&text);
 }
 
 static void capitalize_words(char *name)
@@ -126,7 +125,6 @@ static void put_metadata(struct buf *out, const char *headers)
     json_put_text(out, "content-type", type);
     json_close_object(out);
     json_put_text(out, "contentType", type);
-    out->failed |= !buf_ok(&copy);
 }
 
 static void put_object(struct buf *out, const struct notification_entry *entry, const char *name,
@@ -192,7 +190,6 @@ static void put_bucket(struct buf *out, const char *name, size_t len)
     put_identity(out, "ownerIdentity");
     json_put_text(out, "arn", buf_text(&arn));
     json_close_object(out);
-    out->failed |= !buf_ok(&arn);
 }
 
 void notification_entry_json(struct buf *out, const struct notification_entry *entry,

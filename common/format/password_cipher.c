@@ -6,7 +6,7 @@
 bool password_encrypt(const char *password, const struct buf *text, struct buf *out)
 {
     struct mc_key key;
-    if (!buf_ok(text) || !mc_key_choose(&key) || !mc_key_derive(&key, password))
+    if (!mc_key_choose(&key) || !mc_key_derive(&key, password))
         return false;
     return mc_encrypt(&key, text, out);
 }

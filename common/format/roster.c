@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/json.h"
@@ -167,13 +168,11 @@ static void add_former(struct roster *roster, const char *address)
     memcpy(roster->former[roster->former_count++], address, strlen(address) + 1);
 }
 
-bool roster_put(struct roster *roster, const struct roster_machine *machine)
+void roster_put(struct roster *roster, const struct roster_machine *machine)
 {
     struct roster_machine copy = *machine, *entry = roster_find(roster, machine->id);
     char address[VOLUME_NAME_MAX + 1];
-    copy.volumes = strdup(machine->volumes);
-    if (!copy.volumes)
-        return false;
+    copy.volumes = xstrdup(machine->volumes);
 
     /*
      * The old address of a machine that has moved becomes a former one. An address that is in use
@@ -188,17 +187,11 @@ bool roster_put(struct roster *roster, const struct roster_machine *machine)
     if (entry) {
         free(entry->volumes);
         *entry = copy;
-        return true;
+        return;
     }
 
-    struct roster_machine *more = realloc(roster->machines, (roster->count + 1) * sizeof *more);
-    if (!more) {
-        free(copy.volumes);
-        return false;
-    }
-    roster->machines = more;
-    more[roster->count++] = copy;
-    return true;
+    roster->machines = xreallocarray(roster->machines, roster->count + 1, sizeof copy);
+    roster->machines[roster->count++] = copy;
 }
 
 void roster_remove(struct roster *roster, struct roster_machine *machine)
@@ -212,14 +205,11 @@ void roster_remove(struct roster *roster, struct roster_machine *machine)
     memmove(machine, machine + 1, after * sizeof *machine);
 }
 
-bool roster_set_option(struct roster *roster, enum roster_option option, const char *value)
+void roster_set_option(struct roster *roster, enum roster_option option, const char *value)
 {
-    char *copy = value ? strdup(value) : NULL;
-    if (value && !copy)
-        return false;
+    char *copy = value ? xstrdup(value) : NULL;
     free(roster->options[option]);
     roster->options[option] = copy;
-    return true;
 }
 
 void roster_free(struct roster *roster)
@@ -294,7 +284,9 @@ static bool read_machine(struct roster *roster, const struct json *json)
         for (size_t at = 0; at < json_count(lines); at++)
             m.has_line[i] |=
                 text_is_one_of(roster_option_names[i], json_text(json_item(lines, at)));
-    return roster_put(roster, &m);
+
+    roster_put(roster, &m);
+    return true;
 }
 
 static bool read_former(struct roster *roster, const struct json *list)
@@ -333,10 +325,7 @@ struct roster *roster_read(const struct json *json)
     if (log <= 0 || revision <= 0)
         return NULL;
 
-    struct roster *roster = calloc(1, sizeof *roster);
-    if (!roster)
-        return NULL;
-
+    struct roster *roster = xcalloc(1, sizeof *roster);
     roster->log = (uint64_t)log;
     roster->revision = (uint64_t)revision;
     if (failover)
@@ -357,8 +346,8 @@ struct roster *roster_read(const struct json *json)
               read_former(roster, json_member(json, "former"));
 
     const struct json *options = json_member(json, "options");
-    for (enum roster_option i = 0; i < ROSTER_VALUES && ok; i++)
-        ok = roster_set_option(roster, i, json_text(json_member(options, roster_option_names[i])));
+    for (enum roster_option i = 0; i < ROSTER_VALUES; i++)
+        roster_set_option(roster, i, json_text(json_member(options, roster_option_names[i])));
     const struct json *edits = json_member(json, "edits");
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
         roster->edits[i] = roster_read_edit(json_member(edits, roster_option_names[i]));
@@ -384,7 +373,7 @@ struct roster *roster_copy(const struct roster *roster)
     SCOPED_BUF text = {};
     if (roster)
         roster_format(roster, NULL, &text);
-    return buf_ok(&text) ? roster_parse(buf_text(&text), text.len) : NULL;
+    return roster_parse(buf_text(&text), text.len);
 }
 
 /* --- Writing --- */

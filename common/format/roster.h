@@ -133,7 +133,7 @@ struct roster {
     size_t former_count;
 };
 
-/* These three return NULL if the roster is invalid or memory runs out. They accept NULL. */
+/* These three return NULL if the roster is invalid. They accept NULL. */
 struct roster *roster_read(const struct json *json) MUST_CHECK;
 struct roster *roster_parse(const char *text, size_t len) MUST_CHECK;
 struct roster *roster_copy(const struct roster *roster) MUST_CHECK;
@@ -156,11 +156,10 @@ bool roster_is_clustered(const struct roster *roster) MUST_CHECK;
 /* Returns the machine with this ID, or NULL. */
 struct roster_machine *roster_find(const struct roster *roster, const char *id);
 /* Adds a machine, or replaces the one with its ID. `volumes` is copied. */
-bool roster_put(struct roster *roster, const struct roster_machine *machine) MUST_CHECK;
+void roster_put(struct roster *roster, const struct roster_machine *machine);
 /* Removes a machine, but not its seat, and adds it to `former`. */
 void roster_remove(struct roster *roster, struct roster_machine *machine);
-bool roster_set_option(struct roster *roster, enum roster_option option,
-                       const char *value) MUST_CHECK;
+void roster_set_option(struct roster *roster, enum roster_option option, const char *value);
 
 /* Writes a digest of the settings that a master needs to restart for. Only digests of the same
  * release can be compared. */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
@@ -53,7 +54,7 @@ static bool note_name(struct xml_stream *stream, const char *name)
         if (!strcmp(names->data + at, name))
             return true;
     buf_add(names, name, strlen(name) + 1);
-    return buf_ok(names) && names->len <= NAMES_MAX;
+    return names->len <= NAMES_MAX;
 }
 
 static void element_started(void *arg, const char *name, const char **attributes)
@@ -87,14 +88,9 @@ static void element_ended(void *arg, const char *name)
     stream->depth--;
     stream->pending = 0;
 
-    if (!stream->rejected) {
-        bool good = buf_ok(&stream->text);
-        if (good)
-            good =
-                stream->events->ended(stream->arg, without_prefix(name), buf_text(&stream->text));
-        if (!good)
-            reject(stream);
-    }
+    if (!stream->rejected &&
+        !stream->events->ended(stream->arg, without_prefix(name), buf_text(&stream->text)))
+        reject(stream);
     buf_clear(&stream->text);
 }
 
@@ -106,15 +102,8 @@ static void doctype_started(void *arg, const char *, const char *, const char *,
 
 struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg)
 {
-    struct xml_stream *stream = calloc(1, sizeof *stream);
-    if (!stream)
-        return NULL;
-    stream->parser = XML_ParserCreate(NULL);
-    if (!stream->parser) {
-        free(stream);
-        return NULL;
-    }
-
+    struct xml_stream *stream = xcalloc(1, sizeof *stream);
+    stream->parser = allocated(XML_ParserCreate(NULL));
     stream->events = events;
     stream->arg = arg;
     XML_SetUserData(stream->parser, stream);
@@ -130,8 +119,11 @@ bool xml_stream_add_eager(struct xml_stream *stream, const char *data, size_t le
         size_t piece = len < PIECE_MAX ? len : PIECE_MAX;
         len -= piece;
         stream->pending += piece;
-        if (XML_Parse(stream->parser, data, (int)piece, last && !len) != XML_STATUS_OK)
+        if (XML_Parse(stream->parser, data, (int)piece, last && !len) != XML_STATUS_OK) {
+            if (XML_GetErrorCode(stream->parser) == XML_ERROR_NO_MEMORY)
+                out_of_memory();
             return false;
+        }
         if (stream->pending > TOKEN_MAX)
             return false;
         data += piece;
@@ -163,7 +155,6 @@ struct builder {
     /* The open element at each depth, followed by the last child of the innermost one. */
     struct node *path[DEPTH_MAX + 1];
     size_t depth, count;
-    bool no_memory;
 };
 
 static bool open_node(void *arg, const char *name, const char *type)
@@ -173,12 +164,7 @@ static bool open_node(void *arg, const char *name, const char *type)
     if (++b->count > XML_ELEMENTS_MAX)
         return false;
 
-    struct node *node = calloc(1, sizeof *node + name_size + type_size);
-    if (!node) {
-        b->no_memory = true;
-        return false;
-    }
-
+    struct node *node = xcalloc(1, sizeof *node + name_size + type_size);
     node->element.name = memcpy(node->strings, name, name_size);
     node->element.type = type ? memcpy(node->strings + name_size, type, type_size) : NULL;
     node->element.text = "";
@@ -202,12 +188,9 @@ static bool close_node(void *arg, const char *, const char *text)
 {
     struct builder *b = arg;
     struct node *node = b->path[--b->depth];
-    if (node->element.first || !*text)
-        return true;
-
-    node->element.text = node->text = strdup(text);
-    b->no_memory = !node->text;
-    return !b->no_memory;
+    if (!node->element.first && *text)
+        node->element.text = node->text = xstrdup(text);
+    return true;
 }
 
 enum status xml_parse(struct xml **root, const char *text, size_t len)
@@ -216,12 +199,8 @@ enum status xml_parse(struct xml **root, const char *text, size_t len)
     struct builder b = {};
     struct xml_stream *stream = xml_stream_new(&events, &b);
     *root = NULL;
-    if (!stream)
-        return ST_NO_MEMORY;
 
     bool good = xml_stream_add_eager(stream, text ? text : "", len, true);
-    bool no_memory = b.no_memory || !buf_ok(&stream->text) || !buf_ok(&stream->names) ||
-                     XML_GetErrorCode(stream->parser) == XML_ERROR_NO_MEMORY;
     xml_stream_free(stream);
 
     if (good) {
@@ -229,7 +208,7 @@ enum status xml_parse(struct xml **root, const char *text, size_t len)
         return ST_OK;
     }
     xml_free((struct xml *)b.root);
-    return no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
+    return ST_BAD_REQUEST;
 }
 
 void xml_free(struct xml *root)

@@ -28,8 +28,8 @@ struct xml {
     struct xml *next;  /* The next sibling, or NULL. */
 };
 
-/* Parses a document. Returns ST_BAD_REQUEST if it is malformed or exceeds a limit, or ST_NO_MEMORY.
- * `*root` is then NULL. */
+/* Parses a document. Returns ST_BAD_REQUEST if it is malformed or exceeds a limit. `*root` is then
+ * NULL. */
 enum status xml_parse(struct xml **root, const char *text, size_t len) MUST_CHECK;
 void xml_free(struct xml *root); /* Accepts NULL. */
 static inline void xml_free_at(struct xml **root)
@@ -84,7 +84,7 @@ struct xml_events {
 
 struct xml_stream;
 
-/* Returns NULL if memory runs out. `events` must outlive the stream. */
+/* Creates a stream. `events` must outlive the stream. */
 struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg) MUST_CHECK;
 /* Parses the next bytes, which end the document if `last` is set. Returns false if the document is
  * malformed, exceeds a limit or was rejected. */

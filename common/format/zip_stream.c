@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/compression.h"
 
 enum { FLAGS_AT = 6, METHOD_AT = 8, NAME_LEN_AT = 26, EXTRA_LEN_AT = 28, HEADER_SIZE = 30 };
@@ -37,14 +38,8 @@ static bool expect(struct zip_stream *zip, enum part part, size_t size)
 
 struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg)
 {
-    struct zip_stream *zip = calloc(1, sizeof *zip);
-    if (zip)
-        zip->inflater = inflater_new();
-    if (!zip || !zip->inflater) {
-        free(zip);
-        return NULL;
-    }
-
+    struct zip_stream *zip = xcalloc(1, sizeof *zip);
+    zip->inflater = inflater_new();
     zip->visit = visit;
     zip->arg = arg;
     zip->need = HEADER_SIZE;

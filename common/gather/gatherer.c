@@ -33,6 +33,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/gather/parity.h"
 #include "common/gather/slow_sources.h"
@@ -207,7 +208,7 @@ static enum status open_streams(struct gatherer *gatherer, struct piece *piece, 
         piece->open |= 1U << source;
         piece->funded |= (unsigned)funded << source;
         if (!piece->streams[source])
-            return ST_NO_MEMORY;
+            return ST_INTERNAL;
     }
     return ST_OK;
 }
@@ -401,8 +402,6 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
         const struct vote_inputs all = {piece->offset, len, count, numbers, inputs};
         buf_clear(&gatherer->decoded);
         bytes = (unsigned char *)buf_extend(&gatherer->decoded, len);
-        if (!bytes)
-            return ST_NO_MEMORY;
 
         enum status st = vote_count(&gatherer->vote, &gatherer->context.plan, &all, bytes);
         if (st)
@@ -416,8 +415,6 @@ static enum status deliver_unread(struct gatherer *gatherer, struct piece *piece
         piece->parity_inputs = piece->open;
         buf_clear(&gatherer->decoded);
         bytes = (unsigned char *)buf_extend(&gatherer->decoded, len);
-        if (!bytes)
-            return ST_NO_MEMORY;
         parity_compute(&piece->parity, inputs, bytes, len);
         atomic_fetch_add(gatherer->context.host.bytes_computed, len);
     }
@@ -566,16 +563,8 @@ static void allow_sources(struct gatherer *gatherer)
 struct gatherer *gatherer_new(const struct gather_host *host, const struct gather_plan *plan,
                               const struct key *key, uint64_t generation, enum naming naming)
 {
-    struct gatherer *new = calloc(1, sizeof *new);
-    if (!new)
-        return NULL;
-
+    struct gatherer *new = xcalloc(1, sizeof *new);
     new->timer = loop_timer_new(host->loop, timer_fired, new);
-    if (!new->timer) {
-        free(new);
-        return NULL;
-    }
-
     new->step = (struct loop_later){.fn = step, .arg = new};
     new->park_after_ms = PARK_AFTER_MS;
 

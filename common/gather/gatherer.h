@@ -28,8 +28,8 @@ struct gatherer_sink {
     void (*ended)(void *arg, enum status st);
 };
 
-/* Creates a gatherer for the object with this key, generation and naming. It copies all arguments.
- * Returns NULL if there is no memory. */
+/* Creates a gatherer for the object with this key, generation and naming. It copies all
+ * arguments. */
 struct gatherer *gatherer_new(const struct gather_host *host, const struct gather_plan *plan,
                               const struct key *key, uint64_t generation,
                               enum naming naming) MUST_CHECK;

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/format/erasure/gather_plan.h"
@@ -34,9 +35,8 @@ struct slow_sources {
 
 struct slow_sources *slow_sources_new(void)
 {
-    struct slow_sources *slow = calloc(1, sizeof *slow);
-    if (slow)
-        slow->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
+    struct slow_sources *slow = xcalloc(1, sizeof *slow);
+    slow->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
     return slow;
 }
 

@@ -16,8 +16,8 @@
 struct gather_plan;
 struct slow_sources;
 
-struct slow_sources *slow_sources_new(void) MUST_CHECK; /* Returns NULL if there is no memory. */
-void slow_sources_free(struct slow_sources *slow);      /* Accepts NULL. */
+struct slow_sources *slow_sources_new(void) MUST_CHECK;
+void slow_sources_free(struct slow_sources *slow); /* Accepts NULL. */
 
 /* Records a wait for bytes from the source at `address`, which has ended at `now_ms`. */
 void slow_sources_note_wait(struct slow_sources *slow, const char *address, uint64_t wait_ms,

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
@@ -98,8 +99,6 @@ static struct http_call *call_source(const struct stream *stream, const struct b
 {
     const struct stream_context *context = stream->context;
     const char *address = context->plan.sources[stream->source].address;
-    if (!buf_ok(path))
-        return NULL;
     return context->host.call(context->host.arg, address, buf_text(path), spec);
 }
 
@@ -209,21 +208,17 @@ static bool check_response(const struct stream *stream)
     return true;
 }
 
-static bool take_metadata(const struct stream *stream)
+static void take_metadata(const struct stream *stream)
 {
     struct stream_context *context = stream->context;
     const struct gather_host *host = &context->host;
-    if (context->has_metadata)
-        return true;
-
-    if (host->take_metadata && !host->take_metadata(host->arg, stream->call))
-        return fail(stream, status_text(ST_NO_MEMORY));
+    if (!context->has_metadata && host->take_metadata)
+        host->take_metadata(host->arg, stream->call);
     context->has_metadata = true;
-    return true;
 }
 
-/* Appends bytes to the unread ones, and tells the gatherer. Returns false if memory runs out. */
-static bool keep(struct stream *stream, const char *data, size_t len)
+/* Appends bytes to the unread ones, and tells the gatherer. */
+static void keep(struct stream *stream, const char *data, size_t len)
 {
     if (stream->read) {
         memmove(stream->bytes.data, stream->bytes.data + stream->read, unread(stream));
@@ -233,18 +228,14 @@ static bool keep(struct stream *stream, const char *data, size_t len)
 
     buf_add(&stream->bytes, data, len);
     stream->context->changed(stream->context->arg);
-    if (!buf_ok(&stream->bytes))
-        return fail(stream, status_text(ST_NO_MEMORY));
-    return true;
 }
 
-static bool add_padding(struct stream *stream)
+static void add_padding(struct stream *stream)
 {
     static const char zeros[CODE_DATA_MAX];
     assert(stream->padding <= sizeof zeros);
-    if (!stream->padding)
-        return true;
-    return keep(stream, zeros, stream->padding);
+    if (stream->padding)
+        keep(stream, zeros, stream->padding);
 }
 
 /* Notes that `len` bytes have been read. The first read ends a hold. */
@@ -276,8 +267,7 @@ static bool source_data(void *arg, const char *data, size_t len)
             accept_short_response(stream);
         if (!check_response(stream))
             return false;
-        if (!take_metadata(stream))
-            return false;
+        take_metadata(stream);
     }
 
     /* Take the hold's number from the response. If more bytes follow the first, the hold has
@@ -292,14 +282,14 @@ static bool source_data(void *arg, const char *data, size_t len)
     context->failures[stream->source][0] = '\0';
     if (!unread(stream) && context->offer(context->arg, stream, data, len))
         advance(stream, len);
-    else if (!keep(stream, data, len))
-        return false;
+    else
+        keep(stream, data, len);
 
     stream->expected -= len;
     resume_if_short(stream);
-    if (stream->expected)
-        return true;
-    return add_padding(stream);
+    if (!stream->expected)
+        add_padding(stream);
+    return true;
 }
 
 /* Returns true if the source has served its file, or has refused it for a reason that lasts. A
@@ -361,7 +351,8 @@ static bool request(struct stream *stream)
     (void)snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, stream->offset,
                    stream->offset + stream->expected - 1);
 
-    enum status st = add_path(stream, &path);
+    if (add_path(stream, &path))
+        return false;
     url_put_text(&path, "md5", fragment_md5(stream));
     if (context->plan.digest[0])
         url_put_text(&path, "digest", context->plan.digest);
@@ -379,9 +370,8 @@ static bool request(struct stream *stream)
                                         .arg = stream,
                                         .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                         .stall_ms = TIMEOUT_MS};
-    if (!st)
-        stream->call = call_source(stream, &path, &spec);
-    return stream->call;
+    stream->call = call_source(stream, &path, &spec);
+    return true;
 }
 
 struct stream *stream_open(struct stream_context *context, size_t source, uint64_t offset,
@@ -390,9 +380,7 @@ struct stream *stream_open(struct stream_context *context, size_t source, uint64
     const struct gather_plan *plan = &context->plan;
     assert(source < plan->count && offset < end);
 
-    struct stream *stream = malloc(sizeof *stream);
-    if (!stream)
-        return NULL;
+    struct stream *stream = xmalloc(sizeof *stream);
     *stream = (struct stream){.context = context,
                               .source = source,
                               .label = {plan->manifest.code, (uint8_t)plan->sources[source].number},
@@ -409,12 +397,9 @@ struct stream *stream_open(struct stream_context *context, size_t source, uint64
     stream->padding = (size_t)(end - offset - stream->expected);
 
     set_held(stream, held);
-    bool ok;
-    if (stream->expected)
-        ok = request(stream);
-    else
-        ok = add_padding(stream);
-    if (!ok) {
+    if (!stream->expected) {
+        add_padding(stream);
+    } else if (!request(stream)) {
         stream_close(stream);
         return NULL;
     }

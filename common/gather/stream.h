@@ -53,7 +53,7 @@ enum stream_state {
 };
 
 /* Requests the bytes from `offset` up to `end`, from the source with this position in the plan. A
- * short data fragment is padded with zeros. Returns NULL if there is no memory. */
+ * short data fragment is padded with zeros. Returns NULL if the file's path cannot be computed. */
 struct stream *stream_open(struct stream_context *context, size_t source, uint64_t offset,
                            uint64_t end, bool held) MUST_CHECK;
 void stream_close(struct stream *stream); /* Accepts NULL. */

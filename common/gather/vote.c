@@ -98,6 +98,7 @@ enum status vote_count(struct vote *vote, const struct gather_plan *plan,
     struct ballots ballots = {};
     unsigned choices = plan->vote - 1;
 
+    /* This buffer can have several megabytes, so a lack of memory only fails the vote. */
     unsigned char *space = malloc(inputs->count * inputs->len);
     if (!space)
         return ST_NO_MEMORY;

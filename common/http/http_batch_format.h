@@ -41,7 +41,7 @@ unsigned http_batch_split(const char *body, size_t len,
                           struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX]) MUST_CHECK;
 
 /* Reads the status and headers in a frame into an empty `response`, and narrows the frame to the
- * body. Returns false if the frame is not exactly one response, or if memory runs out. */
+ * body. Returns false if the frame is not exactly one response. */
 bool http_batch_read_response(struct http_batch_frame *frame,
                               struct http_response *response) MUST_CHECK;
 /* Does the same, but does not compare the rest of the frame with the Content-Length. */

@@ -61,7 +61,7 @@ bool multipart_begin(struct multipart *form, const char *content_type)
 {
     SCOPED_BUF boundary = {};
     *form = (struct multipart){};
-    if (!find_parameter(content_type, "boundary", &boundary) || !buf_ok(&boundary))
+    if (!find_parameter(content_type, "boundary", &boundary))
         return false;
     if (!boundary.len || boundary.len > MULTIPART_BOUNDARY_MAX || strpbrk(boundary.data, "\r\n"))
         return false;
@@ -138,8 +138,6 @@ static enum multipart_result read_part(const char *at, const char *end, struct p
     buf_add(&part->disposition, at, (size_t)(line_end - at));
     part->content = blank + 4;
     bool named = find_parameter(buf_text(&part->disposition), "name", &part->name);
-    if (!buf_ok(&part->disposition) || !buf_ok(&part->name))
-        return MULTIPART_NO_MEMORY;
     return named ? MULTIPART_OK : MULTIPART_MALFORMED;
 }
 
@@ -206,8 +204,6 @@ enum multipart_result multipart_read_fields(struct multipart *form, const char *
     }
     part_free(&part);
 
-    if (!buf_ok(&form->fields) || !buf_ok(&form->filename))
-        return MULTIPART_NO_MEMORY;
     return result == MULTIPART_MORE && len == MULTIPART_FIELDS_MAX ? MULTIPART_TOO_LARGE : result;
 }
 
@@ -299,8 +295,6 @@ enum multipart_result multipart_end(struct multipart *form)
 {
     struct part part = {};
     size_t len = multipart_overflows(form) ? MULTIPART_FIELDS_MAX : form->tail.len;
-    if (!buf_ok(&form->tail))
-        return MULTIPART_NO_MEMORY;
 
     /*
      * Parse what follows the file. Finding another file is an error. Finding none is the expected

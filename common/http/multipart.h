@@ -24,8 +24,7 @@ enum multipart_result {
     MULTIPART_MORE,
     MULTIPART_MALFORMED,
     MULTIPART_TOO_LARGE,
-    MULTIPART_FILE_COUNT, /* The form has no file, or more than one. */
-    MULTIPART_NO_MEMORY
+    MULTIPART_FILE_COUNT /* The form has no file, or more than one. */
 };
 
 struct multipart {

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/base/attr.h"
+#include "common/base/alloc.h"
 
 enum { RECORD_MAX = SSL3_RT_MAX_PACKET_SIZE, BATCH_SIZE = 8 * RECORD_MAX };
 
@@ -82,8 +82,7 @@ static long collector_control(BIO *bio, int command, long number, void *data)
 static int collector_destroy(BIO *bio)
 {
     struct batch *batch = BIO_get_data(bio);
-    if (batch)
-        free(batch->records);
+    free(batch->records);
     free(batch);
     return 1;
 }
@@ -123,33 +122,24 @@ static void create_methods(void)
     collector_type = BIO_get_new_index() | BIO_TYPE_FILTER;
     supplier_type = BIO_get_new_index() | BIO_TYPE_SOURCE_SINK;
 
-    collector = BIO_meth_new(collector_type, "collect records");
-    if (collector) {
-        (void)BIO_meth_set_write(collector, collector_write);
-        (void)BIO_meth_set_ctrl(collector, collector_control);
-        (void)BIO_meth_set_destroy(collector, collector_destroy);
-    }
+    collector = allocated(BIO_meth_new(collector_type, "collect records"));
+    (void)BIO_meth_set_write(collector, collector_write);
+    (void)BIO_meth_set_ctrl(collector, collector_control);
+    (void)BIO_meth_set_destroy(collector, collector_destroy);
 
-    supplier = BIO_meth_new(supplier_type, "supply records");
-    if (supplier) {
-        (void)BIO_meth_set_read(supplier, supplier_read);
-        (void)BIO_meth_set_ctrl(supplier, supplier_control);
-    }
+    supplier = allocated(BIO_meth_new(supplier_type, "supply records"));
+    (void)BIO_meth_set_read(supplier, supplier_read);
+    (void)BIO_meth_set_ctrl(supplier, supplier_control);
 }
 
-/* Returns the new filter, or NULL if memory runs out. */
+/* Puts a collector in front of the connection's output, and returns it. */
 static BIO *add_collector(SSL *ssl)
 {
     BIO *next = SSL_get_wbio(ssl);
-    BIO *bio = collector ? BIO_new(collector) : NULL;
-    struct batch *batch = calloc(1, sizeof *batch);
-    if (!bio || !batch || !BIO_up_ref(next)) {
-        BIO_free(bio);
-        free(batch);
-        return NULL;
-    }
+    (void)BIO_up_ref(next);
 
-    BIO_set_data(bio, batch);
+    BIO *bio = allocated(BIO_new(collector));
+    BIO_set_data(bio, xcalloc(1, sizeof(struct batch)));
     BIO_set_init(bio, 1);
     SSL_set0_wbio(ssl, BIO_push(bio, next));
     return bio;
@@ -164,8 +154,7 @@ void tls_records_expect(struct ssl_st *ssl, size_t len)
             return;
         bio = add_collector(ssl);
     }
-    if (bio)
-        ((struct batch *)BIO_get_data(bio))->expected = len;
+    ((struct batch *)BIO_get_data(bio))->expected = len;
 }
 
 size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len, char *to,
@@ -178,10 +167,7 @@ size_t tls_records_decrypt(struct ssl_st *ssl, const char *received, size_t len,
     (void)pthread_once(&once, create_methods);
     BIO *bio = SSL_get_rbio(ssl);
     if (BIO_method_type(bio) != supplier_type) {
-        *error = SSL_ERROR_SYSCALL;
-        bio = supplier ? BIO_new(supplier) : NULL;
-        if (!bio)
-            return 0;
+        bio = allocated(BIO_new(supplier));
         BIO_set_init(bio, 1);
         SSL_set0_rbio(ssl, bio);
     }

@@ -5,7 +5,6 @@
 
 #include "common/base/buf.h"
 #include "common/base/json.h"
-#include "common/base/status.h"
 #include "common/base/text.h"
 
 struct member_check {
@@ -53,7 +52,5 @@ const char *change_request_check(const struct change_request_rules *rules,
 
     struct member_check check = {rules, .all_known = true};
     json_each(memory->json, check_member, &check);
-    if (!check.all_known)
-        return rules->wrong_member;
-    return memory->failed ? status_text(ST_NO_MEMORY) : NULL;
+    return check.all_known ? NULL : rules->wrong_member;
 }

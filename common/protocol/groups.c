@@ -38,12 +38,11 @@ void group_list_add(struct buf *out, struct group_list *list)
     wire_groups(&(struct wire){.out = out, .depth = 1}, list);
 }
 
-bool group_list_read(struct group_list *list, const struct json *json)
+void group_list_read(struct group_list *list, const struct json *json)
 {
     *list = (struct group_list){};
     struct wire wire = wire_reader(json, &list->memory);
     wire_groups(&wire, list);
-    return !list->memory.failed;
 }
 
 static int compare_name(const void *name, const void *group)

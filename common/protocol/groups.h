@@ -30,9 +30,9 @@ struct group_list {
 
 /* Adds the member to an open JSON object. */
 void group_list_add(struct buf *out, struct group_list *list);
-/* Reads `json`, which may be NULL, and must outlive the list. Returns false if memory runs out. In
- * any case, the caller frees `list->memory` with wire_memory_free(). */
-bool group_list_read(struct group_list *list, const struct json *json) MUST_CHECK;
+/* Reads `json`, which may be NULL, and must outlive the list. The caller frees
+ * `list->memory` with wire_memory_free(). */
+void group_list_read(struct group_list *list, const struct json *json);
 struct group *group_list_find(const struct group_list *list, const char *name); /* Or NULL. */
 
 enum group_action {

@@ -1,7 +1,6 @@
 /* Writes and reads the list of lasting links, and the requests that add or revoke one (links.h). */
 #include "common/protocol/links.h"
 
-#include "common/base/buf.h"
 #include "common/protocol/change_request.h"
 
 static const char *const actions[] = {"add", "revoke", NULL};
@@ -29,7 +28,6 @@ void link_list_write(struct buf *out, struct link_list *list)
 {
     struct wire wire = wire_writer(out);
     wire_links(&wire, list);
-    out->failed |= list->memory.failed;
 }
 
 bool link_list_read(struct link_list *list, struct json *json)
@@ -37,7 +35,7 @@ bool link_list_read(struct link_list *list, struct json *json)
     *list = (struct link_list){.memory.json = json};
     struct wire wire = wire_reader(json, &list->memory);
     wire_links(&wire, list);
-    return json && !list->memory.failed;
+    return json != NULL;
 }
 
 static void wire_change(struct wire *wire, struct link_change *change)

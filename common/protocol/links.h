@@ -32,8 +32,8 @@ struct link_list {
 };
 
 void link_list_write(struct buf *out, struct link_list *list);
-/* Reads `json`, which the list takes over. Returns false if it is NULL, or if memory runs out. In
- * any case, the caller frees `list->memory`. */
+/* Reads `json`, which the list takes over. Returns false if it is NULL. In any case, the caller
+ * frees `list->memory`. */
 bool link_list_read(struct link_list *list, struct json *json) MUST_CHECK;
 
 enum link_action { LINK_ADD, LINK_REVOKE };

@@ -139,8 +139,6 @@ bool offsite_copies_read(struct offsite_copies *copies, const struct json *json)
 
     copies->count = 0;
     wire_offsite_copies(&wire, copies);
-
-    bool ok = json && !memory.failed;
     wire_memory_free(&memory);
-    return ok;
+    return json != NULL;
 }

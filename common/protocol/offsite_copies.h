@@ -57,7 +57,7 @@ void offsite_copies_merge(struct offsite_copies *copies, const struct offsite_co
 
 /* Writes or reads the member "offsite". The reader skips invalid names and surplus copies. */
 void wire_offsite_copies(struct wire *wire, struct offsite_copies *copies);
-/* Appends an object with only that member. The caller checks buf_ok(). */
+/* Appends an object with only that member. */
 void offsite_copies_write(struct offsite_copies *copies, struct buf *out);
-/* Overwrites `copies`. Returns false if `json` is NULL, or if memory runs out. */
+/* Overwrites `copies`. Returns false if `json` is NULL. */
 bool offsite_copies_read(struct offsite_copies *copies, const struct json *json) MUST_CHECK;

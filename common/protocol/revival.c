@@ -10,7 +10,6 @@ static void put_encoded(struct buf *out, const char *name, const struct buf *tex
     SCOPED_BUF encoded = {};
     key_encode(&encoded, buf_text(text), text->len);
     json_put_text(out, name, buf_text(&encoded));
-    out->failed |= !buf_ok(text) || !buf_ok(&encoded);
 }
 
 static void write_part(struct buf *out, const char *name, const struct key *key,
@@ -42,7 +41,7 @@ void revival_write(struct buf *out, const struct key *key, const struct revival 
 static bool read_encoded(struct buf *out, const struct json *json, const char *name)
 {
     buf_adds(out, string_member(json, name));
-    return out->len && buf_ok(out) && key_decode_in_place(out->data);
+    return out->len && key_decode_in_place(out->data);
 }
 
 static bool read_part(struct revival_part *part, const struct json *json)

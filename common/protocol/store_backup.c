@@ -120,14 +120,13 @@ bool store_backup_encrypt(const struct backup_content *content, const char *pass
     if (!password_encrypt(password, &text, &message))
         return false;
     base64_add(encrypted, message.data, message.len);
-    return buf_ok(encrypted);
+    return true;
 }
 
 static bool decode(const char *encrypted, struct buf *message)
 {
     size_t len = strlen(encrypted);
-    char *bytes = len ? buf_extend(message, len) : NULL;
-    long decoded = bytes ? base64_decode(bytes, len, encrypted, len) : -1;
+    long decoded = base64_decode(buf_extend(message, len), len, encrypted, len);
     if (decoded < 0)
         return false;
 
@@ -151,5 +150,5 @@ bool store_backup_decrypt(const char *encrypted, const char *password,
     struct wire wire = wire_reader(memory->json, memory);
     wire_content(&wire, content);
     content->export = wire_copy(memory, end + 1);
-    return !memory->failed;
+    return true;
 }

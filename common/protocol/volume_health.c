@@ -205,12 +205,11 @@ enum status volume_health_read(struct volume_health *health, struct json *json)
 {
     *health = (struct volume_health){.memory.json = json};
     struct wire wire = wire_reader(json, &health->memory);
-    enum status st = wire_health(&wire, health) ? ST_OK : ST_NOT_FOUND;
-    if (health->memory.failed)
-        st = ST_NO_MEMORY;
-    if (st)
-        volume_health_free(health);
-    return st;
+    if (wire_health(&wire, health))
+        return ST_OK;
+
+    volume_health_free(health);
+    return ST_NOT_FOUND;
 }
 
 void volume_health_free(struct volume_health *health)

@@ -114,7 +114,7 @@ struct volume_health {
  * in a report without them. */
 void volume_health_write(struct buf *out, struct volume_health *health);
 /* Reads a response, and takes over `json`, which may be NULL. Returns ST_NOT_FOUND if it is not
- * from a larder-volume, or ST_NO_MEMORY. The report is zeroed after a failure. */
+ * from a larder-volume. The report is zeroed after a failure. */
 enum status volume_health_read(struct volume_health *health, struct json *json) MUST_CHECK;
 /* Frees what the report owns, and zeroes it. */
 void volume_health_free(struct volume_health *health);

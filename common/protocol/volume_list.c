@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/format/network/address.h"
@@ -158,7 +157,6 @@ void volume_list_json(struct buf *out, struct volume_list *list)
 {
     struct wire wire = wire_writer(out);
     wire_volumes(&wire, list);
-    out->failed |= list->memory.failed;
 }
 
 bool volume_list_read(struct volume_list *list, struct json *json)
@@ -167,9 +165,7 @@ bool volume_list_read(struct volume_list *list, struct json *json)
     list->memory.json = json;
     struct wire wire = wire_reader(json, &list->memory);
     wire_volumes(&wire, list);
-    if (list->memory.failed)
-        list->count = 0;
-    return !list->memory.failed && json_is_list(json_member(json, "volumes"));
+    return json_is_list(json_member(json, "volumes"));
 }
 
 void volume_list_free(struct volume_list *list)

@@ -73,11 +73,11 @@ struct volume_list {
     bool needs_encryption;     /* The store refuses new volumes without --encrypted-disks. */
 };
 
-/* Appends the response. If `list->memory` has failed, so does `out`. */
+/* Appends the response. */
 void volume_list_json(struct buf *out, struct volume_list *list);
 /* Replaces the contents of `list`, which must be zeroed or hold an earlier result. It always takes
- * over `json`, which may be NULL. Returns false, with no items, if `json` has no list of volumes or
- * memory runs out. */
+ * over `json`, which may be NULL. Returns false, with no items, if `json` has no list of volumes.
+ */
 bool volume_list_read(struct volume_list *list, struct json *json);
 void volume_list_free(struct volume_list *list);
 /* Declares a local list that is freed when its scope ends: `SCOPED_VOLUME_LIST list = {0}`. */

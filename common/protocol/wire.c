@@ -2,9 +2,11 @@
 #include "common/protocol/wire.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 
@@ -17,13 +19,11 @@ struct wire_block {
 
 void *wire_allocate(struct wire_memory *memory, size_t count, size_t size)
 {
-    struct wire_block *block = NULL;
-    if (count < SIZE_MAX / 2 / size)
-        block = calloc(1, sizeof *block + count * size);
-    memory->failed |= !block;
-    if (!block)
-        return NULL;
+    size_t total;
+    if (ckd_mul(&total, count, size) || ckd_add(&total, total, sizeof(struct wire_block)))
+        out_of_memory();
 
+    struct wire_block *block = xcalloc(1, total);
     block->next = memory->blocks;
     memory->blocks = block;
     return block->bytes;
@@ -32,8 +32,7 @@ void *wire_allocate(struct wire_memory *memory, size_t count, size_t size)
 const char *wire_copy(struct wire_memory *memory, const char *text)
 {
     size_t size = strlen(text) + 1;
-    char *copy = wire_allocate(memory, size, 1);
-    return copy ? memcpy(copy, text, size) : "";
+    return memcpy(wire_allocate(memory, size, 1), text, size);
 }
 
 void wire_memory_free(struct wire_memory *memory)
@@ -189,9 +188,8 @@ void wire_open(struct wire *wire, const char *name)
 
 static void *allocate_items(struct wire *wire, size_t wanted, size_t *count, size_t size)
 {
-    void *items = wanted ? wire_allocate(wire->memory, wanted, size) : NULL;
-    *count = items ? wanted : 0;
-    return items;
+    *count = wanted;
+    return wanted ? wire_allocate(wire->memory, wanted, size) : NULL;
 }
 
 void *wire_open_list(struct wire *wire, const char *name, void *items, size_t *count, size_t size)

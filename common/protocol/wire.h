@@ -33,12 +33,11 @@ struct json;
 struct wire_memory {
     struct json *json; /* The parsed message, into which texts may point, or NULL. */
     struct wire_block *blocks;
-    bool failed; /* An allocation has failed, so the message is incomplete. */
 };
 
-/* Returns a zeroed array, or NULL if memory runs out. */
+/* Returns a zeroed array. */
 void *wire_allocate(struct wire_memory *memory, size_t count, size_t size) MUST_CHECK;
-/* Returns a copy of the text, or "" if memory runs out. */
+/* Returns a copy of the text. */
 const char *wire_copy(struct wire_memory *memory, const char *text) MUST_CHECK;
 void wire_memory_free(struct wire_memory *memory);
 
@@ -58,10 +57,9 @@ struct wire {
     } levels[WIRE_DEPTH];
 };
 
-/* Begins a message in `out`. End it with wire_close(), and then check buf_ok(). */
+/* Begins a message in `out`. End it with wire_close(). */
 struct wire wire_writer(struct buf *out);
-/* Begins to read a JSON object, which must outlive the texts that are read from it. Afterwards,
- * check `memory->failed`. */
+/* Begins to read a JSON object, which must outlive the texts that are read from it. */
 struct wire wire_reader(const struct json *json, struct wire_memory *memory);
 
 void wire_uint(struct wire *wire, const char *name, uint64_t *value);

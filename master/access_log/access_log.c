@@ -162,7 +162,7 @@ void access_log_add(const struct access_entry *entry)
     struct stream *stream = &streams[entry->stream];
     (void)pthread_mutex_lock(&queue.lock);
     format_line(&queue.line, entry);
-    if (buf_ok(&queue.line) && stream->used + queue.line.len <= BUFFER_SIZE) {
+    if (stream->used + queue.line.len <= BUFFER_SIZE) {
         memcpy(stream->text[stream->active] + stream->used, queue.line.data, queue.line.len);
         stream->used += queue.line.len;
     } else {

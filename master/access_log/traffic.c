@@ -143,10 +143,8 @@ static const char *copy_printable(struct wire_memory *memory, const char *text, 
 {
     if (!len)
         return "";
-    char *copy = wire_allocate(memory, len + 1, 1);
-    if (!copy)
-        return "";
 
+    char *copy = wire_allocate(memory, len + 1, 1);
     for (size_t at = 0; at < len;) {
         size_t size = text_utf8(text + at, len - at);
         if (size && control_code(text + at) < 0) {
@@ -163,7 +161,6 @@ static const char *copy_encoded(struct wire_memory *memory, const char *name, si
 {
     SCOPED_BUF text = {};
     key_encode(&text, name, len);
-    memory->failed |= !buf_ok(&text);
     return wire_copy(memory, buf_text(&text));
 }
 
@@ -226,7 +223,7 @@ static void read_refusals(struct traffic_report *report)
 {
     report->refusals = wire_allocate(&report->memory, TRAFFIC_REFUSALS, sizeof *report->refusals);
     SCOPED_LOCK(&refusals_lock);
-    for (size_t i = 0; report->refusals && i < TRAFFIC_REFUSALS && refusals[i].refusal.count; i++) {
+    for (size_t i = 0; i < TRAFFIC_REFUSALS && refusals[i].refusal.count; i++) {
         struct traffic_refusal *copy = &report->refusals[report->refusal_count++];
         *copy = refusals[i].refusal;
         for (size_t n = 0; n < REFUSED_TEXTS; n++)
@@ -261,7 +258,7 @@ static void read_rows(struct traffic_report *report, enum traffic_group group, u
 
     SCOPED_LOCK(&tables_lock);
     rows->list = wire_allocate(&report->memory, table->count + 1, sizeof *rows->list);
-    for (size_t i = 0; rows->list && i <= table->count; i++) {
+    for (size_t i = 0; i <= table->count; i++) {
         const struct row *row = &table->rows[i];
 
         struct traffic_row sum = {.name = TRAFFIC_OTHERS};
@@ -310,6 +307,5 @@ void traffic_metrics(struct buf *out)
                      strcmp(row->name, TRAFFIC_OTHERS) != 0 ? row->name : "", row->figures[figure]);
     }
 
-    out->failed |= report.memory.failed;
     wire_memory_free(&report.memory);
 }

@@ -19,6 +19,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -185,16 +186,10 @@ static enum status load_file(struct master *master, bool is_reload, struct buf *
 
 enum status accounts_open(struct master *master, struct buf *why)
 {
-    struct accounts *accounts = calloc(1, sizeof *accounts);
+    struct accounts *accounts = xcalloc(1, sizeof *accounts);
     master->accounts = accounts;
-    if (accounts) {
-        (void)pthread_mutex_init(&accounts->lock, NULL);
-        accounts->in_force = credentials_new(&policy_reader);
-    }
-    if (!accounts || !accounts->in_force) {
-        buf_adds(why, status_text(ST_NO_MEMORY));
-        return ST_NO_MEMORY;
-    }
+    (void)pthread_mutex_init(&accounts->lock, NULL);
+    accounts->in_force = credentials_new(&policy_reader);
 
     if (!master->config->credentials)
         return ST_OK;
@@ -278,7 +273,7 @@ static const char *decrypt_table(const char *document, struct stored_accounts *s
 
     account_table_free(&stored->table);
     if (result)
-        return "this release cannot parse the store's access keys; upgrade this master";
+        return ACCOUNTS_INVALID;
     return secret_is_set() ? OTHER_SECRET : NO_SECRET;
 }
 
@@ -352,7 +347,8 @@ static void report_lost_override(const struct account_table *table)
 
 /* Replaces the accounts in force with the stored ones and those of the file. Stored accounts that
  * may be outdated grant nothing, but they still keep an old file from reviving what they know to be
- * removed. Returns false if memory runs out, which leaves no account. */
+ * removed. Returns false if the file cannot be merged or a line is invalid, which leaves no
+ * account. */
 static bool compute(struct master *master)
 {
     struct accounts *accounts = master->accounts;
@@ -365,7 +361,7 @@ static bool compute(struct master *master)
                                (stored.needs_reencryption && secret_follows_leak());
     stored.table.is_doubtful = why != NULL;
 
-    lines.failed = merge_file(master, &stored.table) != ST_OK;
+    enum status merge_error = merge_file(master, &stored.table);
     if (stored.table.refused.len && master->config->credentials_role == SOURCE_SEPARATE)
         log_event(LOG_WARN, "master", "event=accounts-refused accounts=\"%s\" error=\"%s\"",
                   buf_text(&stored.table.refused),
@@ -378,7 +374,8 @@ static bool compute(struct master *master)
         accounts->unstored_since_ms = loop_now_ms();
 
     report_lost_override(&stored.table);
-    account_table_add_lines(&stored.table, why != NULL, &lines);
+    if (!merge_error)
+        account_table_add_lines(&stored.table, why != NULL, &lines);
     update_slips(accounts, &stored.table, &lines);
     if (why && lines.len && master->config->credentials_role != SOURCE_MIRROR)
         suspend_builtin_policies(&stored.table, &lines);
@@ -386,6 +383,8 @@ static bool compute(struct master *master)
     if (why && why != accounts->logged && find_settings(master))
         log_event(LOG_ERROR, "master", "event=accounts-unavailable error=\"%s\"", why);
     accounts->logged = why;
+    if (merge_error)
+        why = merge_error == ST_CORRUPT ? ACCOUNTS_INVALID : status_text(merge_error);
 
     /* Accept no access key if this master may have missed a `larder key rotate-all`. After a leak,
      * this index and this file may both have the secret keys that were stolen. */
@@ -406,7 +405,7 @@ static bool compute(struct master *master)
      * key. */
     master->key_era = account_rotation_era(&stored.table);
     account_table_free(&stored.table);
-    return ok;
+    return ok && !merge_error;
 }
 
 void accounts_refresh(struct master *master)
@@ -497,10 +496,7 @@ bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void
         cluster_why_no_index(cluster))
         return false;
 
-    struct catch_up *catch_up = malloc(sizeof *catch_up);
-    if (!catch_up)
-        return false;
-
+    struct catch_up *catch_up = xmalloc(sizeof *catch_up);
     *catch_up = (struct catch_up){
         {.loop = worker->loop, .done = caught_up, .arg = catch_up}, worker->master, retry, arg};
     read_index_pass(cluster, &catch_up->wait, 0);

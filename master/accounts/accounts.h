@@ -16,7 +16,8 @@ struct account;
 struct master;
 struct worker;
 
-#define ACCOUNT_CHANGED "the access key has just been changed or removed; try again"
+#define ACCOUNT_CHANGED  "the access key has just been changed or removed; try again"
+#define ACCOUNTS_INVALID "this release cannot parse the store's access keys; upgrade this master"
 
 /* The largest table fits into the largest document after encryption and base64. */
 enum {
@@ -81,6 +82,7 @@ const char *accounts_read_stored(const struct master *master,
                                  struct stored_accounts *stored) MUST_CHECK;
 /* Appends the document of the setting that replaces the one with the number `base`. */
 bool accounts_encrypt(struct buf *out, uint64_t base, const struct buf *text) MUST_CHECK;
-/* Applies this master's file, if it has one, to a table. */
+/* Applies this master's file, if it has one, to a table. It fails like account_merge(), and the
+ * table must not be used then. */
 enum status accounts_merge_file(const struct master *master,
                                 struct account_table *table) MUST_CHECK;

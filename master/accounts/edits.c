@@ -26,10 +26,9 @@ const char *accounts_read_all(const struct master *master, struct account_table 
 {
     struct stored_accounts stored = {};
     const char *why = accounts_read_stored(master, &stored);
-    if (!why) {
-        if (accounts_merge_file(master, &stored.table))
-            why = status_text(ST_NO_MEMORY);
-    }
+    enum status st = why ? ST_OK : accounts_merge_file(master, &stored.table);
+    if (st)
+        why = st == ST_CORRUPT ? ACCOUNTS_INVALID : status_text(st);
 
     *table = stored.table;
     return why;
@@ -171,8 +170,6 @@ enum status accounts_apply_request(const struct master *master, struct account_t
                                    const struct account_request *request, struct buf *why)
 {
     const char *document = request->wanted.details[DETAIL_DOCUMENT];
-    if (!request->name.data || !buf_ok(&request->name) || !account_text_ok(&request->wanted))
-        return ST_NO_MEMORY;
     if (request->action == ACCOUNT_REMOVE && !check_removal(table, request->name.data, why))
         return ST_CONDITION;
 
@@ -193,26 +190,27 @@ enum status accounts_apply_request(const struct master *master, struct account_t
     SCOPED_BUF text = {};
     SCOPED_JSON *json = json_parse(document, strlen(document), NULL);
     json_add_value(&text, json);
-    if (!json || !buf_ok(&text))
-        return ST_NO_MEMORY;
-
     compact.wanted.details[DETAIL_DOCUMENT] = text.data;
     return apply(master, table, &compact, why);
 }
 
 /* --- Lasting links --- */
 
-void accounts_remove_ended_links(const struct master *master, struct account_table *table)
+enum status accounts_remove_ended_links(const struct master *master, struct account_table *table)
 {
-    struct account_table others = {};
     if (!account_space_of_links(table))
-        return;
+        return ST_OK;
 
+    struct account_table others = {};
+    enum status st = ST_OK;
     if (master->config->credentials_role == SOURCE_SEPARATE)
-        table->failed |= accounts_merge_file(master, &others) != ST_OK;
-    if (!table->failed)
-        links_remove_ended(&(struct link_accounts){table, &others, clock_earliest_ms(master)});
+        st = accounts_merge_file(master, &others);
+
+    const struct link_accounts accounts = {table, &others, clock_earliest_ms(master)};
+    if (!st && !links_remove_ended(&accounts))
+        st = ST_CORRUPT;
     account_table_free(&others);
+    return st;
 }
 
 enum status accounts_apply_link(const struct master *master, struct account_table *table,

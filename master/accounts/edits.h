@@ -30,5 +30,7 @@ enum status accounts_apply_group(const struct master *master, struct account_tab
 enum status accounts_apply_link(const struct master *master, struct account_table *table,
                                 const struct link_change *change, const char *creator,
                                 struct link_list *added, struct buf *why) MUST_CHECK;
-/* Calls links_remove_ended() with this master's file and time. */
-void accounts_remove_ended_links(const struct master *master, struct account_table *table);
+/* Calls links_remove_ended() with this master's file and time. Returns ST_CORRUPT if that fails,
+ * or an error of accounts_merge_file(). The table must not be stored after an error. */
+enum status accounts_remove_ended_links(const struct master *master,
+                                        struct account_table *table) MUST_CHECK;

@@ -39,23 +39,24 @@ static const char *read_store(const struct master *master, struct account_table 
         if (public_access_has(settings, RESTRICT_PUBLIC_BUCKETS))
             add_guard(guards, "the public access block", settings->bucket);
     }
-    if (!buf_ok(guards))
-        return status_text(ST_NO_MEMORY);
 
     return accounts_read_all(master, all);
 }
 
-static void add_root_password(const struct account_table *all, struct buf *password)
+/* Appends the secret key of any root access key. Returns false if its line is invalid. */
+static bool add_root_password(const struct account_table *all, struct buf *password)
 {
     const struct account_entry *entry = all->first;
     while (entry && !account_line_is_root(entry->line))
         entry = entry->next;
     if (!entry)
-        return;
+        return true;
 
     SCOPED_ACCOUNT_TEXT root = {};
-    password->failed |= account_request_find(all, entry->name, &root) != ST_OK;
+    if (account_request_find(all, entry->name, &root))
+        return false;
     buf_adds(password, buf_text(&root.secret));
+    return true;
 }
 
 const char *accounts_export(const struct master *master, struct buf *out, struct buf *root_password)
@@ -64,10 +65,10 @@ const char *accounts_export(const struct master *master, struct buf *out, struct
     SCOPED_BUF guards = {};
 
     const char *why = read_store(master, &all, &guards);
-    if (!why)
-        account_export(&all, buf_text(&guards), out);
-    if (!why && root_password)
-        add_root_password(&all, root_password);
+    if (!why && !account_export(&all, buf_text(&guards), out))
+        why = ACCOUNTS_INVALID;
+    if (!why && root_password && !add_root_password(&all, root_password))
+        why = ACCOUNTS_INVALID;
 
     account_table_free(&all);
     return why;
@@ -78,7 +79,7 @@ bool accounts_lack_backup_password(const struct master *master)
     struct account_table all = {};
     SCOPED_BUF password = {};
     bool has_keys = !accounts_read_all(master, &all) && all.first;
-    add_root_password(&all, &password);
+    (void)add_root_password(&all, &password); /* An invalid line counts as no password. */
     account_table_free(&all);
     return has_keys && store_backup_judge_password(buf_text(&password)) != BACKUP_KEYS_ENCRYPTED;
 }

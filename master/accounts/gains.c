@@ -19,6 +19,7 @@
 #include "common/access/accounts/account_groups.h"
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/link_entry.h"
+#include "common/base/alloc.h"
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
@@ -42,7 +43,6 @@ struct text_set {
     void *tree;
     struct item *first, *last;
     size_t count;
-    bool failed;
 };
 
 static void free_item(void *arg)
@@ -57,23 +57,17 @@ static int by_text(const void *a, const void *b)
     return strcmp(((const struct item *)a)->text, ((const struct item *)b)->text);
 }
 
-/* Finds or adds the text. Returns NULL if memory runs out. */
+/* Finds or adds the text. */
 static struct item *set_add(struct text_set *set, const struct buf *text)
 {
     struct item *const *found =
         (struct item **)tfind(&(struct item){.text = buf_text(text)}, &set->tree, by_text);
-    set->failed |= !buf_ok(text);
     if (found)
         return *found;
 
-    struct item *item = calloc(1, sizeof *item + text->len + 1);
-    if (item)
-        item->text = memcpy(item + 1, buf_text(text), text->len);
-    if (!item || !tsearch(item, &set->tree, by_text)) {
-        free(item);
-        set->failed = true;
-        return NULL;
-    }
+    struct item *item = xcalloc(1, sizeof *item + text->len + 1);
+    item->text = memcpy(item + 1, buf_text(text), text->len);
+    (void)allocated(tsearch(item, &set->tree, by_text));
 
     *(set->last ? &set->last->next : &set->first) = item;
     set->last = item;
@@ -186,7 +180,6 @@ static void add_telling_words(struct buf *out, const struct account *const accou
         for (const struct account *at = accounts[side]; at; at = account_parent(at))
             for (size_t i = 0; account_policy(at, i); i++)
                 policy_add_patterns(account_policy(at, i), SOME_NAME, NULL, &patterns);
-    out->failed |= !buf_ok(&patterns);
     if (!memchr(buf_text(&patterns), *SOME_NAME, patterns.len))
         return;
 
@@ -205,7 +198,6 @@ static void add_telling_words(struct buf *out, const struct account *const accou
 
     for (const struct item *item = words.first; item; item = item->next)
         buf_add(out, item->text, strlen(item->text) + 1);
-    out->failed |= words.failed || !buf_ok(&word);
     tdestroy(words.tree, free_item);
 }
 
@@ -214,7 +206,7 @@ static bool stands_out(const struct item *cohort, const char *name)
     for (const char *word = NULL; (word = strings_next(&cohort->words, word));)
         if (strstr(name, word) || strstr(word, name))
             return true;
-    return !buf_ok(&cohort->words);
+    return false;
 }
 
 /* Adds the access key to its cohort if the edit affects it. */
@@ -225,24 +217,21 @@ static void join_cohort(struct comparison *comparison, const char *name)
     SCOPED_BUF before = {}, after = {};
     add_rules(&before, comparison->edited, &subject.reach, accounts[0], "#before");
     add_rules(&after, comparison->edited, &subject.reach, accounts[1], "#after");
-    comparison->cohorts.failed |= !buf_ok(&before) || !buf_ok(&after);
     if (buf_equal(&before, &after))
         return;
 
     buf_addf(&before, "\n\n%s", buf_text(&after));
     size_t known = comparison->cohorts.count;
     struct item *cohort = set_add(&comparison->cohorts, &before);
-    if (cohort && comparison->cohorts.count > known)
+    if (comparison->cohorts.count > known)
         add_telling_words(&cohort->words, accounts);
 
-    if (cohort && stands_out(cohort, account_principal(accounts[1]))) {
+    if (stands_out(cohort, account_principal(accounts[1]))) {
         buf_addf(&before, "\n\n%s", account_principal(accounts[1]));
         cohort = set_add(&comparison->cohorts, &before);
     }
-    if (cohort) {
-        cohort->member = name;
-        cohort->uses.users++;
-    }
+    cohort->member = name;
+    cohort->uses.users++;
 }
 
 /* --- Comparing one cohort --- */
@@ -263,7 +252,6 @@ static void add_named_buckets(struct text_set *buckets, const struct account *ac
     reach_add_patterns(&patterns, account, claims);
     for (const char *at = NULL; (at = strings_next(&patterns, at));)
         add_bucket(buckets, at, strcspn(at, "/"));
-    buckets->failed |= !buf_ok(&patterns);
 }
 
 /* Adds the buckets that can give an access key more than its own rules do. */
@@ -297,11 +285,9 @@ static bool record_gain(struct comparison *comparison, const char *bucket,
         buf_add_number(&text, gains[use]);
     reach_add_label(&text, bucket);
     struct item *gain = set_add(&comparison->gains, &text);
-    if (gain && buf_ok(&text)) {
-        gain->uses.bucket = gain->text + USE_COUNT;
-        gain->uses.users += users;
-        memcpy(gain->uses.extents, gains, sizeof gain->uses.extents);
-    }
+    gain->uses.bucket = gain->text + USE_COUNT;
+    gain->uses.users += users;
+    memcpy(gain->uses.extents, gains, sizeof gain->uses.extents);
     return true;
 }
 
@@ -354,7 +340,7 @@ static enum status compare_cohort(struct comparison *comparison, const char *mem
     has_gained |= record_gain(comparison, SAMPLE_TEXT, general.gains, users);
     if (has_gained)
         comparison->report->users += users;
-    return buckets.failed ? ST_NO_MEMORY : st;
+    return st;
 }
 
 static enum status drop_limit_if_gained(struct comparison *comparison,
@@ -377,8 +363,8 @@ static enum status check_limit(struct comparison *comparison, const char *name)
     add_named_buckets(&before, subject.before, subject.reach.claims);
     add_named_buckets(&after, subject.after, subject.reach.claims);
 
-    enum status st = before.failed || after.failed ? ST_NO_MEMORY : ST_OK;
-    if (!st && before.count)
+    enum status st = ST_OK;
+    if (before.count)
         st = drop_limit_if_gained(comparison, &subject, SAMPLE_TEXT);
     for (const struct item *bucket = before.first; !st && bucket; bucket = bucket->next)
         if (!comparison->report->drops_limit && !tfind(bucket, &after.tree, by_text))
@@ -437,8 +423,6 @@ static enum status compare_all(struct comparison *comparison, const struct accou
 
     report->buckets =
         wire_allocate(&report->memory, comparison->gains.count + 1, sizeof *report->buckets);
-    if (!report->buckets || comparison->cohorts.failed || comparison->gains.failed)
-        return ST_NO_MEMORY;
     for (struct item *gain = comparison->gains.first; gain; gain = gain->next) {
         gain->uses.bucket = wire_copy(&report->memory, gain->uses.bucket);
         report->buckets[report->count++] = gain->uses;
@@ -458,33 +442,37 @@ static void free_policy(void *policy)
     policy_free(policy);
 }
 
-/* Returns NULL if memory runs out. */
+/* Returns NULL if a line is invalid. */
 static struct credentials *make_set(const struct buf *lines)
 {
     static const struct policy_reader reader = {parse_policy, free_policy};
     struct credentials *set = credentials_new(&reader);
-    if (set && credentials_replace(set, lines, NULL))
+    if (credentials_replace(set, lines, NULL))
         return set;
     credentials_free(set);
     return NULL;
 }
 
-static void add_enabled_line(struct buf *lines, const struct account_table *table,
+/* Returns false if the entry's line is invalid. */
+static bool add_enabled_line(struct buf *lines, const struct account_table *table,
                              const struct account_entry *entry)
 {
     if (!strstr(entry->line, " status=" STATUS_DISABLED)) {
         buf_addf(lines, "%s\n", entry->line);
-        return;
+        return true;
     }
 
     SCOPED_ACCOUNT_TEXT account = {};
-    lines->failed |= account_request_find(table, entry->name, &account) != ST_OK;
+    if (account_request_find(table, entry->name, &account))
+        return false;
+
     account_text_set(&account, DETAIL_STATUS, NULL);
     account_text_compose(lines, entry->name, &account, &account);
     buf_addc(lines, '\n');
+    return true;
 }
 
-/* Reads the table's accounts and one further line. Returns false if memory runs out. */
+/* Reads the table's accounts and one further line. Returns false if a line is invalid. */
 static bool snapshot_take(struct snapshot *snapshot, const struct account_table *table,
                           const struct buf *line)
 {
@@ -492,12 +480,12 @@ static bool snapshot_take(struct snapshot *snapshot, const struct account_table 
     account_table_add_lines(table, false, &actual);
     buf_adds(&actual, buf_text(line));
     snapshot->actual = make_set(&actual);
-    if (!snapshot->actual || !buf_ok(line))
+    if (!snapshot->actual)
         return false;
 
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
-        if (entry->line)
-            add_enabled_line(&enabled, table, entry);
+        if (entry->line && !add_enabled_line(&enabled, table, entry))
+            return false;
     buf_adds(&enabled, buf_text(line));
     if (buf_equal(&enabled, &actual))
         return true;
@@ -535,15 +523,15 @@ static enum status try_edit(struct comparison *comparison, struct account_table 
     SCOPED_BUF future_user = {}, why = {};
     add_future_user(&future_user, table, comparison->edited);
     if (!snapshot_take(&comparison->before, table, &future_user))
-        return ST_NO_MEMORY;
+        return ST_CORRUPT;
 
     enum status st = group->name ? account_groups_apply(group, table, &none, &why)
                                  : account_request_apply(request, table, &none, &why);
     if (st)
-        return st == ST_NO_MEMORY ? st : ST_OK;
+        return st == ST_CORRUPT ? st : ST_OK;
 
     if (!snapshot_take(&comparison->after, table, &future_user))
-        return ST_NO_MEMORY;
+        return ST_CORRUPT;
     return compare_all(comparison, table);
 }
 
@@ -572,8 +560,8 @@ enum status gains_find(struct reach reach, struct account_table *table,
     if (strcmp(comparison.edited, ANONYMOUS) == 0)
         report->access_key = ANONYMOUS;
 
-    enum status st = buf_ok(&body) && buf_ok(&request.name) ? ST_OK : ST_NO_MEMORY;
-    if (!st && !fault)
+    enum status st = ST_OK;
+    if (!fault)
         st = try_edit(&comparison, table, &request, &group);
 
     tdestroy(comparison.cohorts.tree, free_item);

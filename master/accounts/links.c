@@ -55,11 +55,11 @@ static void write_policy(struct buf *out, const char *key, const char *version)
     }
     json_close_object(out);
     json_close_object(out);
-    out->failed |= !buf_ok(&resource);
 }
 
-/* Sets the link's key and version from a policy that write_policy() has made. */
-static void read_policy(const char *document, struct link *link, struct wire_memory *memory)
+/* Sets the link's key and version from a policy that write_policy() has made. Returns false if the
+ * document is not JSON. */
+static bool read_policy(const char *document, struct link *link, struct wire_memory *memory)
 {
     SCOPED_JSON *policy = json_parse(document, strlen(document), NULL);
     const struct json *statement = json_member(policy, "Statement");
@@ -76,22 +76,22 @@ static void read_policy(const char *document, struct link *link, struct wire_mem
 
     link->key = wire_copy(memory, buf_text(&key));
     link->version = wire_copy(memory, string_member(equals, VERSION_KEY));
-    memory->failed |= !policy || !buf_ok(&key);
+    return policy != NULL;
 }
 
 /* --- Listing --- */
 
-static struct link describe(const char *name, const struct account_text *account,
-                            struct wire_memory *memory)
+/* Fills in `link`. Returns false if its policy is invalid. */
+static bool describe(struct link *link, const char *name, const struct account_text *account,
+                     struct wire_memory *memory)
 {
     const char *creator = account->details[DETAIL_PARENT];
     const char *document = account->details[DETAIL_DOCUMENT];
-    struct link link = {.name = wire_copy(memory, name),
-                        .creator = wire_copy(memory, creator ? creator : ""),
-                        .expires_ms = account->expires_ms,
-                        .target = ""};
-    read_policy(document ? document : "{}", &link, memory);
-    return link;
+    *link = (struct link){.name = wire_copy(memory, name),
+                          .creator = wire_copy(memory, creator ? creator : ""),
+                          .expires_ms = account->expires_ms,
+                          .target = ""};
+    return read_policy(document ? document : "{}", link, memory);
 }
 
 static size_t count_links(const struct account_table *table)
@@ -102,18 +102,21 @@ static size_t count_links(const struct account_table *table)
     return count;
 }
 
-void links_list(const struct account_table *table, struct link_list *list)
+bool links_list(const struct account_table *table, struct link_list *list)
 {
     list->links = wire_allocate(&list->memory, count_links(table) + 1, sizeof *list->links);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT account = {};
-        if (!list->links || !is_link(entry))
+        if (!is_link(entry))
             continue;
 
-        list->memory.failed |= account_request_find(table, entry->name, &account) != ST_OK;
-        list->links[list->count++] =
-            describe(link_entry_name(entry->name), &account, &list->memory);
+        if (account_request_find(table, entry->name, &account))
+            return false;
+        struct link *link = &list->links[list->count++];
+        if (!describe(link, link_entry_name(entry->name), &account, &list->memory))
+            return false;
     }
+    return true;
 }
 
 /* --- The creator --- */
@@ -168,7 +171,7 @@ static const char *find_admin(const struct link_accounts *accounts)
 
 /* --- Removing --- */
 
-/* Returns ST_OK if the link still works, or ST_NOT_FOUND if it has ended. */
+/* Returns ST_OK if the link still works, ST_NOT_FOUND if it has ended, or ST_CORRUPT. */
 static enum status check_link(const struct link_accounts *accounts, const char *entry)
 {
     SCOPED_ACCOUNT_TEXT link = {};
@@ -186,7 +189,7 @@ static enum status check_link(const struct link_accounts *accounts, const char *
     return is_rotated ? ST_NOT_FOUND : ST_OK;
 }
 
-void links_remove_ended(const struct link_accounts *accounts)
+bool links_remove_ended(const struct link_accounts *accounts)
 {
     struct account_table *table = accounts->table;
     bool was_changed = table->changed;
@@ -196,9 +199,10 @@ void links_remove_ended(const struct link_accounts *accounts)
         if (st == ST_NOT_FOUND)
             account_table_set(table, entry->name, NULL);
         else if (st)
-            table->failed = true;
+            return false;
     }
     table->changed = was_changed;
+    return true;
 }
 
 enum status links_revoke(struct account_table *table, const struct link_change *change,
@@ -208,8 +212,8 @@ enum status links_revoke(struct account_table *table, const struct link_change *
     SCOPED_ACCOUNT_TEXT link = {};
     buf_addf(&entry, LINK_ENTRY "%s", change->name);
 
-    enum status st = buf_ok(&entry) ? account_request_find(table, entry.data, &link) : ST_NO_MEMORY;
-    if (st == ST_NO_MEMORY)
+    enum status st = account_request_find(table, entry.data, &link);
+    if (st == ST_CORRUPT)
         return st;
     if (st) {
         buf_addf(why, "the store has no link '%.100s'; see 'larder share --list'", change->name);
@@ -277,7 +281,8 @@ static enum status derive_account(const struct link_accounts *accounts, const ch
         return ST_CONDITION;
     }
 
-    link_secret_add(&link->secret, buf_text(&creator.secret));
+    if (!link_secret_add(&link->secret, buf_text(&creator.secret)))
+        return ST_INTERNAL;
     account_text_set(link, DETAIL_PARENT, creator_name);
     return ST_OK;
 }
@@ -287,8 +292,6 @@ static enum status store_link(struct account_table *table, const char *entry,
 {
     SCOPED_BUF line = {};
     account_text_compose(&line, entry, link, &(struct account_text){});
-    if (!account_text_ok(link) || !buf_ok(&line))
-        return ST_NO_MEMORY;
 
     if (account_table_line(table, entry)) {
         buf_addf(why, "the store already has a link '%s'. Choose another name, or revoke that link",
@@ -317,16 +320,15 @@ static enum status report_link(const char *entry, const struct account_text *lin
     buf_adds(&target, change->path);
     if (*change->version)
         url_put_text(&target, "versionId", change->version);
-    signature_presign_link(&target, entry, buf_text(&link->secret), link->expires_ms);
+    if (!signature_presign_link(&target, entry, buf_text(&link->secret), link->expires_ms))
+        return ST_INTERNAL;
 
     added->links = wire_allocate(&added->memory, 1, sizeof *added->links);
-    if (!added->links || !buf_ok(&target))
-        return ST_NO_MEMORY;
-
     added->count = 1;
-    added->links[0] = describe(link_entry_name(entry), link, &added->memory);
+    if (!describe(added->links, link_entry_name(entry), link, &added->memory))
+        return ST_INTERNAL;
     added->links[0].target = wire_copy(&added->memory, target.data);
-    return added->memory.failed ? ST_NO_MEMORY : ST_OK;
+    return ST_OK;
 }
 
 enum status links_add(const struct link_accounts *accounts, const struct link_change *change,
@@ -351,8 +353,6 @@ enum status links_add(const struct link_accounts *accounts, const struct link_ch
     chosen_name[CHOSEN_NAME_LENGTH] = 0;
     buf_addf(&entry, LINK_ENTRY "%s", *change->name ? change->name : chosen_name);
     write_policy(&policy, key, change->version);
-    if (!buf_ok(&entry) || !buf_ok(&policy))
-        return ST_NO_MEMORY;
 
     account_text_set(&link, DETAIL_DOCUMENT, policy.data);
     st = store_link(accounts->table, entry.data, &link, why);

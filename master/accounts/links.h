@@ -26,7 +26,9 @@ enum status links_revoke(struct account_table *table, const struct link_change *
                          struct buf *why) MUST_CHECK;
 
 /* Removes the links that have expired, or whose creator is removed, disabled, expired or rotated.
- * They have stopped working already, so this alone does not mark the table as changed. */
-void links_remove_ended(const struct link_accounts *accounts);
-/* Fills a zeroed list with the table's links. The caller frees its memory. */
-void links_list(const struct account_table *table, struct link_list *list);
+ * They have stopped working already, so this alone does not mark the table as changed. Returns
+ * false if the line of a link or of its creator is invalid. The table must not be stored then. */
+bool links_remove_ended(const struct link_accounts *accounts) MUST_CHECK;
+/* Fills a zeroed list with the table's links. Returns false if a link's line or policy is invalid.
+ * The caller frees the list's memory in both cases. */
+bool links_list(const struct account_table *table, struct link_list *list) MUST_CHECK;

@@ -11,6 +11,8 @@
 #include "master/buckets/policy.h"
 #include "master/buckets/settings.h"
 
+enum { SAMPLES_BYTES_MAX = 16 << 20 };
+
 /* Returns the use to which an action belongs. The settings that count as USE_CONFIGURE are those
  * that can expose or destroy objects. */
 static enum bucket_use use_of(enum action action)
@@ -170,7 +172,6 @@ static void add_completions(struct buf *samples, const char *start, const char *
 
     if (names_object && wildcard_matches(pattern, start + 1, len, false))
         add_key(samples, start, "", 0);
-    samples->failed |= !buf_ok(&head);
 }
 
 /* Appends the samples for a pattern that begin like `key`, up to its end or any of its wildcards.
@@ -180,24 +181,25 @@ static void add_combinations(struct buf *samples, const char *key, size_t skippe
 {
     SCOPED_BUF start = {};
     buf_add(&start, key, skipped);
-    for (const char *at = key + skipped; *at; at++) {
+    for (const char *at = key + skipped; *at && samples->len <= SAMPLES_BYTES_MAX; at++) {
         buf_addc(&start, *at);
         bool is_boundary =
             !at[1] || at[1] == *SAMPLE_CHARACTER || (at[1] == *SAMPLE_TEXT && *at != *SAMPLE_TEXT);
-        if (is_boundary && buf_ok(&start))
+        if (is_boundary)
             add_completions(samples, start.data, pattern);
     }
-    samples->failed |= !buf_ok(&start);
 }
 
 /* Appends the samples for the bucket "/NAME/". */
 static enum status add_samples(struct buf *samples, const char *bucket, const struct buf *patterns)
 {
-    enum { SAMPLES_BYTES_MAX = 16 << 20 };
     SCOPED_BUF simple = {};
     add_completions(&simple, bucket, "*");
-    for (const char *at = NULL; (at = strings_next(patterns, at));)
+    for (const char *at = NULL; (at = strings_next(patterns, at));) {
         add_completions(&simple, bucket, at);
+        if (simple.len > SAMPLES_BYTES_MAX)
+            return ST_TOO_LARGE;
+    }
     buf_add(samples, buf_text(&simple), simple.len);
 
     /* One rule may name a folder and another a suffix, so combine these kinds of pattern. */
@@ -206,14 +208,14 @@ static enum status add_samples(struct buf *samples, const char *bucket, const st
         if (!wildcard || strcmp(wildcard, "*") == 0)
             continue;
 
-        for (const char *key = NULL; buf_ok(samples) && (key = strings_next(&simple, key));) {
+        for (const char *key = NULL; (key = strings_next(&simple, key));) {
             if (key != simple.data)
                 add_combinations(samples, key, strlen(bucket), at);
             if (samples->len > SAMPLES_BYTES_MAX)
                 return ST_TOO_LARGE;
         }
     }
-    return buf_ok(patterns) && buf_ok(&simple) && buf_ok(samples) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* --- Asking --- */
@@ -314,7 +316,7 @@ enum status reach_measure(const struct reach *reach, const char *bucket,
     reach_add_patterns(&patterns, reach->anonymous, NULL);
     policy_add_patterns(access.settings->parsed[SETTING_POLICY], NULL, NULL, &patterns);
     buf_addf(&path, "/%s/", bucket);
-    enum status st = buf_ok(&path) ? add_samples(&samples, path.data, &patterns) : ST_NO_MEMORY;
+    enum status st = add_samples(&samples, path.data, &patterns);
     if (st)
         return st;
 

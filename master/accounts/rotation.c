@@ -52,7 +52,6 @@ void accounts_add_unchanged(const struct master *master, const struct account_ta
     /* A target without a token counts too, because its URL may contain one. */
     SCOPED_BUF targets = {};
     webhooks_list_names(master->webhooks, ", ", &targets);
-    out->failed |= !buf_ok(&targets);
     if (targets.len)
         json_put_text(out, UNCHANGED_WEBHOOKS, targets.data);
 

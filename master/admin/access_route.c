@@ -8,6 +8,7 @@
 
 #include "common/access/accounts/credentials.h"
 #include "common/access/accounts/credentials_edit.h"
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/pool.h"
 #include "common/base/table.h"
@@ -63,7 +64,6 @@ static void describe_account(const struct inquiry *inquiry, struct access_report
     }
     report->permissions = wire_copy(&report->memory, buf_text(&permissions));
     report->prefixes = wire_copy(&report->memory, prefixes.len ? prefixes.data + strlen(" ") : "");
-    report->memory.failed |= !buf_ok(&permissions) || !buf_ok(&prefixes);
 }
 
 static enum status add_row(const struct inquiry *inquiry, struct access_report *report,
@@ -77,7 +77,7 @@ static enum status add_row(const struct inquiry *inquiry, struct access_report *
     struct reach_result result;
     enum status st = reach_measure(&inquiry->reach, bucket, NULL, inquiry->account, &result);
     memcpy(uses->extents, result.extents, sizeof uses->extents);
-    return buf_ok(&label) ? st : ST_NO_MEMORY;
+    return st;
 }
 
 /* Adds a row for the buckets that a pattern names, because they may be created later. */
@@ -87,8 +87,6 @@ static enum status add_row_if_missing(const struct inquiry *inquiry, struct acce
     SCOPED_BUF bucket = {}, label = {};
     reach_add_sample(&bucket, pattern, strcspn(pattern, "/"));
     reach_add_label(&label, buf_text(&bucket));
-    if (!buf_ok(&bucket) || !buf_ok(&label))
-        return ST_NO_MEMORY;
 
     bool is_missing = label.len && strcmp(label.data, ANY_BUCKET) != 0;
     for (size_t i = 0; is_missing && i < report->count; i++)
@@ -106,8 +104,6 @@ static enum status describe_buckets(const struct inquiry *inquiry, struct access
     for (const char *at = NULL; (at = strings_next(&patterns, at));)
         rows++;
     report->buckets = wire_allocate(&report->memory, rows, sizeof *report->buckets);
-    if (!report->buckets || !buf_ok(&patterns))
-        return ST_NO_MEMORY;
 
     enum status st = ST_OK;
     for (size_t i = 0; !st && i < question->bucket_count; i++) {
@@ -134,8 +130,6 @@ static void examine(void *arg)
         inquiry->st = gains_find(inquiry->reach, &inquiry->table, &inquiry->question, &report);
     }
 
-    if (!inquiry->st && report.memory.failed)
-        inquiry->st = ST_NO_MEMORY;
     if (!inquiry->st) {
         struct wire wire = wire_writer(&inquiry->out);
         wire_access_report(&wire, &report);
@@ -213,8 +207,6 @@ static enum status hold_settings(struct reach *reach)
     for (const struct bucket_settings *at = bucket_settings_next(reach->master, ""); at;
          at = bucket_settings_next(reach->master, at->bucket)) {
         void *grown = grow_list((void *)reach->settings, reach->count, &capacity, sizeof(void *));
-        if (!grown)
-            return ST_NO_MEMORY;
         reach->settings = (const struct bucket_settings **)grown;
         reach->settings[reach->count++] = bucket_settings_hold(at);
     }
@@ -228,8 +220,6 @@ static enum status prepare(struct inquiry *inquiry, struct master *master, const
     inquiry->memory.json = json_parse(buf_text(body), body->len, NULL);
     struct wire wire = wire_reader(inquiry->memory.json, &inquiry->memory);
     wire_access_question(&wire, question);
-    if (inquiry->memory.failed)
-        return ST_NO_MEMORY;
     if (!!*question->access_key + !!*question->edit + !!*question->group_edit != 1)
         return refuse(inquiry, ST_BAD_REQUEST, "name either an access key or an edit");
 
@@ -244,11 +234,7 @@ static enum status prepare(struct inquiry *inquiry, struct master *master, const
 void access_route_start(struct worker *worker, struct http_request *req, const struct buf *body,
                         report_sender *send)
 {
-    struct inquiry *inquiry = calloc(1, sizeof *inquiry);
-    if (!inquiry) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct inquiry *inquiry = xcalloc(1, sizeof *inquiry);
     inquiry->req = req;
     inquiry->send = send;
     inquiry->job =

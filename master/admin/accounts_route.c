@@ -20,6 +20,7 @@
 #include "common/access/secret.h"
 #include "common/access/secret_cipher.h"
 #include "common/access/web_session.h"
+#include "common/base/alloc.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
@@ -73,18 +74,22 @@ static void respond(struct http_request *req, const struct buf *text)
     else if (secret_encrypt(&encrypted, ACCOUNTS_RESPONSE, text))
         http_reply(req, 200, encrypted.data, encrypted.len);
     else
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+        http_reply_status(req, ST_INTERNAL, NULL);
 }
 
-/* Adds the members of an account, without its secret key, to an open JSON object. */
-static void add_account(struct buf *out, const char *name, const char *line)
+/* Adds the members of an account, without its secret key, to an open JSON object. This function,
+ * like the others that describe stored entries, returns false if a stored line is invalid. */
+static MUST_CHECK bool add_account(struct buf *out, const char *name, const char *line)
 {
     SCOPED_ACCOUNT_TEXT account = {};
     SCOPED_BUF why = {};
+    if (!account_request_read_line(&account, line, &why))
+        return false;
+
     json_put_text(out, "access_key", name);
-    out->failed |= !account_request_read_line(&account, line, &why);
     account_text_mark_permissions(&account);
     account_text_add_json(out, &account);
+    return true;
 }
 
 /* Adds the members that say which parts of a policy have no effect. Returns false, and appends the
@@ -99,11 +104,13 @@ static bool add_check(struct buf *out, const struct account_text *policy, struct
     return ok;
 }
 
-static void add_policy(struct buf *out, const struct account_table *table, const char *entry)
+static MUST_CHECK bool add_policy(struct buf *out, const struct account_table *table,
+                                  const char *entry)
 {
     SCOPED_ACCOUNT_TEXT policy = {};
     SCOPED_BUF why = {};
-    out->failed |= account_request_find(table, entry, &policy) != ST_OK;
+    if (account_request_find(table, entry, &policy))
+        return false;
 
     json_put_text(out, "policy", policy_entry_name(entry));
     json_put_text(out, "document", policy.details[DETAIL_DOCUMENT]);
@@ -115,25 +122,29 @@ static void add_policy(struct buf *out, const struct account_table *table, const
 
     if (!add_check(out, &policy, &why))
         json_put_text(out, "error", buf_text(&why));
+    return true;
 }
 
 /* Adds the list of all groups, or only of the group `only` if that is not NULL. */
-static void add_groups(struct buf *out, const struct account_table *table, const char *only)
+static MUST_CHECK bool add_groups(struct buf *out, const struct account_table *table,
+                                  const char *only)
 {
     struct group_list list;
-    out->failed |= !account_groups_list(table, &list);
+    bool is_valid = account_groups_list(table, &list);
     if (only) {
         list.groups = group_list_find(&list, only);
         list.count = list.groups != NULL;
     }
 
-    group_list_add(out, &list);
+    if (is_valid)
+        group_list_add(out, &list);
     wire_memory_free(&list.memory);
+    return is_valid;
 }
 
 /* --- GET --- */
 
-static void add_policies(const struct account_table *table, struct buf *out)
+static MUST_CHECK bool add_policies(const struct account_table *table, struct buf *out)
 {
     char name[POLICY_ENTRY_SIZE];
     json_open_array(out, "policies");
@@ -144,7 +155,8 @@ static void add_policies(const struct account_table *table, struct buf *out)
             !strcmp(entry->name, WEB_SECRET_ENTRY))
             continue;
         json_open_object(out, NULL);
-        add_policy(out, table, entry->name);
+        if (!add_policy(out, table, entry->name))
+            return false;
         json_close_object(out);
     }
 
@@ -154,10 +166,12 @@ static void add_policies(const struct account_table *table, struct buf *out)
         if (account_table_line(table, name))
             continue;
         json_open_object(out, NULL);
-        add_policy(out, table, name);
+        if (!add_policy(out, table, name))
+            return false;
         json_close_object(out);
     }
     json_close_array(out);
+    return true;
 }
 
 /* Adds the entry names of the removed access keys, policies and groups that the table remembers,
@@ -183,25 +197,30 @@ static void add_removed(const struct account_table *table, struct buf *out)
  * Adds the access keys, policies and groups, after merging this master's credentials file into
  * `table`. An access key from a separate file is in force, but is not stored.
  */
-static void add_list(const struct master *master, struct account_table *table, struct buf *out)
+static enum status add_list(const struct master *master, struct account_table *table,
+                            struct buf *out)
 {
     bool is_separate = master->config->credentials_role == SOURCE_SEPARATE;
-    out->failed |= accounts_merge_file(master, table) != ST_OK;
+    enum status st = accounts_merge_file(master, table);
+    if (st)
+        return st;
 
     json_open_array(out, "accounts");
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         if (!entry->line || policy_entry_name(entry->name) || link_entry_name(entry->name))
             continue;
         json_open_object(out, NULL);
-        add_account(out, entry->name, entry->line);
+        if (!add_account(out, entry->name, entry->line))
+            return ST_CORRUPT;
         json_put_bool(out, "stored", !is_separate || !entry->in_file);
         json_close_object(out);
     }
     json_close_array(out);
 
     add_removed(table, out);
-    add_policies(table, out);
-    add_groups(out, table, NULL);
+    if (!add_policies(table, out) || !add_groups(out, table, NULL))
+        return ST_CORRUPT;
+    return ST_OK;
 }
 
 /* The response has the secret keys, so only the cluster secret may open it. */
@@ -225,7 +244,6 @@ static void show_export(const struct master *master, struct http_request *req)
     json_begin(&out);
     json_put_text(&out, EXPORT_MEMBER, buf_text(&text));
     json_close_object(&out);
-    out.failed |= !buf_ok(&text);
     respond(req, &out);
 }
 
@@ -246,16 +264,17 @@ static void show_links(const struct master *master, struct http_request *req)
     SCOPED_BUF out = {};
 
     const char *why = accounts_read_stored(master, &stored);
-    accounts_remove_ended_links(master, &stored.table);
-    links_list(&stored.table, &list);
-    add_expiry_of_creators(master->credentials, &list);
-    link_list_write(&out, &list);
-    out.failed |= stored.table.failed;
+    enum status st = why ? ST_LAGGING : accounts_remove_ended_links(master, &stored.table);
+    if (!st && !links_list(&stored.table, &list))
+        st = ST_CORRUPT;
 
-    if (why)
-        http_reply_status(req, ST_LAGGING, why);
-    else
+    if (st) {
+        http_reply_status(req, st, st == ST_CORRUPT ? ACCOUNTS_INVALID : why);
+    } else {
+        add_expiry_of_creators(master->credentials, &list);
+        link_list_write(&out, &list);
         respond(req, &out);
+    }
     wire_memory_free(&list.memory);
     account_table_free(&stored.table);
 }
@@ -278,19 +297,20 @@ void accounts_show(struct worker *worker, struct http_request *req)
     struct stored_accounts stored = {};
     SCOPED_BUF out = {};
     const char *why = accounts_read_stored(master, &stored);
+    enum status st = why ? ST_LAGGING : ST_OK;
 
     json_begin(&out);
     json_put_uint(&out, "revision", stored.table.revision);
     json_put_bool(&out, "needs_previous_secret", stored.needs_reencryption);
     json_put_bool(&out, "needs_rotation", account_rotation_is_due(&stored.table));
     json_put_bool(&out, "separate_file", master->config->credentials_role == SOURCE_SEPARATE);
-    if (!why && lists)
-        add_list(master, &stored.table, &out);
+    if (!st && lists)
+        st = add_list(master, &stored.table, &out);
     json_close_object(&out);
     json_break(&out);
 
-    if (why)
-        http_reply_status(req, ST_LAGGING, why);
+    if (st)
+        http_reply_status(req, st, st == ST_CORRUPT ? ACCOUNTS_INVALID : why);
     else
         respond(req, &out);
     account_table_free(&stored.table);
@@ -426,10 +446,10 @@ static void add_warning(const struct editing *editing, const char *line, struct 
 
 /*
  * Logs a successful change, and writes the body of the response. A merge gets the lines of a
- * credentials file, and every other change gets JSON.
+ * credentials file, and every other change gets JSON. Returns false if a stored line is invalid.
  */
-static void describe_result(const struct editing *editing, const struct account_table *table,
-                            struct buf *out)
+static MUST_CHECK bool describe_result(const struct editing *editing,
+                                       const struct account_table *table, struct buf *out)
 {
     const struct account_request *request = &editing->request;
     const char *name = buf_text(&request->name), *line = account_table_line(table, name);
@@ -446,7 +466,7 @@ static void describe_result(const struct editing *editing, const struct account_
                       buf_text(&table->refused));
         }
         buf_addf(out, REVISION_LINE_PREFIX "%" PRIu64 "\n", table->revision);
-        return;
+        return true;
     }
 
     const char *event = line ? "account-stored" : "account-removed";
@@ -463,18 +483,19 @@ static void describe_result(const struct editing *editing, const struct account_
 
     if (editing->change.edit == import_export) {
         describe_import(editing->import.report, out);
-        return;
+        return true;
     }
 
+    bool is_valid = true;
     json_begin(out);
     if (editing->change.edit == rotate_all)
         accounts_add_unchanged(editing->change.worker->master, table, out);
     else if (editing->group.name)
-        add_groups(out, table, editing->group.name);
+        is_valid = add_groups(out, table, editing->group.name);
     else if (line && policy_entry_name(name))
-        add_policy(out, table, name);
+        is_valid = add_policy(out, table, name);
     else if (line)
-        add_account(out, name, line);
+        is_valid = add_account(out, name, line);
 
     if (line)
         add_warning(editing, line, out);
@@ -482,6 +503,7 @@ static void describe_result(const struct editing *editing, const struct account_
         json_put_text(out, "secret_key", buf_text(&request->wanted.secret));
     json_close_object(out);
     json_break(out);
+    return is_valid;
 }
 
 /* Works like describe_result() for a change of a link. */
@@ -517,9 +539,10 @@ static void edited(void *arg, enum status st, const char *why, const struct acco
     } else if (editing->change.edit == apply_link) {
         describe_link(editing, &out);
         respond(editing->req, &out);
-    } else {
-        describe_result(editing, table, &out);
+    } else if (describe_result(editing, table, &out)) {
         respond(editing->req, &out);
+    } else {
+        http_reply_status(editing->req, ST_CORRUPT, ACCOUNTS_INVALID);
     }
     editing_free(editing);
 }
@@ -598,10 +621,10 @@ static void check_policy(struct editing *editing)
 static void start_change(void *arg, enum status st, const char *why)
 {
     struct editing *editing = arg;
-    if (!st)
-        st = accounts_change(&editing->change);
     if (st)
         edited(editing, st, why, NULL);
+    else
+        accounts_change(&editing->change);
 }
 
 /* Adds the link to a table that is not stored, and starts the real change if that link would
@@ -613,12 +636,14 @@ static void try_link(struct editing *editing)
     SCOPED_BUF why = {};
 
     const char *unavailable = accounts_read_stored(worker->master, &stored);
-    accounts_remove_ended_links(worker->master, &stored.table);
-    enum status st = unavailable ? ST_LAGGING : apply_link(editing, &stored.table, &why);
+    enum status st =
+        unavailable ? ST_LAGGING : accounts_remove_ended_links(worker->master, &stored.table);
+    if (!st)
+        st = apply_link(editing, &stored.table, &why);
     account_table_free(&stored.table);
 
     if (st)
-        edited(editing, st, unavailable ? unavailable : buf_text(&why), NULL);
+        edited(editing, st, unavailable ? unavailable : why.data, NULL);
     else
         link_check_eager(worker, editing->req, editing->added_link.links, start_change, editing);
 }
@@ -632,11 +657,7 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
         return;
     }
 
-    struct editing *editing = calloc(1, sizeof *editing);
-    if (!editing) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct editing *editing = xcalloc(1, sizeof *editing);
     editing->req = req;
     editing->change = (struct accounts_change){.worker = worker,
                                                .request_id = http_request_id(req),

@@ -49,6 +49,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_client.h"
@@ -135,8 +136,7 @@ static void probe_done(void *arg, struct http_call *call, enum status st)
 static void probe(struct join *join, const char *address, probe_handler *on_probe)
 {
     join->on_probe = on_probe;
-    if (!probe_start(join->worker, address, NULL, probe_done, join))
-        join_finish(join, ST_NO_MEMORY, NULL);
+    (void)!probe_start(join->worker, address, NULL, probe_done, join);
 }
 
 /* Parses ?zone or ?weight, if it is present. If it is invalid, ends the request and returns
@@ -161,15 +161,8 @@ static bool read_parameter(struct join *join, const char *name,
 
 void add_volume_start(struct worker *worker, struct http_request *req, const char *address)
 {
-    struct join *join = calloc(1, sizeof *join);
-    if (join)
-        join->timer = loop_timer_new(worker->loop, join_due, join);
-    if (!join || !join->timer) {
-        free(join);
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct join *join = xcalloc(1, sizeof *join);
+    join->timer = loop_timer_new(worker->loop, join_due, join);
     join->worker = worker;
     join->req = req;
     join->arrived_ms = loop_now_ms();

@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/idle.h"
@@ -127,9 +128,7 @@ void admin_volumes(struct worker *worker, struct http_request *req)
 
 static void broadcast_done(void *req, const struct shard_responses *responses)
 {
-    if (!responses)
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-    else if (responses->why[0])
+    if (responses->why[0])
         http_reply_status(req, ST_SHARD_UNAVAILABLE, responses->why);
     else
         http_reply(req, 204, NULL, 0);
@@ -208,12 +207,7 @@ static void digest_reply(void *arg)
 
 void admin_digest(struct worker *worker, struct http_request *req)
 {
-    struct digest *digest = malloc(sizeof *digest);
-    if (!digest) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct digest *digest = xmalloc(sizeof *digest);
     *digest = (struct digest){
         .index = worker->master->index,
         .req = req,
@@ -264,9 +258,9 @@ static void damage_located(void *arg, enum status st, unsigned shard)
     struct damage *damage = arg;
     if (st || shard)
         route_to_shard(damage->worker, damage->req, shard);
-    else if (!flag_file(damage->worker, &damage->key, damage->generation, damage->naming,
-                        damage_flagged, damage->req))
-        http_reply_status(damage->req, ST_NO_MEMORY, NULL);
+    else
+        flag_file(damage->worker, &damage->key, damage->generation, damage->naming, damage_flagged,
+                  damage->req);
     free(damage);
 }
 
@@ -286,10 +280,8 @@ static bool damage_parse(struct damage *damage, const struct buf *text)
 static void damage_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int)
 {
-    struct damage *damage = malloc(sizeof *damage);
-    if (!damage)
-        st = ST_NO_MEMORY;
-    else if (st == ST_TOO_LARGE || (!st && !damage_parse(damage, text)))
+    struct damage *damage = xmalloc(sizeof *damage);
+    if (st == ST_TOO_LARGE || (!st && !damage_parse(damage, text)))
         st = ST_BAD_REQUEST;
     if (st) {
         http_reply_status(req, st, st == ST_BAD_REQUEST ? DAMAGE_BODY : NULL);

@@ -28,6 +28,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -115,12 +116,7 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
         return;
     }
 
-    struct checkpoint *checkpoint = calloc(1, sizeof *checkpoint);
-    if (!checkpoint) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct checkpoint *checkpoint = xcalloc(1, sizeof *checkpoint);
     checkpoint->worker = worker;
     checkpoint->req = req;
     checkpoint->timer = loop_timer_new(worker->loop, checkpoint_due, checkpoint);
@@ -130,7 +126,7 @@ void checkpoint_start(struct worker *worker, struct http_request *req)
                                         .loop = worker->loop};
     checkpoint->block_start_ms = loop_now_ms();
 
-    enum status st = checkpoint->timer ? parse(checkpoint) : ST_NO_MEMORY;
+    enum status st = parse(checkpoint);
     if (!st) {
         if (pool_submit(worker->master->pool, &checkpoint->job))
             return; /* The thread pool now owns `checkpoint`. */
@@ -195,11 +191,8 @@ static enum status read_block(struct checkpoint *checkpoint)
     /* A copy, because add_entry() changes checkpoint->after during the scan. */
     SCOPED_BUF after = {};
     buf_add(&after, checkpoint->after.data, checkpoint->after.len);
-    enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
-    if (!st)
-        st = index_snapshot_scan(checkpoint->snapshot->index, &after, add_entry, checkpoint);
-    if (!st && !buf_ok(&checkpoint->after))
-        st = ST_NO_MEMORY;
+    enum status st =
+        index_snapshot_scan(checkpoint->snapshot->index, &after, add_entry, checkpoint);
 
     if (!st && checkpoint->count)
         st = checkpoint_block(&checkpoint->block, &checkpoint->entries, checkpoint->count,

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/pool.h"
 #include "common/http/server/http_server.h"
 #include "master/admin/admin.h"
@@ -46,12 +47,7 @@ static void respond(void *arg)
 
 void admin_confirm_clock(struct worker *worker, struct http_request *req)
 {
-    struct confirming *confirming = malloc(sizeof *confirming);
-    if (!confirming) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct confirming *confirming = xmalloc(sizeof *confirming);
     *confirming = (struct confirming){
         .master = worker->master,
         .req = req,

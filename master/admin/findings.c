@@ -21,6 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/version.h"
 #include "common/http/server/http_server.h"
@@ -102,9 +103,7 @@ static enum status stray_tombstone_drop(struct worker *worker, const struct key 
         !volume_erasable(volumes_state(volumes, location)))
         return ST_UNAVAILABLE;
 
-    struct drop *drop = malloc(sizeof *drop);
-    if (!drop)
-        return ST_NO_MEMORY;
+    struct drop *drop = xmalloc(sizeof *drop);
     *drop = (struct drop){{.worker = worker, .key = *key}, {.worker = worker}, done, arg};
 
     enum status st = lock_if_unneeded(&drop->own);
@@ -116,11 +115,11 @@ static enum status stray_tombstone_drop(struct worker *worker, const struct key 
 
     const struct fanout_item item = {location, 0, NAMING_LARDER, REPLICA_LABEL,
                                      HEADER_TOMBSTONE ": drop"};
-    if (!st)
-        st = fanout_start(worker, "verify", "DELETE", &drop->own.key, &item, 1, DROP_TIMEOUT_MS,
-                          dropped, drop);
     if (st)
         drop_free(drop);
+    else
+        fanout_start(worker, "verify", "DELETE", &drop->own.key, &item, 1, DROP_TIMEOUT_MS, dropped,
+                     drop);
     return st;
 }
 
@@ -136,9 +135,8 @@ static void findings_store(struct worker *worker, struct http_request *req, cons
         http_reply_status(req, ST_BAD_REQUEST, "generation, missing and corrupt must be numbers");
     else if (input_text(req, "fingerprint", &text) || md5_parse(buf_text(&text), fingerprint))
         http_reply_status(req, ST_BAD_REQUEST, "fingerprint must be 32 hexadecimal digits");
-    else if (!flag_bad_replicas(worker, key, generation, fingerprint, &bad, http_reply_outcome,
-                                req))
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+    else
+        flag_bad_replicas(worker, key, generation, fingerprint, &bad, http_reply_outcome, req);
 }
 
 /* Handles the query with tombstone=LOCATION. */

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/format/json_key.h"
@@ -78,7 +79,6 @@ static void add_manifests(struct buf *out, const struct record *rec)
         SCOPED_BUF text = {};
         manifest_encode(&text, &rec->manifests[i]);
         json_put_text(out, NULL, buf_text(&text));
-        out->failed |= !buf_ok(&text);
     }
     json_close_array(out);
 }
@@ -86,26 +86,26 @@ static void add_manifests(struct buf *out, const struct record *rec)
 /* Appends the locations that the placement algorithm would choose now for a form with this code.
  * The tools compare them with the actual locations, in order. The order of fragments does not
  * matter, so theirs is kept if they are in the right places. */
-static void add_wanted(const struct master *master, struct buf *out, const struct key *key,
-                       const struct record *rec, struct code code)
+static enum status add_wanted(const struct master *master, struct buf *out, const struct key *key,
+                              const struct record *rec, struct code code)
 {
     if (code.data && fragments_are_placed(master->volumes, key, rec)) {
         add_strings(out, "wanted", rec->locations, rec->location_count);
-        return;
+        return ST_OK;
     }
 
     struct ranked *ranked;
     size_t count = code.data ? code_fragments(code) : master->config->replicas;
-    if (volumes_wanted(master->volumes, key, count, &ranked, &count)) {
-        out->failed = true; /* Fail the request rather than omit this field. */
-        return;
-    }
+    enum status st = volumes_wanted(master->volumes, key, count, &ranked, &count);
+    if (st)
+        return st;
 
     json_open_array(out, "wanted");
     for (size_t i = 0; i < count; i++)
         json_put_text(out, NULL, ranked[i].location);
     json_close_array(out);
     free(ranked);
+    return ST_OK;
 }
 
 /* Appends the garbage list. Due times are omitted, because only the janitor needs them. */
@@ -144,7 +144,6 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
             buf_addf(&text, "%s@", label_text(rec->labels[i], label));
         buf_adds(&text, rec->locations[i]);
         json_put_text(out, NULL, buf_text(&text));
-        out->failed |= !buf_ok(&text);
     }
     json_close_array(out);
 }
@@ -164,8 +163,8 @@ static bool has_lost_label(struct index *index, const struct key *key, const str
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
  * larder-protocol(7), 'Master requests'. */
-static void add_record(const struct master *master, struct buf *out, const struct key *key,
-                       const struct record *rec)
+static MUST_CHECK enum status add_record(const struct master *master, struct buf *out,
+                                         const struct key *key, const struct record *rec)
 {
     json_begin(out);
     json_put_key(out, "key", key->bytes, key->len);
@@ -181,7 +180,10 @@ static void add_record(const struct master *master, struct buf *out, const struc
 
     const struct object_count count =
         count_object(master->volumes, FILES_OF(rec), rec, master->config->replicas);
-    add_wanted(master, out, key, rec, count.code);
+    enum status st = add_wanted(master, out, key, rec, count.code);
+    if (st)
+        return st;
+
     if (rec->state == KEY_LIVE && count.lacking)
         json_put_uint(out, "available", count.available);
     if (record_is_acknowledged_loss(rec))
@@ -211,6 +213,7 @@ static void add_record(const struct master *master, struct buf *out, const struc
     if (rec->maybe_count)
         add_strings(out, "maybes", rec->maybes, rec->maybe_count);
     json_close_object(out);
+    return ST_OK;
 }
 
 /* --- Reading a page --- */
@@ -301,9 +304,9 @@ static enum status add_records(struct keys *keys, const struct master *master)
 
         if (rec.state != KEY_ABSENT) { /* The key may have been deleted since the scan. */
             buf_clear(&json);
-            add_record(master, &json, &key, &rec);
-            add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
-            st = buf_ok(&json) ? ST_OK : ST_NO_MEMORY;
+            st = add_record(master, &json, &key, &rec);
+            if (!st)
+                add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
         }
         record_free(&rec);
     }
@@ -326,8 +329,6 @@ static enum status keys_read(void *arg)
         st = index_scan(master->index, &all, &keys->start, collect_key, keys);
     if (st)
         return st;
-    if (!buf_ok(&keys->names))
-        return ST_NO_MEMORY;
 
     return add_records(keys, master);
 }
@@ -362,12 +363,7 @@ static enum status parse(struct keys *keys)
 
 void keys_start(struct worker *worker, struct http_request *req)
 {
-    struct keys *keys = calloc(1, sizeof *keys);
-    if (!keys) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct keys *keys = xcalloc(1, sizeof *keys);
     keys->req = req;
     keys->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &keys->start,
@@ -398,8 +394,8 @@ void keys_start(struct worker *worker, struct http_request *req)
 static void keys_send(void *arg, enum status st, const char *why)
 {
     struct keys *keys = arg;
-    if (st || !buf_ok(&keys->text) || !buf_ok(&keys->next)) {
-        http_reply_status(keys->req, st ? st : ST_NO_MEMORY, why);
+    if (st) {
+        http_reply_status(keys->req, st, why);
     } else if (keys->rows) {
         merge_end_rows(&keys->text, &keys->next);
         http_text_reply(keys->req, 200, MERGE_ROWS, &keys->text);
@@ -436,10 +432,12 @@ static void send_record(struct worker *worker, struct http_request *req, const s
 
     if (!st && rec.state == KEY_ABSENT)
         st = ST_NOT_FOUND;
+    if (!st)
+        st = add_record(worker->master, &text, key, &rec);
+
     if (st) {
         http_reply_status(req, st, NULL);
     } else {
-        add_record(worker->master, &text, key, &rec);
         json_break(&text);
         http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     }
@@ -463,11 +461,7 @@ static void md5_awaited(void *arg, enum status)
 
 void keys_record(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct record_request *request = malloc(sizeof *request);
-    if (!request) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct record_request *request = xmalloc(sizeof *request);
     *request = (struct record_request){worker, req, *key};
     late_md5_wait_eager(worker, key, md5_awaited, request);
 }

@@ -7,6 +7,7 @@
 
 #include "common/access/accounts/credentials.h"
 #include "common/access/signature.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 #include "common/http/http_head.h"
@@ -49,11 +50,7 @@ static void decided(void *arg, enum status st, const char *why)
 void link_check_eager(struct worker *worker, const struct http_request *req,
                       const struct link *link, authorized *done, void *arg)
 {
-    struct link_check *check = malloc(sizeof *check);
-    if (!check) {
-        done(arg, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct link_check *check = xmalloc(sizeof *check);
 
     size_t path_len = strcspn(link->target, "?");
     const char *query = link->target + path_len + 1;

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/objects/guard_keys.h"
@@ -187,11 +188,7 @@ static void try_lock(void *arg)
 
 static void acknowledge(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct loss *loss = malloc(sizeof *loss);
-    if (!loss) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct loss *loss = xmalloc(sizeof *loss);
     *loss = (struct loss){.entry = {.worker = worker, .key = *key},
                           .req = req,
                           .retry = {.fn = try_lock, .arg = loss}};

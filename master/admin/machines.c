@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/pool.h"
 #include "common/format/roster.h"
 #include "common/http/server/http_server.h"
@@ -67,11 +68,8 @@ static void begin(struct exchange *exchange, void (*run)(void *arg), void (*done
 
 static struct exchange *exchange_new(struct worker *worker, struct http_request *req)
 {
-    struct exchange *exchange = malloc(sizeof *exchange);
-    if (exchange)
-        *exchange = (struct exchange){.worker = worker, .req = req};
-    else
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+    struct exchange *exchange = xmalloc(sizeof *exchange);
+    *exchange = (struct exchange){.worker = worker, .req = req};
     return exchange;
 }
 
@@ -116,9 +114,6 @@ static void resolve(void *arg)
 void machines_show(struct worker *worker, struct http_request *req)
 {
     struct exchange *exchange = exchange_new(worker, req);
-    if (!exchange)
-        return;
-
     exchange->st = input_text(req, RESOLVE_PARAMETER, &exchange->given);
     if (exchange->st)
         show(exchange);
@@ -185,21 +180,13 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
     }
     roster_free(roster);
 
-    struct exchange *exchange = exchange_new(worker, req);
-    if (!exchange)
-        return;
-
-    buf_add(&exchange->given, text->data, text->len);
-    if (!buf_ok(&exchange->given))
-        st = ST_NO_MEMORY;
-    else if (atomic_flag_test_and_set(&is_changing))
-        st = ST_BUSY;
-    if (st) {
-        http_reply_status(req, st, NULL);
-        finish(exchange);
+    if (atomic_flag_test_and_set(&is_changing)) {
+        http_reply_status(req, ST_BUSY, NULL);
         return;
     }
 
+    struct exchange *exchange = exchange_new(worker, req);
+    buf_add(&exchange->given, text->data, text->len);
     exchange->term = index_reading_term(worker->master->index);
     begin(exchange, read_stored, compare);
 }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/pool.h"
 #include "common/format/network/url.h"
@@ -63,7 +64,7 @@ enum status offsite_route_read(struct master *master, struct offsite_copies *cop
 
     SCOPED_JSON *json = json_parse(buf_text(&text), text.len, NULL);
     if (!offsite_copies_read(copies, json))
-        return ST_NO_MEMORY;
+        return ST_CORRUPT;
 
     offsite_copies_assess(copies, now_seconds());
     return ST_OK;
@@ -123,10 +124,6 @@ static void commit_list(struct offsite_request *request)
     SCOPED_BUF text = {};
     offsite_copies_assess(&request->copies, now_seconds());
     offsite_copies_write(&request->copies, &text);
-    if (!buf_ok(&text)) {
-        finish(request, ST_NO_MEMORY, NULL);
-        return;
-    }
 
     index_change_begin(&request->change, request->worker->loop, committed, request);
     index_change_offsite(&request->change, text.data);
@@ -187,10 +184,6 @@ static void use_index(struct offsite_request *request)
 static void shards_responded(void *arg, const struct shard_responses *responses)
 {
     struct offsite_request *request = arg;
-    if (!responses) {
-        finish(request, ST_NO_MEMORY, NULL);
-        return;
-    }
 
     size_t succeeded = 0;
     for (size_t i = 0; i < responses->map->count; i++) {
@@ -222,11 +215,8 @@ static void ask_shards(struct offsite_request *request)
     if (operation == FORGET)
         url_put_flag(&path, "forget");
 
-    if (buf_ok(&path))
-        shards_broadcast(request->worker, operation == LIST ? "GET" : "PUT", path.data,
-                         BROADCAST_MS, shards_responded, request);
-    else
-        finish(request, ST_NO_MEMORY, NULL);
+    shards_broadcast(request->worker, operation == LIST ? "GET" : "PUT", path.data, BROADCAST_MS,
+                     shards_responded, request);
 }
 
 /* --- The request --- */
@@ -284,11 +274,7 @@ static const char *parse_change(struct offsite_request *request)
 
 void offsite_route_start(struct worker *worker, struct http_request *req)
 {
-    struct offsite_request *request = malloc(sizeof *request);
-    if (!request) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct offsite_request *request = xmalloc(sizeof *request);
     *request = (struct offsite_request){.worker = worker, .req = req, .operation = LIST};
 
     enum http_method method = http_request_method(req);

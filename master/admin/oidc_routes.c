@@ -3,6 +3,7 @@
 
 #include "common/access/accounts/credentials.h"
 #include "common/access/secret_cipher.h"
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/http/server/http_request.h"
@@ -45,7 +46,6 @@ void oidc_show(struct worker *worker, struct http_request *req)
                                         buf_text(&error),
                                         options->redirect_uri ? options->redirect_uri : ""});
     wire_end_line(&wire);
-    out.failed |= !buf_ok(&url);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &out);
 }
 
@@ -79,10 +79,10 @@ static void send_key(struct http_request *req, const struct exchange *exchange)
               account_has_policies(exchange->identity) ? "no" : "yes");
     request_log_note_change(req, "signed-in", display_name);
 
-    if (buf_ok(&text) && secret_encrypt(&encrypted, SIGN_ON_RESPONSE, &text))
+    if (secret_encrypt(&encrypted, SIGN_ON_RESPONSE, &text))
         http_reply(req, 200, encrypted.data, encrypted.len);
     else
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+        http_reply_status(req, ST_INTERNAL, NULL);
 }
 
 static void exchanged(void *arg, enum exchange_result result)
@@ -120,12 +120,7 @@ static void code_read(struct worker *worker, struct http_request *req, enum stat
         return;
     }
 
-    struct signing_in *signing_in = calloc(1, sizeof *signing_in);
-    if (!signing_in) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct signing_in *signing_in = xcalloc(1, sizeof *signing_in);
     signing_in->req = req;
     signing_in->memory.json = json_parse(buf_text(&text), text.len, NULL);
     struct wire wire = wire_reader(signing_in->memory.json, &signing_in->memory);
@@ -170,20 +165,12 @@ static void ended(void *arg, enum status st, const char *why, const struct accou
 
 void oidc_end_sessions(struct worker *worker, struct http_request *req)
 {
-    struct ending *ending = malloc(sizeof *ending);
-    if (!ending) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct ending *ending = xmalloc(sizeof *ending);
     *ending = (struct ending){{.worker = worker,
                                .request_id = http_request_id(req),
                                .edit = sign_in_secret_replace,
                                .done = ended,
                                .arg = ending},
                               req};
-
-    enum status st = accounts_change(&ending->change);
-    if (st)
-        ended(ending, st, NULL, NULL);
+    accounts_change(&ending->change);
 }

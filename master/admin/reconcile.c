@@ -24,6 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/lock.h"
@@ -135,18 +136,10 @@ static void release_lease(const struct http_request *req)
 
 /* --- ?begin and ?end --- */
 
-/* Allocates the state of a request. If memory runs out, responds with an error and returns NULL. */
 static struct reconcile *reconcile_new(struct worker *worker, struct http_request *req)
 {
-    struct reconcile *reconcile = calloc(1, sizeof *reconcile);
-    if (reconcile)
-        reconcile->timer = loop_timer_new(worker->loop, reconcile_begin, reconcile);
-    if (!reconcile || !reconcile->timer) {
-        free(reconcile);
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return NULL;
-    }
-
+    struct reconcile *reconcile = xcalloc(1, sizeof *reconcile);
+    reconcile->timer = loop_timer_new(worker->loop, reconcile_begin, reconcile);
     reconcile->worker = worker;
     reconcile->req = req;
     reconcile->until_ms = loop_now_ms() + WAIT_MS;
@@ -192,11 +185,8 @@ static void note_owner(void *arg, const char *, const struct epoch *owner, bool)
         i++;
 
     if (i == reconcile->epoch_count) {
-        struct epoch *more = realloc(reconcile->epochs, (i + 1) * sizeof *more);
-        if (!more)
-            return; /* The epoch's disks will not be claimed, and the repair must be run again. */
-        reconcile->epochs = more;
-        more[reconcile->epoch_count++] = *owner;
+        reconcile->epochs = xreallocarray(reconcile->epochs, i + 1, sizeof *reconcile->epochs);
+        reconcile->epochs[reconcile->epoch_count++] = *owner;
     } else if (owner->number > reconcile->epochs[i].number) {
         reconcile->epochs[i].number = owner->number;
     }
@@ -317,8 +307,6 @@ static void set_verified(struct worker *worker, struct http_request *req)
 {
     SCOPED_BUF volume = {};
     struct reconcile *reconcile = reconcile_new(worker, req);
-    if (!reconcile)
-        return;
 
     struct registry_change *change = &reconcile->volume_change;
     *change = (struct registry_change){.decide = decide_verified,
@@ -386,8 +374,6 @@ static enum status keep_meta(struct reconcile *reconcile, const struct key *key,
 
     if (!st && reconcile->change.ops.len > ENTRY_MAX / 4) {
         stored_headers_omit_indexed(&headers, meta.headers);
-        if (!buf_ok(&headers))
-            return ST_NO_MEMORY;
         meta.headers = buf_text(&headers);
     }
 
@@ -436,8 +422,6 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
                            const struct buf *text, int)
 {
     struct reconcile *reconcile = reconcile_new(worker, req);
-    if (!reconcile)
-        return;
 
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     const char *volume = json_text(json_member(json, "volume"));
@@ -466,8 +450,6 @@ static void reconcile_read(struct worker *worker, struct http_request *req, enum
 static void begin_or_end(struct worker *worker, struct http_request *req, bool begins)
 {
     struct reconcile *reconcile = reconcile_new(worker, req);
-    if (!reconcile)
-        return;
 
     if (begins)
         reconcile_begin(reconcile);

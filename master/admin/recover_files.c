@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/meta.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/arrival.h"
@@ -72,20 +73,21 @@ static enum status add_intent(struct locked_record *entry, const struct arrival 
     SCOPED_BUF text = {};
     struct meta meta;
     bool has_meta = !index_get_meta(entry->worker->master->index, &entry->key, rec, &text, &meta);
-    enum status st = arrival_matches(arrival, rec, has_meta ? &meta : NULL) ? ST_OK : ST_CONDITION;
+    if (!arrival_matches(arrival, rec, has_meta ? &meta : NULL))
+        return ST_CONDITION;
 
-    for (unsigned n = 0; n <= FRAGMENTS_MAX && !st; n++) {
+    for (unsigned n = 0; n <= FRAGMENTS_MAX; n++) {
         const struct object_file file = {arrival->location, {arrival->code, (uint8_t)n}};
         /* The delay keeps this master's successor from dropping the entry too early. */
         if (arrival->files >> n & 1 && !record_has_file(rec, file))
-            st = record_add_late_garbage(rec, rec->generation, rec->naming, file,
-                                         loop_wall_ms() + ARRIVAL_MS);
+            record_add_late_garbage(rec, rec->generation, rec->naming, file,
+                                    loop_wall_ms() + ARRIVAL_MS);
     }
 
     rec->suspect = true;
     if (!rec->since)
         rec->since = loop_wall_ms();
-    return st;
+    return ST_OK;
 }
 
 static void try_lock(void *arg)
@@ -131,19 +133,14 @@ static bool read_arrival(struct volumes *volumes, struct http_request *req, stru
 
 void recover_files_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct job *job = malloc(sizeof *job);
-    if (!job) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct job *job = xmalloc(sizeof *job);
     *job = (struct job){.entry = {.worker = worker, .key = *key},
                         .req = req,
                         .retry = {.fn = try_lock, .arg = job},
                         .hold = loop_timer_new(worker->loop, hold_ended, job)};
     unsigned jobs = ++job_count;
 
-    if (jobs > JOBS_MAX || !job->hold)
+    if (jobs > JOBS_MAX)
         committed(job, ST_BUSY);
     else if (!read_arrival(worker->master->volumes, req, &job->arrival))
         committed(job, ST_BAD_REQUEST);

@@ -10,6 +10,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/acl.h"
 #include "common/format/objects/guard_keys.h"
@@ -114,11 +115,7 @@ static void body_read(struct worker *worker, struct http_request *req, enum stat
         return;
     }
 
-    struct job *job = calloc(1, sizeof *job);
-    if (!job) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct job *job = xcalloc(1, sizeof *job);
     job->master = worker->master;
     job->req = req;
     job->retry = (struct loop_message){.fn = try_locks, .arg = job};

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/objects/name.h"
@@ -96,8 +97,6 @@ static void describe(const struct replica *replica)
 
     if (!st && label_is_fragment(replica->label))
         manifest_encode(&manifest, record_manifest(&rec, replica->label.code));
-    if (!buf_ok(&manifest))
-        st = ST_NO_MEMORY;
     bool is_unlinked = !st && rec.state == KEY_UNLINKED;
     record_free(&rec);
 
@@ -149,10 +148,10 @@ static enum status parse(struct replica *replica, struct volumes *volumes, const
 static void body_read(struct worker *worker, struct http_request *req, enum status st,
                       const struct buf *text, int)
 {
-    struct replica *replica = malloc(sizeof *replica);
+    struct replica *replica = xmalloc(sizeof *replica);
     SCOPED_JSON *json = st ? NULL : json_parse(buf_text(text), text->len, NULL);
     if (!st)
-        st = replica ? parse(replica, worker->master->volumes, json) : ST_NO_MEMORY;
+        st = parse(replica, worker->master->volumes, json);
 
     if (st) {
         const char *why = NULL;

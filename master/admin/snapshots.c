@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "master/context.h"
@@ -59,8 +60,7 @@ static void snapshots_tick(void *arg)
 struct snapshots *snapshots_new(struct worker *worker)
 {
     struct snapshots *snapshots = timed_job_new(sizeof *snapshots, worker, snapshots_tick, TICK_MS);
-    if (snapshots)
-        (void)pthread_mutex_init(&snapshots->lock, NULL);
+    (void)pthread_mutex_init(&snapshots->lock, NULL);
     return snapshots;
 }
 
@@ -109,9 +109,7 @@ static struct snapshot **find_slot(struct snapshots *snapshots)
 /* Reserves the slot first, so that the lock is not held during the slow call to the index. */
 enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken)
 {
-    struct snapshot *snapshot = calloc(1, sizeof *snapshot);
-    if (!snapshot)
-        return ST_NO_MEMORY;
+    struct snapshot *snapshot = xcalloc(1, sizeof *snapshot);
     enum status st = durable_new_identity(snapshot->header.id);
     if (st) {
         free(snapshot);

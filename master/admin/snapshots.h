@@ -32,8 +32,7 @@ struct snapshot {
     bool finished; /* The snapshot is freed when its last reader releases it. */
 };
 
-/* Creates the table. Expired snapshots are freed by a timer on `worker`'s event loop. Returns NULL
- * if out of memory. */
+/* Creates the table. Expired snapshots are freed by a timer on `worker`'s event loop. */
 struct snapshots *snapshots_new(struct worker *worker) MUST_CHECK;
 /* Returns true after timed_job_stop(). Readers then give up at their next step. */
 bool snapshots_stopped(const struct snapshots *snapshots);
@@ -41,7 +40,7 @@ bool snapshots_stopped(const struct snapshots *snapshots);
 void snapshots_free(void *job);
 
 /* Takes a new snapshot, with the caller as its reader. May block on the disk. Returns ST_BUSY if
- * there are already SNAPSHOTS_MAX readers. Can also fail with ST_NO_MEMORY or ST_IO. */
+ * there are already SNAPSHOTS_MAX readers. Can also fail with ST_IO. */
 enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken) MUST_CHECK;
 /* Makes the caller a reader of the existing snapshot `id`. Returns ST_GONE if there is no such
  * snapshot or it has expired, and ST_BUSY if there are already SNAPSHOTS_MAX readers. */

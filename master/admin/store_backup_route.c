@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/access/secret_cipher.h"
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "common/http/server/http_request.h"
@@ -51,8 +52,6 @@ static bool encrypt_content(const struct backup_content *content, const char *pa
     buf_addf(&input, "%s\n%s\n%s", password, content->store, content->export);
     for (size_t i = 0; i < SHARED_SETTINGS; i++)
         buf_addf(&input, "\n%s", content->settings.values[i]);
-    if (!buf_ok(&input))
-        return false;
     if (loop_now_ms() < last.until_ms && buf_equal(&input, &last.input))
         return true;
 
@@ -83,7 +82,7 @@ static enum status write_response(struct saving *saving, const struct backup_set
                                                .settings = *settings,
                                                .export = buf_text(&saving->export)};
         if (!encrypt_content(&content, password))
-            return ST_NO_MEMORY;
+            return ST_INTERNAL;
         backup.encrypted = buf_text(&last.encrypted);
     }
 
@@ -127,7 +126,7 @@ static void save(void *arg)
     struct wire_memory memory = {};
     struct backup_settings settings = store_backup_settings(roster, &memory);
     add_secrets(&settings, roster, &memory);
-    saving->st = memory.failed ? ST_NO_MEMORY : write_response(saving, &settings);
+    saving->st = write_response(saving, &settings);
     wire_memory_free(&memory);
     roster_free(roster);
 }
@@ -165,17 +164,12 @@ void store_backup_start(struct worker *worker, struct http_request *req)
     if (route_to_first(worker, req))
         return;
 
-    struct saving *saving = malloc(sizeof *saving);
-    if (!saving) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
     if (atomic_flag_test_and_set(&is_saving)) {
         http_reply_status(req, ST_BUSY, "another backup is in progress; try again");
-        free(saving);
         return;
     }
 
+    struct saving *saving = xmalloc(sizeof *saving);
     *saving =
         (struct saving){.index = worker->master->index,
                         .req = req,
@@ -183,8 +177,6 @@ void store_backup_start(struct worker *worker, struct http_request *req)
     const char *why = accounts_export(worker->master, &saving->export, &saving->password);
     if (why)
         finish(saving, ST_LAGGING, why);
-    else if (!buf_ok(&saving->export) || !buf_ok(&saving->password))
-        finish(saving, ST_NO_MEMORY, NULL);
     else if (!pool_submit(worker->master->pool, &saving->job))
         finish(saving, ST_BUSY, NULL);
 }

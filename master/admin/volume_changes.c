@@ -31,6 +31,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
@@ -233,9 +234,7 @@ static void count_keys(void *arg)
     index_await_later(change->worker->master->index); /* An acknowledged DELETE is no work. */
     buf_adds(&after, change->count.has_work || *change->last.leaving ? INDEX_WORK : INDEX_LAST);
 
-    enum status st = buf_ok(&after) ? ST_OK : ST_NO_MEMORY;
-    if (!st)
-        st = index_snapshot_take(change->worker->master->index, &snapshot, &sequence);
+    enum status st = index_snapshot_take(change->worker->master->index, &snapshot, &sequence);
     if (!st)
         st = index_snapshot_scan(snapshot, &after, count_entry, change);
     if (st)
@@ -338,10 +337,6 @@ static void change_counted(struct volume_change *change)
 static void change_summed(void *arg, const struct shard_responses *all)
 {
     struct volume_change *change = arg;
-    if (!all) {
-        change_finish(change, ST_NO_MEMORY, "%s", status_text(ST_NO_MEMORY));
-        return;
-    }
     if (all->why[0]) {
         change_finish(change, ST_SHARD_UNAVAILABLE, "%s", all->why);
         return;
@@ -385,10 +380,8 @@ static void count_on_shards(struct volume_change *change)
     if (unaware)
         change_finish(change, ST_SHARD_UNAVAILABLE, "the drain has not reached all shards: %s",
                       shards_why(shards, unaware, why));
-    else if (buf_ok(&path))
-        shards_broadcast(change->worker, "GET", buf_text(&path), COUNT_MS, change_summed, change);
     else
-        change_finish(change, ST_NO_MEMORY, NULL);
+        shards_broadcast(change->worker, "GET", buf_text(&path), COUNT_MS, change_summed, change);
 }
 
 /*
@@ -481,11 +474,7 @@ static void change_start(struct worker *worker, struct http_request *req, enum a
 {
     struct volumes *volumes = worker->master->volumes;
     struct volume_facts facts;
-    struct volume_change *change = malloc(sizeof *change);
-    if (!change) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct volume_change *change = xmalloc(sizeof *change);
     *change = (struct volume_change){.worker = worker, .req = req, .action = action};
 
     bool known = volumes_find(volumes, name, change->name);
@@ -670,7 +659,7 @@ static void change_recorded(void *arg, enum status st)
                  " lost object%s, which a recovery may need. 'larder lost' lists the losses",
                  change->count.remnants, change->count.remnants == 1 ? "" : "s");
 
-    change_finish(change, ST_OK, "%s", buf_ok(&text) ? buf_text(&text) : "the change is recorded");
+    change_finish(change, ST_OK, "%s", buf_text(&text));
 }
 
 /* Sends the response and frees `change`. If `format` is NULL, the default text for `st` is sent. */

@@ -7,6 +7,7 @@
 
 #include "common/access/secret.h"
 #include "common/access/signature.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
@@ -45,7 +46,6 @@ static struct prefix_permissions permissions_for(struct wire_memory *memory,
 {
     SCOPED_BUF encoded = {};
     key_encode(&encoded, prefix, strlen(prefix));
-    memory->failed |= !buf_ok(&encoded);
 
     return (struct prefix_permissions){.prefix = wire_copy(memory, buf_text(&encoded)),
                                        .list = may(sender, ACTION_ListBucket, prefix),
@@ -71,7 +71,6 @@ static void add_folders(struct buf *out, const struct access *sender)
             continue;
         buf_add(out, at, strlen(at) + 1);
     }
-    out->failed |= !buf_ok(&folders);
 }
 
 static bool names_prefix(const struct account *account, const char *prefix)
@@ -186,11 +185,10 @@ static void describe(const struct master *master, struct http_request *req,
     for (const char *at = NULL; (at = strings_next(&prefixes, at));)
         count++;
     report.prefixes = wire_allocate(&report.memory, count, sizeof *report.prefixes);
-    for (const char *at = NULL; report.prefixes && (at = strings_next(&prefixes, at));)
+    for (const char *at = NULL; (at = strings_next(&prefixes, at));)
         report.prefixes[report.prefix_count++] = permissions_for(&report.memory, &sender, at);
 
     account_report_write(&out, &report);
-    out.failed |= report.memory.failed || !buf_ok(&prefixes);
     wire_memory_free(&report.memory);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &out);
 }
@@ -238,12 +236,7 @@ static void respond_finally(void *inquiry)
 
 void account_start(struct worker *worker, struct http_request *req)
 {
-    struct inquiry *inquiry = malloc(sizeof *inquiry);
-    if (!inquiry) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct inquiry *inquiry = xmalloc(sizeof *inquiry);
     *inquiry = (struct inquiry){worker, req};
     respond(inquiry, respond_finally);
 }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
 #include "master/api/api.h"
@@ -81,11 +82,7 @@ static void edited(void *arg, enum status st, const char *why, const char *)
 void edit_request_start(struct worker *worker, struct http_request *req, const struct key *key,
                         const struct edit_flow *flow)
 {
-    struct edit_request *request = malloc(sizeof *request);
-    if (!request) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct edit_request *request = xmalloc(sizeof *request);
     *request = (struct edit_request){.worker = worker, .req = req, .key = *key};
 
     struct edit_operation op = edit_operation_of(req, edited, request);
@@ -106,6 +103,5 @@ void edit_request_start(struct worker *worker, struct http_request *req, const s
     if (!is_valid || !removes || unlinks_current)
         op.version = (struct version_id){VERSION_NONE, 0};
 
-    if (edit_submit_eager(worker, key, flow, &op))
-        edited(request, ST_NO_MEMORY, NULL, NULL);
+    edit_submit_eager(worker, key, flow, &op);
 }

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_trace.h"
@@ -147,16 +148,10 @@ static void gate_passed(void *arg, enum status st)
     free(gate);
 }
 
-/* Returns a copy of `gate` whose wait ends in `done`. If memory runs out, refuses the request and
- * returns NULL. */
+/* Returns a copy of `gate` whose wait ends in `done`. */
 static struct gate *new_waiting(const struct gate *gate, void (*done)(void *arg, enum status st))
 {
-    struct gate *copy = malloc(sizeof *copy);
-    if (!copy) {
-        refuse(gate, ST_NO_MEMORY, NULL);
-        return NULL;
-    }
-
+    struct gate *copy = xmalloc(sizeof *copy);
     *copy = *gate;
     copy->wait = (struct read_index_wait){
         .loop = gate->worker->loop, .done = done, .arg = copy, .slot = gate->slot};
@@ -169,8 +164,6 @@ static void wait_for(const struct gate *read, uint64_t min_sequence, bool stale)
 {
     struct cluster *cluster = read->worker->master->cluster;
     struct gate *gate = new_waiting(read, gate_passed);
-    if (!gate)
-        return;
 
     if (stale)
         read_index_reach(cluster, &gate->wait, min_sequence);
@@ -332,8 +325,7 @@ static void hold_write(const struct gate *write)
     }
 
     struct gate *gate = new_waiting(write, write_released);
-    if (gate)
-        handover_await(cluster, &gate->wait);
+    handover_await(cluster, &gate->wait);
 }
 
 /* --- Entry points --- */

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/format/network/scheme.h"
@@ -128,13 +129,8 @@ void get_refuse(struct worker *worker, struct http_request *req, enum status st)
         http_reply_status(req, st, st == ST_UNAVAILABLE ? STORED_UNAVAILABLE : NULL);
 }
 
-/* Redirects the client to `url`, unless building the URL has failed. */
-static void redirect(struct http_request *req, enum status st, const struct buf *url)
+static void redirect(struct http_request *req, const struct buf *url)
 {
-    if (st || !buf_ok(url)) {
-        http_reply_status(req, st ? st : ST_NO_MEMORY, NULL);
-        return;
-    }
     http_reply_header(req, "Location", buf_text(url));
     http_reply(req, 302, NULL, 0);
 }
@@ -156,7 +152,7 @@ static void reply_missing(struct worker *worker, struct http_request *req, const
     SCOPED_BUF url = {};
     buf_adds(&url, fallback);
     key_encode(&url, key->bytes, key->len);
-    redirect(req, ST_OK, &url);
+    redirect(req, &url);
 }
 
 /* Replaces the contents of `text` with the URL of the replica. The file name of generation 0 is
@@ -170,18 +166,17 @@ static enum status write_location(struct buf *text, const struct found *found,
     buf_add(text, found->locations->data + replica->offset, replica->len);
 
     const struct record_view *view = &found->view;
-    enum status st =
-        view->has_dirs
-            ? name_path_in(text, view->dirs, key, view->generation, view->naming, REPLICA_LABEL)
-            : name_path(text, key, view->generation, view->naming, REPLICA_LABEL);
+    enum status st = ST_OK;
+    if (view->has_dirs)
+        name_path_in(text, view->dirs, key, view->generation, view->naming, REPLICA_LABEL);
+    else
+        st = name_path(text, key, view->generation, view->naming, REPLICA_LABEL);
 
     if (found->avoid[0])
         url_put_text(text, "avoid", found->avoid);
     if (!view->generation && view->md5[0] && replica->is_larder)
         url_put_bytes(text, "md5", view->md5, MD5_HEX);
-    if (st)
-        return st;
-    return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    return st;
 }
 
 /* Replaces the contents of `text` with the URL at which one of `gatherers` serves the request. */
@@ -247,10 +242,14 @@ static void reply_found(struct worker *worker, struct http_request *req, const s
 
     if ((!replica || replica->is_larder) && http_request_has(req, REDIRECT_PARAMETER))
         url_put_flag(url, REDIRECT_PARAMETER);
-    if (!st && worker->master->config->secret)
-        secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req));
+    if (!st && worker->master->config->secret &&
+        !secret_add_ticket(url, TICKET_FOR_VOLUME, http_request_head(req)))
+        st = ST_INTERNAL;
 
-    redirect(req, st, url);
+    if (st)
+        http_reply_status(req, st, NULL);
+    else
+        redirect(req, url);
 }
 
 /* Fills in the addresses and states of the replicas, and updates the record cache. The addresses go
@@ -365,14 +364,10 @@ static void serve_live(struct worker *worker, struct http_request *req, const st
                        struct found *found, const struct record *checked, uint64_t replicas)
 {
     locate_replicas(worker, req, key, found);
-    if (!buf_ok(found->locations)) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
 
     /* A volume server could not serve the object, and has redirected the client back here. */
     if (avoided_files(found))
-        (void)flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
+        flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
 
     /* A confirmation says nothing about a record that has changed since. */
     bool changed = checked && !has_same_replicas(checked, &found->view);
@@ -469,17 +464,13 @@ static void confirm_first(struct worker *worker, struct http_request *req, const
         return;
     }
 
-    struct pending_get *get = malloc(sizeof *get);
-    if (!get) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct pending_get *get = xmalloc(sizeof *get);
     *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
 
     enum status st = index_get(worker->master->index, key, &get->rec);
     if (!st || st == ST_NOT_FOUND)
-        st = confirm_start(worker, key, confirmed, get);
-    if (st)
+        confirm_start(worker, key, confirmed, get);
+    else
         confirmed(get, st, 0);
 }
 
@@ -497,12 +488,7 @@ static void md5_awaited(void *arg, enum status st)
 
 static void await_md5(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct pending_get *get = malloc(sizeof *get);
-    if (!get) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct pending_get *get = xmalloc(sizeof *get);
     *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
     late_md5_wait_eager(worker, key, md5_awaited, get);
 }
@@ -526,14 +512,12 @@ void get_start(struct worker *worker, struct http_request *req, const struct key
 {
     struct index *index = worker->master->index;
     const struct index_lookup lookup = {.key = key, .kind = INDEX_LOOKUP_REDIRECT};
-    struct pending_get *get = NULL;
-    if (index_should_prefetch(index, &lookup))
-        get = malloc(sizeof *get);
-    if (!get) {
+    if (!index_should_prefetch(index, &lookup)) {
         look_up(worker, req, key);
         return;
     }
 
+    struct pending_get *get = xmalloc(sizeof *get);
     *get = (struct pending_get){.worker = worker, .req = req, .key = *key};
     if (!index_prefetch(index, &lookup, worker->loop, prefetched, get))
         prefetched(get);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
@@ -144,12 +145,7 @@ void get_relayed(struct worker *worker, struct http_request *req, const struct k
                                                    .asks_for_password = true,
                                                    .needs_md5 = true};
 
-    struct relayed_get *get = malloc(sizeof *get);
-    if (!get) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct relayed_get *get = xmalloc(sizeof *get);
     *get = (struct relayed_get){.worker = worker, .req = req, .key = *key};
     relay_start_eager(worker, req, key, version_of(req), &endpoint, get);
 }

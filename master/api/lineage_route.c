@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -37,7 +38,6 @@ static void respond(struct http_request *req, struct buf *items)
 {
     SCOPED_BUF text = {};
     buf_addf(&text, "{\"lineage\":[%s]}\n", buf_text(items));
-    text.failed |= !buf_ok(items);
     http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     buf_free(items);
 }
@@ -46,10 +46,6 @@ static void respond(struct http_request *req, struct buf *items)
  * empty. */
 static void shards_responded(void *req, const struct shard_responses *responses)
 {
-    if (!responses) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
     if (!responses->agree) {
         http_reply_status(req, ST_SHARD_UNAVAILABLE,
                           *responses->why ? responses->why : "the shards are changing; try again");
@@ -125,12 +121,7 @@ static void index_was_read(void *arg)
 
 static void start_reading(struct worker *worker, struct http_request *req, const char *epoch)
 {
-    struct reading *reading = malloc(sizeof *reading);
-    if (!reading) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct reading *reading = xmalloc(sizeof *reading);
     *reading = (struct reading){
         .master = worker->master,
         .req = req,

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -80,12 +81,7 @@ static enum status parse(struct list *list)
 
 void list_start(struct worker *worker, struct http_request *req)
 {
-    struct list *list = calloc(1, sizeof *list);
-    if (!list) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct list *list = xcalloc(1, sizeof *list);
     list->req = req;
     list->pager = (struct pager){.merge = {.worker = worker,
                                            .start = &list->start,
@@ -193,8 +189,6 @@ static void list_send(void *arg, enum status st, const char *why)
         st = ST_DENIED;
     if (!st && !list->rows)
         add_json(list, &text);
-    if (!st && (!buf_ok(&list->keys) || !buf_ok(&list->next) || !buf_ok(&text)))
-        st = ST_NO_MEMORY;
 
     bool streams = !st && !list->limit;
     if (streams) {

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 
 #include "common/access/accounts/offsite_key.h"
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/import_stamp.h"
@@ -61,7 +62,6 @@ static const char *encoded_copy(struct listing *listing, const char *bytes, size
 {
     SCOPED_BUF text = {};
     key_encode(&text, bytes, len);
-    listing->memory.failed |= !buf_ok(&text);
     return wire_copy(&listing->memory, buf_text(&text));
 }
 
@@ -76,7 +76,6 @@ static void shorten_page(struct listing *listing)
     buf_clear(&page->next);
     buf_add(&page->next, first->key, first->len);
     catalog_add_suffix(&page->next, first);
-    listing->memory.failed |= !buf_ok(&page->next);
 }
 
 static void describe(struct listing *listing, const struct catalog_entry *from,
@@ -112,7 +111,6 @@ static void write_page(struct listing *listing, struct buf *text)
     struct wire wire = wire_writer(text);
     wire_version_report(&wire, &report);
     wire_close(&wire);
-    text->failed |= listing->memory.failed;
 }
 
 static void send_page(void *arg, enum status st)
@@ -197,7 +195,6 @@ static const char *copy_headers(struct listing *listing, const char *lines)
         if (!text_after_prefix(lines, IMPORT_STAMP ": ") &&
             !text_after_prefix(lines, INDEXED_LABEL ": "))
             buf_add(&kept, lines, (size_t)(end + 1 - lines));
-    listing->memory.failed |= !buf_ok(&kept);
 
     const char *encoded = encoded_copy(listing, buf_text(&kept), kept.len);
     listing->header_bytes += strlen(encoded);
@@ -256,12 +253,7 @@ static bool find_version(void *arg, size_t i)
         key_from_bytes(&key, listed->key, listed->len))
         return false;
 
-    struct lookup *lookup = malloc(sizeof *lookup);
-    if (!lookup) {
-        listing->lookups.st = ST_NO_MEMORY;
-        return false;
-    }
-
+    struct lookup *lookup = xmalloc(sizeof *lookup);
     *lookup = (struct lookup){
         listing, i, {.key = key, .version = listed->version, .needs_md5 = listing->page.needs_md5}};
     stored_find_eager(listing->worker, &lookup->object, version_found, lookup);
@@ -275,8 +267,6 @@ static void page_read(void *arg, enum status st)
     struct listing *listing = arg;
     listing->entries =
         wire_allocate(&listing->memory, listing->page.count, sizeof *listing->entries);
-    if (!st && !listing->entries)
-        st = ST_NO_MEMORY;
 
     listing->lookups = (struct parallel){.worker = listing->worker,
                                          .count = listing->page.count,
@@ -312,13 +302,7 @@ void list_headers_start(struct worker *worker, struct http_request *req)
     if (!permit_find_sender(worker, req, &sender))
         return;
 
-    struct listing *listing = malloc(sizeof *listing);
-    if (!listing) {
-        account_release(sender);
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct listing *listing = xmalloc(sizeof *listing);
     *listing = (struct listing){.worker = worker, .req = req, .sender = sender};
     enum status st = parse_query(req, &listing->page);
     if (st)

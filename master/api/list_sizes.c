@@ -13,6 +13,7 @@
  */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json_writer.h"
 #include "common/format/json_key.h"
 #include "common/format/objects/key.h"
@@ -130,7 +131,9 @@ static bool find_acl(void *arg, size_t i)
     if (entry->kind != CATALOG_OBJECT || entry->marker ||
         key_from_bytes(&key, entry->key, entry->len))
         return false;
-    return parallel_find_version(&list->acls, i, &key, entry->version);
+
+    parallel_find_version(&list->acls, i, &key, entry->version);
+    return true;
 }
 
 static void acl_found(void *arg, size_t i, const struct stored *object)
@@ -184,12 +187,8 @@ static enum status parse_shard_query(const struct http_request *req, struct cata
 
 static void start(struct worker *worker, struct http_request *req, bool rows, bool versions)
 {
-    struct list *list = calloc(1, sizeof *list);
+    struct list *list = xcalloc(1, sizeof *list);
     uint64_t limit = 0, max = rows ? ROWS_MAX : LIMIT_MAX;
-    if (!list) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
 
     list->worker = worker;
     list->req = req;

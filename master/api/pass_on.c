@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_client.h"
 #include "common/http/server/http_request.h"
@@ -118,29 +119,32 @@ static bool stays_behind(const char *name)
 }
 
 /* Adds the client's address to the headers in `lines`. The next master needs it for its access log,
- * and for the policy of a copy's source. */
-static void name_client(const struct http_request *req, const struct buf *url, struct buf *lines)
+ * and for the policy of a copy's source. Returns false if the address cannot be signed. */
+static bool name_client(const struct http_request *req, const struct buf *url, struct buf *lines)
 {
     const char *client = client_address(req), *query = strchr(buf_text(url), '?');
     if (!client)
-        return;
+        return true;
 
     struct http_head head = *http_request_head(req);
     head.query = query ? query + 1 : "";
     head.query_len = strlen(head.query);
-    secret_add_browser(lines, &head, client);
+    return secret_add_browser(lines, &head, client);
 }
 
-static void describe_forward(const struct forward *forward, struct buf *url, struct buf *lines)
+static bool describe_forward(const struct forward *forward, struct buf *url, struct buf *lines)
 {
     const struct http_head *head = http_request_head(forward->req);
-    route_url(forward->worker, forward->req, forward->address, url);
+    if (!route_url(forward->worker, forward->req, forward->address, url))
+        return false;
 
     for (size_t i = 0; i < head->header_count; i++)
         if (!stays_behind(head->headers[i].name))
             buf_addf(lines, "%s: %s\r\n", head->headers[i].name, head->headers[i].value);
-    name_client(forward->req, url, lines);
+    if (!name_client(forward->req, url, lines))
+        return false;
     buf_addf(lines, HEADER_FORWARDED ": %u", hops_of(forward->req) + 1);
+    return true;
 }
 
 static void copy_header(void *req, const char *name, const char *value)
@@ -183,12 +187,7 @@ static void start_forward(struct worker *worker, struct http_request *req, unsig
                                                      .failed = failed,
                                                      .no_signing = true,
                                                      .handover_ms = HANDOVER_MS};
-    struct forward *forward = malloc(sizeof *forward);
-    if (!forward) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct forward *forward = xmalloc(sizeof *forward);
     *forward = (struct forward){
         .endpoint = &endpoint, .arg = forward, .worker = worker, .req = req, .shard = shard};
     (void)snprintf(forward->address, sizeof forward->address, "%s", address);

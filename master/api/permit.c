@@ -18,6 +18,7 @@
 #include "common/access/accounts/offsite_key.h"
 #include "common/access/secret.h"
 #include "common/access/signature.h"
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/format/index_keys.h"
 #include "common/format/objects/key.h"
@@ -140,12 +141,7 @@ static void bucket_check_eager(struct worker *worker, const char *bucket, size_t
         return;
     }
 
-    struct bucket_check *check = malloc(sizeof *check);
-    if (!check) {
-        done(arg, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct bucket_check *check = xmalloc(sizeof *check);
     *check =
         (struct bucket_check){.worker = worker, .page.names_only = true, .done = done, .arg = arg};
     buf_add(&check->page.prefix, bucket, len);
@@ -323,13 +319,7 @@ static void authorize_key(const struct permit *start)
         return;
     }
 
-    struct permit *permit = malloc(sizeof *permit);
-    if (!permit) {
-        http_reply_status(start->req, ST_NO_MEMORY, NULL);
-        account_release(start->account);
-        return;
-    }
-
+    struct permit *permit = xmalloc(sizeof *permit);
     *permit = *start;
     if (master->cluster)
         gate_await_eager(permit->worker, permit->req,
@@ -355,10 +345,7 @@ static bool check_later(const struct permit *start, enum status st)
     if (!st || !start->may_wait)
         return false;
 
-    struct permit *permit = malloc(sizeof *permit);
-    if (!permit)
-        return false;
-
+    struct permit *permit = xmalloc(sizeof *permit);
     *permit = *start;
     permit->may_wait = false;
     if (accounts_catch_up(start->worker, st, check_again, permit))
@@ -579,12 +566,7 @@ static void pass_admin(struct permit *start)
         return;
     }
 
-    struct permit *permit = malloc(sizeof *permit);
-    if (!permit) {
-        http_reply_status(start->req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct permit *permit = xmalloc(sizeof *permit);
     *permit = *start;
     start->account = NULL;
     gate_await_eager(permit->worker, permit->req, GATE_STORE, admin_current, permit);

@@ -15,6 +15,7 @@
 #include "common/access/accounts/restore_key.h"
 #include "common/access/digests.h"
 #include "common/access/signature.h"
+#include "common/base/alloc.h"
 #include "common/base/hashes/crypto.h"
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/modified_time.h"
@@ -69,7 +70,7 @@ static enum status read_sha256(struct put_request *put)
         return ST_PAYLOAD_HASH;
 
     put->sha256 = crypto_hash_new(CRYPTO_SHA256);
-    return put->sha256 ? ST_OK : ST_NO_MEMORY;
+    return put->sha256 ? ST_OK : ST_INTERNAL;
 }
 
 /* Returns whether a header may be split across several lines (RFC 9110, section 5.3). */
@@ -95,12 +96,9 @@ enum status put_read_headers(struct buf *lines, const struct http_head *head)
             if (!value.len || (is_list(name) && strcmp(value.data, header->value) != 0))
                 buf_addf(&value, "%s%s", value.len ? ", " : "", header->value);
         }
-        st = buf_ok(&value) ? stored_headers_add(lines, name, value.data) : ST_NO_MEMORY;
+        st = stored_headers_add(lines, name, value.data);
     }
-
-    if (st)
-        return st;
-    return buf_ok(lines) ? ST_OK : ST_NO_MEMORY;
+    return st;
 }
 
 /* Adds the user metadata of an upload with a claim, and then what it claims. */
@@ -121,7 +119,7 @@ static enum status add_claimed_headers(struct put_request *put)
     }
 
     import_grant(put->worker->master, &put->claim, &put->headers);
-    return buf_ok(&put->headers) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* Fills in the operation from the request's headers. */
@@ -183,7 +181,7 @@ static enum status verify_body(struct put_request *put)
     if (!put->has_data && !may_be_empty(put->req))
         return ST_LENGTH_REQUIRED; /* A chunked body turned out to be empty. */
     if (put->sha256 && !crypto_hash_end(put->sha256, sha256))
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     if (put->sha256 && !crypto_equal(sha256, put->expected_sha256, sizeof sha256))
         return ST_PAYLOAD_HASH;
     return digests_check(put->digests);
@@ -286,11 +284,7 @@ static bool accept_claim(struct put_request *put, struct edit_operation *op)
 
 void put_request_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct put_request *put = malloc(sizeof *put);
-    if (!put) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct put_request *put = xmalloc(sizeof *put);
 
     int64_t length = http_request_has_body(req) ? http_request_body_length(req) : 0;
     *put = (struct put_request){
@@ -307,10 +301,11 @@ void put_request_start(struct worker *worker, struct http_request *req, const st
     /* If there is no body, supported.c has already checked the digests. */
     const char *why = NULL;
     enum status st = length ? digests_new(&put->digests, http_request_head(req), &why) : ST_OK;
-    if (!st) {
-        put->op.refusal = read_headers(put);
-        st = edit_submit_eager(worker, key, &put_flow, &op);
-    }
-    if (st)
+    if (st) {
         put_done(put, st, why, "");
+        return;
+    }
+
+    put->op.refusal = read_headers(put);
+    edit_submit_eager(worker, key, &put_flow, &op);
 }

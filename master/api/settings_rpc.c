@@ -77,10 +77,10 @@ static void change_read(struct worker *worker, struct http_request *req, enum st
     members.change.hops = (unsigned)hops;
     members.change.if_number = json_unsigned(json, "number");
 
-    if (!st)
-        st = settings_change(worker, http_request_id(req), bucket, &members.change, changed, req);
     if (st)
         http_reply_status(req, st, NULL);
+    else
+        settings_change(worker, http_request_id(req), bucket, &members.change, changed, req);
 }
 
 /* The limit is generous, so that merely oversized settings get their usual error. */
@@ -93,10 +93,10 @@ void settings_rpc_change(struct worker *worker, struct http_request *req)
 static void copies_read(struct worker *worker, struct http_request *req, enum status st,
                         const struct buf *text, int)
 {
-    if (!st)
-        st = settings_adopt(worker, buf_text(text), http_reply_outcome, req);
     if (st)
         http_reply_outcome(req, st);
+    else
+        settings_adopt(worker, buf_text(text), http_reply_outcome, req);
 }
 
 void settings_rpc_copies(struct worker *worker, struct http_request *req)

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
@@ -151,22 +152,13 @@ static void submit_edit(struct rpc *rpc)
     rpc->put.headers = rpc->text.data;
     op.put = head->method == HTTP_PUT ? &rpc->put : NULL;
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&rpc->text))
-        st = edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op);
-    if (st)
-        rpc_end(rpc, ST_NO_MEMORY, NULL, NULL);
+    edit_submit(rpc->worker, &rpc->object.key, op.put ? &put_flow : &delete_flow, &op);
 }
 
 static void serve(struct worker *worker, struct http_request *req, const struct key *key)
 {
     enum http_method method = http_request_method(req);
-    struct rpc *rpc = malloc(sizeof *rpc);
-    if (!rpc) {
-        reply(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct rpc *rpc = xmalloc(sizeof *rpc);
     *rpc = (struct rpc){.worker = worker, .req = req, .object.key = *key};
     const char *version = http_request_header(req, HEADER_VERSION);
     rpc->object.find_marker = http_request_header(req, HEADER_FIND_MARKER) != NULL;
@@ -183,8 +175,8 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
                (method == HTTP_PUT && key_is_internal(key->bytes, key->len))) {
         submit_edit(rpc);
     } else if (method == HTTP_POST) {
-        bool started = flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
-        rpc_end(rpc, started ? ST_OK : ST_NO_MEMORY, NULL, NULL);
+        flag_start(worker, key, FLAG_SUSPECT, NULL, NULL);
+        rpc_end(rpc, ST_OK, NULL, NULL);
     } else {
         rpc_end(rpc, ST_BAD_REQUEST, NULL, NULL);
     }

@@ -29,6 +29,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
@@ -127,7 +128,7 @@ static void add_range(const struct watch *watch, struct buf *out)
 
 static void send_text(struct watch *watch)
 {
-    if (buf_ok(&watch->text) && permit_still_holds(watch->worker, watch->req))
+    if (permit_still_holds(watch->worker, watch->req))
         http_reply_piece(watch->req, buf_text(&watch->text), watch->text.len, watch_piece_sent,
                          watch);
     else
@@ -175,14 +176,8 @@ static void start(struct worker *worker, struct http_request *req, enum watch_ki
 {
     struct watch_id since = {.last = 0};
     uint64_t oldest, newest;
-    struct watch *watch = calloc(1, sizeof *watch);
-    if (watch)
-        watch->timer = loop_timer_new(worker->loop, watch_tick, watch);
-    if (!watch || !watch->timer) {
-        free(watch);
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct watch *watch = xcalloc(1, sizeof *watch);
+    watch->timer = loop_timer_new(worker->loop, watch_tick, watch);
 
     changes_range(worker->master->changes, &oldest, &newest);
     watch->worker = worker;
@@ -306,7 +301,6 @@ static bool add_item(void *arg, const struct changes_item *item)
     } else if (watch->kind == WATCH_FEED) {
         buf_clear(&watch->event);
         add_event(&watch->event, item, false);
-        watch->text.failed |= !buf_ok(&watch->event);
         add_row(watch, "", 0, buf_text(&watch->event));
     } else {
         buf_addf(&watch->text, "id: %" PRIu64 "\n", item->sequence);
@@ -376,7 +370,7 @@ static void watch_pump(struct watch *watch)
         buf_adds(&watch->text, "\n\n");
         watch->last = true;
         send_text(watch);
-    } else if (watch->text.len || !buf_ok(&watch->text)) {
+    } else if (watch->text.len) {
         send_text(watch);
     } else if (changes_stopped(changes) && !watch->held.waiting) {
         watch_finish(watch, true);

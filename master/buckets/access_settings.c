@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/format/xml.h"
 #include "master/buckets/policy.h"
 
@@ -17,13 +18,9 @@ static bool has_changed(const struct bucket_settings *before, const struct bucke
     return now && (!old || strcmp(old, now) != 0);
 }
 
-static bool keep_copy(void **parsed, const void *value, size_t size, struct setting_error *error)
+static void *copy_of(const void *value, size_t size)
 {
-    *parsed = malloc(size);
-    if (!*parsed)
-        return setting_refuse(error, "InternalError", "the master is out of memory");
-    memcpy(*parsed, value, size);
-    return true;
+    return memcpy(xmalloc(size), value, size);
 }
 
 /* --- The policy --- */
@@ -145,7 +142,8 @@ static bool parse_ownership(const char *, const char *text, size_t len, void **p
                               "<ObjectOwnership> is BucketOwnerEnforced, BucketOwnerPreferred or "
                               "ObjectWriter");
 
-    return keep_copy(parsed, &found->use, sizeof found->use, error);
+    *parsed = copy_of(&found->use, sizeof found->use);
+    return true;
 }
 
 const struct setting_kind ownership_kind = {parse_ownership, free, NULL};
@@ -181,7 +179,9 @@ static bool parse_public_access(const char *, const char *text, size_t len, void
         return setting_refuse(error, "MalformedXML",
                               "the body must be a <PublicAccessBlockConfiguration> in which each "
                               "of S3's four switches is true, false or absent");
-    return keep_copy(parsed, switches, sizeof switches, error);
+
+    *parsed = copy_of(switches, sizeof switches);
+    return true;
 }
 
 const struct setting_kind public_access_kind = {parse_public_access, free, NULL};

@@ -30,8 +30,6 @@ static bool check_tags(const struct xml *root, struct setting_error *error)
                               "<Key> and one <Value>");
     if (refusal)
         return setting_refuse(error, "InvalidTag", "%s", refusal);
-    if (!buf_ok(&tags))
-        return setting_refuse(error, "InternalError", "The master is out of memory");
     return true;
 }
 

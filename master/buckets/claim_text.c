@@ -33,7 +33,6 @@ void claim_text_add(struct buf *text, enum claim claim, const struct buf *values
 
     if (!is_complete)
         buf_addf(text, "%s" LEFT_OUT, comma);
-    text->failed |= !buf_ok(values);
 }
 
 const char *claim_text_find(const char *text, enum claim claim)

@@ -71,9 +71,6 @@ struct xml *setting_parse_xml(const char *name, const char *text, size_t len,
         return root;
 
     xml_free(root);
-    if (st == ST_NO_MEMORY)
-        (void)setting_refuse(error, "InternalError", "The master is out of memory");
-    else
-        (void)setting_refuse(error, "MalformedXML", "The body is not a valid <%s> document", name);
+    (void)setting_refuse(error, "MalformedXML", "The body is not a valid <%s> document", name);
     return NULL;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/xml.h"
 #include "master/buckets/condition.h"
@@ -175,13 +176,8 @@ static bool parse(const char *, const char *text, size_t len, void **parsed,
     }
 
     struct notification_rules *rules =
-        calloc(1, sizeof *rules + xml_count(root, "QueueConfiguration") * sizeof *rules->list);
+        xcalloc(1, sizeof *rules + xml_count(root, "QueueConfiguration") * sizeof *rules->list);
     *parsed = rules;
-    if (!rules) {
-        xml_free(root);
-        return setting_refuse(error, "InternalError", "The master is out of memory");
-    }
-
     rules->document = root;
     return read_rules(rules, error);
 }
@@ -211,9 +207,8 @@ void notification_drop_repeats(struct buf *out, const char *text)
     struct setting_error ignored = {};
     SCOPED_XML *root = NULL;
     size_t count = 0;
-    if (xml_parse(&root, text, strlen(text)) == ST_NO_MEMORY)
-        out->failed = true;
-    if (!root || !xml_has_shape(root, "QueueConfiguration/+")) {
+    enum status st = xml_parse(&root, text, strlen(text));
+    if (st || !xml_has_shape(root, "QueueConfiguration/+")) {
         buf_adds(out, text);
         return;
     }

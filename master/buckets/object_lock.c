@@ -5,6 +5,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
@@ -63,9 +64,7 @@ static bool read_configuration(const struct xml *root, struct default_retention 
 static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
-    *parsed = calloc(1, sizeof(struct default_retention));
-    if (!*parsed)
-        return setting_refuse(error, "InternalError", "the master is out of memory");
+    *parsed = xcalloc(1, sizeof(struct default_retention));
 
     SCOPED_XML *root = setting_parse_xml("ObjectLockConfiguration", text, len, error);
     return root && read_configuration(root, *parsed, error);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/xml.h"
 
@@ -28,9 +29,7 @@ static bool read_bytes(const struct xml *root, uint64_t *bytes, struct setting_e
 static bool parse(const char *, const char *text, size_t len, void **parsed,
                   struct setting_error *error)
 {
-    *parsed = malloc(sizeof(uint64_t));
-    if (!*parsed)
-        return setting_refuse(error, "InternalError", "The master is out of memory");
+    *parsed = xmalloc(sizeof(uint64_t));
 
     SCOPED_XML *root = setting_parse_xml("BucketQuota", text, len, error);
     return root && read_bytes(root, *parsed, error);

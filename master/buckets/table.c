@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
@@ -23,8 +24,8 @@
 #include "master/index/index.h"
 #include "master/index/trust.h"
 
-/* The list that is published before the first load, and if the index cannot be read or memory runs
- * out. Its digest is even, so it differs from that of every other list. */
+/* The list that is published before the first load, and if the index cannot be read. Its digest is
+ * even, so it differs from that of every other list. */
 static struct bucket_list unreadable = {.unreadable = true, .incomplete = true, .digest = 2};
 
 bool bucket_settings_trusted(const struct master *master)
@@ -38,7 +39,6 @@ void buckets_change_copy(struct index_change *change, const char *bucket, uint64
     SCOPED_BUF copy = {};
     buf_addf(&copy, "%" PRIu64 " %s", generation, json);
     entry_add_op(&change->ops, INDEX_BUCKET, bucket, strlen(bucket), buf_text(&copy), copy.len);
-    change->ops.failed |= !buf_ok(&copy);
 }
 
 void buckets_change_incomplete(struct index_change *change, bool incomplete)
@@ -59,9 +59,8 @@ static void list_free(struct bucket_list *list)
 
 static struct bucket_list *list_new(size_t capacity)
 {
-    struct bucket_list *list = calloc(1, sizeof *list + capacity * sizeof(void *));
-    if (list)
-        list->digest = BUCKETS_NO_COPIES;
+    struct bucket_list *list = xcalloc(1, sizeof *list + capacity * sizeof(void *));
+    list->digest = BUCKETS_NO_COPIES;
     return list;
 }
 
@@ -86,7 +85,7 @@ static void retired(void *arg)
     free(retirement);
 }
 
-/* Replaces the list. If memory runs out, the old list is never freed. */
+/* Replaces the list. */
 static void publish(struct buckets *buckets, struct bucket_list *list)
 {
     struct bucket_list *old = atomic_exchange(&buckets->list, list);
@@ -94,10 +93,8 @@ static void publish(struct buckets *buckets, struct bucket_list *list)
 
     if (old == &unreadable)
         return;
-    struct retirement *retirement = malloc(sizeof *retirement);
-    if (!retirement)
-        return;
 
+    struct retirement *retirement = xmalloc(sizeof *retirement);
     *retirement = (struct retirement){{.done = retired, .arg = retirement}, old};
     if (buckets->master->worker_count)
         visit_loops(buckets->master, &retirement->visit);
@@ -114,24 +111,19 @@ static enum status get(struct ldb *db, const char *prefix, const char *name, str
     return ldb_get(db, key, (size_t)len, value);
 }
 
-/* Creates an entry. `copy` is NULL if the index has none. */
+/* Creates an entry. `copy` is NULL if the index has none. Returns NULL if MD5 is unavailable. */
 static struct bucket_settings *entry_new(const char *name, const char *copy, bool outdated)
 {
     struct setting_error error;
     unsigned char md5[MD5_SIZE];
     uint64_t generation;
     const char *json = copy ? settings_in_copy(copy, &generation) : "";
-    struct bucket_settings *settings = settings_decode(name, json, strlen(json), &error);
-    bool ok = settings && !md5_pair(name, strlen(name), json, strlen(json), md5);
-    if (ok && copy) {
-        settings->copy = strdup(copy);
-        ok = settings->copy != NULL;
-    }
-    if (!ok) {
-        bucket_settings_release(settings);
+    if (md5_pair(name, strlen(name), json, strlen(json), md5))
         return NULL;
-    }
 
+    struct bucket_settings *settings = settings_decode(name, json, strlen(json), &error);
+    if (copy)
+        settings->copy = xstrdup(copy);
     if (copy && settings->unknown)
         log_event(LOG_ERROR, "buckets",
                   "event=unreadable-settings bucket=\"%s\" error=\"%s\" advice=\"requests for this "
@@ -151,7 +143,7 @@ static struct bucket_settings *entry_new(const char *name, const char *copy, boo
 }
 
 /* Adds a bucket to the list if the index has a copy of its settings or the record of their object.
- * Returns false only if the index cannot be read or memory runs out. */
+ * Returns false only if the index cannot be read or MD5 is unavailable. */
 static bool load_entry(const struct buckets *buckets, struct ldb *db, const char *name,
                        struct bucket_list *list)
 {
@@ -197,10 +189,7 @@ static bool find_names(struct ldb *db, const char *prefix, struct names *names)
 {
     size_t skip = strlen(prefix);
     struct ldb_iter *iter = ldb_iter_new(db);
-    if (!iter)
-        return false;
 
-    bool ok = true;
     ldb_iter_seek(iter, prefix, skip);
     for (; ldb_iter_valid(iter); ldb_iter_next(iter)) {
         size_t len;
@@ -210,18 +199,13 @@ static bool find_names(struct ldb *db, const char *prefix, struct names *names)
         if (len == skip || len - skip > KEY_BUCKET_MAX)
             continue;
 
-        void *list = grow_list(names->list, names->count, &names->capacity, sizeof *names->list);
-        if (!list) {
-            ok = false;
-            break;
-        }
-        names->list = list;
+        names->list = grow_list(names->list, names->count, &names->capacity, sizeof *names->list);
         char *name = names->list[names->count++];
         memcpy(name, key + skip, len - skip);
         name[len - skip] = '\0';
     }
 
-    ok = ok && !ldb_iter_status(iter);
+    bool ok = !ldb_iter_status(iter);
     ldb_iter_free(iter);
     return ok;
 }
@@ -268,8 +252,6 @@ static struct bucket_list *load_one(const struct buckets *buckets, struct ldb *d
 {
     const struct bucket_list *old = buckets->list;
     struct bucket_list *list = list_new(old->count + 1);
-    if (!list)
-        return NULL;
 
     /* Share the old entries, except for that of this bucket. */
     size_t at = bucket_list_position(old, name, strlen(name));
@@ -298,7 +280,7 @@ bool buckets_load(void *arg, struct ldb *db, const char *name)
     if (!list)
         log_event(LOG_ERROR, "buckets",
                   "event=settings-not-loaded advice=\"requests for buckets are refused; check the "
-                  "index disk and the free memory\"");
+                  "index disk\"");
 
     publish(buckets, list ? list : &unreadable);
     return list != NULL;
@@ -306,11 +288,9 @@ bool buckets_load(void *arg, struct ldb *db, const char *name)
 
 struct buckets *buckets_new(struct master *master)
 {
-    struct buckets *buckets = calloc(1, sizeof *buckets);
-    if (buckets) {
-        buckets->master = master;
-        buckets->list = &unreadable;
-    }
+    struct buckets *buckets = xcalloc(1, sizeof *buckets);
+    buckets->master = master;
+    buckets->list = &unreadable;
     return buckets;
 }
 

@@ -21,7 +21,7 @@ enum { BUCKETS_NO_COPIES = 1 };
 
 /* One immutable state of the table. */
 struct bucket_list {
-    bool unreadable; /* The index could not be read, or memory ran out. */
+    bool unreadable; /* The index could not be read. */
     bool incomplete; /* The list is unreadable, or the index has the mark of a new shard. */
     size_t outdated; /* The number of outdated entries. */
     /* A digest of all copies, which is never 0. It has 48 bits, so that JSON can represent it. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -89,7 +90,6 @@ const char *settings_in_copy(const char *copy, uint64_t *generation)
 struct decoding {
     struct bucket_settings *settings;
     struct setting_error *error;
-    bool out_of_memory;
 };
 
 static bool decode_setting(struct decoding *decoding, const char *name, const char *text)
@@ -102,12 +102,7 @@ static bool decode_setting(struct decoding *decoding, const char *name, const ch
         return setting_refuse(decoding->error, "NotImplemented",
                               "This master does not implement the setting '%.40s'", name);
 
-    settings->text[i] = strdup(text);
-    if (!settings->text[i]) {
-        decoding->out_of_memory = true;
-        return false;
-    }
-
+    settings->text[i] = xstrdup(text);
     if (setting_kind(i)->parse(settings->bucket, text, strlen(text), &settings->parsed[i],
                                decoding->error))
         return true;
@@ -130,9 +125,7 @@ static void decode_member(void *arg, const char *name, const struct json *value)
 struct bucket_settings *settings_decode(const char *bucket, const char *json, size_t len,
                                         struct setting_error *error)
 {
-    struct bucket_settings *settings = calloc(1, sizeof *settings);
-    if (!settings)
-        return NULL;
+    struct bucket_settings *settings = xcalloc(1, sizeof *settings);
 
     struct decoding decoding = {.settings = settings, .error = error};
     SCOPED_JSON *value = json_parse(json, len, NULL);
@@ -148,8 +141,5 @@ struct bucket_settings *settings_decode(const char *bucket, const char *json, si
     }
     settings->versioning = versioning_of(settings->parsed[SETTING_VERSIONING]);
 
-    if (!decoding.out_of_memory)
-        return settings;
-    bucket_settings_release(settings);
-    return NULL;
+    return settings;
 }

@@ -17,8 +17,8 @@ enum { SETTINGS_BYTES_MAX = 512 * 1024, SETTINGS_WITH_RESERVE_MAX = 960 * 1024 }
 void settings_encode(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT]);
 /* Adds the members of the stored form to an open JSON object. */
 void settings_put_members(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT]);
-/* Parses the stored form. The caller must release the result, which is NULL if memory runs out. If
- * any part is invalid or not implemented, the result is `unknown`, and `error` has the reason. */
+/* Parses the stored form. The caller must release the result. If any part is invalid or not
+ * implemented, the result is `unknown`, and `error` has the reason. */
 struct bucket_settings *settings_decode(const char *bucket, const char *json, size_t len,
                                         struct setting_error *error) MUST_CHECK;
 /* Returns the number in the stored form, or 0 if it is invalid. */

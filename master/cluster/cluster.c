@@ -21,6 +21,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -101,8 +102,7 @@ static void apply_volume(void *arg, const char *name, const char *value)
     struct volume_facts facts;
     volumes_read(&facts, value);
     facts.forgets_id = true; /* even an empty ID in the log entry replaces the volume's ID */
-    if (volumes_set(cluster->master->volumes, name, &facts))
-        log_event(LOG_ERROR, "cluster", "volume=%s event=not-taken error=\"out of memory\"", name);
+    volumes_set(cluster->master->volumes, name, &facts);
 }
 
 const struct index_log *cluster_log(struct cluster *cluster)
@@ -189,10 +189,7 @@ static struct etcd *new_client(const struct cluster *cluster)
 
 enum status cluster_new(struct cluster **to, const struct config *config, struct master *master)
 {
-    struct cluster *cluster = calloc(1, sizeof *cluster);
-    if (!cluster)
-        return ST_NO_MEMORY;
-
+    struct cluster *cluster = xcalloc(1, sizeof *cluster);
     (void)pthread_mutex_init(&cluster->lock, NULL);
     cluster->config = config;
     cluster->master = master;
@@ -200,16 +197,15 @@ enum status cluster_new(struct cluster **to, const struct config *config, struct
         etcd_note_managed();
     cluster->log = (struct index_log){append, read_index_applied, apply_volume, cluster};
 
-    cluster->unanswered_ms = calloc(config->cluster.count, sizeof *cluster->unanswered_ms);
-    if (cluster->unanswered_ms)
-        cluster->etcd = new_client(cluster);
+    cluster->unanswered_ms = xcalloc(config->cluster.count, sizeof *cluster->unanswered_ms);
+    cluster->etcd = new_client(cluster);
     cluster->handover_fetcher = http_fetcher_new();
     cluster->head_fetcher = http_fetcher_new();
     cluster->slots_fetcher = http_fetcher_new();
     cluster->led_ms = loop_now_ms();
-    bool allocated = cluster->etcd && cluster->handover_fetcher && cluster->head_fetcher &&
-                     cluster->slots_fetcher;
-    enum status st = allocated ? ST_OK : ST_NO_MEMORY;
+    bool has_clients = cluster->etcd && cluster->handover_fetcher && cluster->head_fetcher &&
+                       cluster->slots_fetcher;
+    enum status st = has_clients ? ST_OK : ST_BUSY;
 
     if (!st && !oplog_keys_init(&cluster->keys, config->cluster_prefix)) {
         log_event(LOG_ERROR, "cluster",
@@ -245,11 +241,11 @@ static enum status start_threads(struct cluster *cluster)
 
         cluster->etcds[i] = new_client(cluster);
         if (!cluster->etcds[i])
-            return ST_NO_MEMORY;
+            return ST_BUSY;
         if (!thread_spawn(&cluster->threads[i], runs[i], cluster)) {
             etcd_free(cluster->etcds[i]);
             cluster->etcds[i] = NULL;
-            return ST_NO_MEMORY;
+            return ST_BUSY;
         }
     }
     return ST_OK;
@@ -276,7 +272,7 @@ enum status cluster_start(struct cluster *cluster, uint16_t port)
         return ST_BAD_REQUEST;
 
     if (etcd_health_start(cluster) || lease_keepers_start(cluster))
-        return ST_NO_MEMORY;
+        return ST_BUSY;
 
     /* If etcd responds, an index that does not belong to this store makes the start fail. Otherwise
      * the follower thread detects the problem later, and the master serves nothing. */

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -47,9 +48,7 @@ struct etcd {
 struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tls_files *tls,
                       const _Atomic uint64_t *unanswered_ms)
 {
-    struct etcd *etcd = calloc(1, sizeof *etcd);
-    if (!etcd)
-        return NULL;
+    struct etcd *etcd = xcalloc(1, sizeof *etcd);
     etcd->fetcher = http_fetcher_new();
     if (!etcd->fetcher) {
         free(etcd);
@@ -234,7 +233,7 @@ static bool write_body(void *arg, const char *data, size_t len)
 {
     struct etcd *etcd = arg;
     buf_add(&etcd->body, data, len);
-    return buf_ok(&etcd->body) && etcd->body.len <= BODY_MAX;
+    return etcd->body.len <= BODY_MAX;
 }
 
 /* Converts an error from etcd to one of the statuses listed in etcd.h. */
@@ -276,10 +275,7 @@ static enum status post(struct etcd *etcd, const char *path, uint64_t timeout_ms
     };
 
     buf_clear(&etcd->body);
-    enum status st = ST_UNAVAILABLE; /* without memory, nothing is sent */
-    if (buf_ok(&url) && buf_ok(&etcd->request))
-        st = http_fetch(etcd->fetcher, &spec);
-    return st;
+    return http_fetch(etcd->fetcher, &spec);
 }
 
 void etcd_select(struct etcd *etcd, size_t i)

@@ -17,7 +17,7 @@ struct http_tls_files;
 struct json;
 
 /* Creates a client. Each endpoint is a URL without a trailing slash. The strings and `tls`
- * must outlive the client. Returns NULL if memory runs out.
+ * must outlive the client. Returns NULL if http_fetcher_new() fails.
  *
  * `unanswered_ms` is NULL, or has for each endpoint the time since which a probe has been waiting
  * for its response, or 0. The client avoids the endpoints that keep a probe waiting. */

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/base/json.h"
@@ -185,9 +186,7 @@ static void *probe_run(void *arg)
 enum status etcd_health_start(struct cluster *cluster)
 {
     const struct config *config = cluster->config;
-    cluster->probes = calloc(config->cluster.count, sizeof *cluster->probes);
-    if (!cluster->probes)
-        return ST_NO_MEMORY;
+    cluster->probes = xcalloc(config->cluster.count, sizeof *cluster->probes);
 
     for (size_t i = 0; i < config->cluster.count; i++) {
         struct etcd_probe *probe = &cluster->probes[i];
@@ -197,7 +196,7 @@ enum status etcd_health_start(struct cluster *cluster)
         if (!probe->etcd || !thread_spawn(&probe->thread, probe_run, probe)) {
             etcd_free(probe->etcd);
             probe->etcd = NULL;
-            return ST_NO_MEMORY;
+            return ST_BUSY;
         }
     }
     return ST_OK;
@@ -282,7 +281,7 @@ void etcd_health_fill_status(struct cluster *cluster, struct store_status *statu
     struct status_etcd *list = wire_allocate(memory, probe_count(cluster), sizeof *list);
     struct cluster_etcd member;
     status->cluster.etcd = list;
-    for (size_t i = 0; list && cluster_etcd_member(cluster, i, &member); i++)
+    for (size_t i = 0; cluster_etcd_member(cluster, i, &member); i++)
         list[status->cluster.etcd_count++] =
             (struct status_etcd){.url = wire_copy(memory, options_redact(member.url)),
                                  .version = wire_copy(memory, member.version),

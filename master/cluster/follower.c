@@ -175,9 +175,7 @@ static enum status publish(struct index *index, const struct oplog_keys *keys, s
                      {keys->head, ETCD_CREATED, .number = 0}},
         .puts = {{keys->store, buf_text(&store), 0, 0}, {keys->head, head, 0, 0}},
     };
-    st = ST_NO_MEMORY;
-    if (buf_ok(&store))
-        st = etcd_txn(etcd, &txn, REQUEST_MS);
+    st = etcd_txn(etcd, &txn, REQUEST_MS);
 
     /* After ST_CONFLICT, the caller reads PREFIX/store again. If that key has this index's ID, this
      * master did create the log. */
@@ -287,7 +285,7 @@ static enum status list_old_masters(const struct cluster *cluster, struct etcd *
             strcmp(address, cluster->address) != 0)
             buf_add(addresses, address, sizeof address);
     }
-    return buf_ok(addresses) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* Returns ST_UNAVAILABLE while a master of a refused release is running. This master waits instead

@@ -67,8 +67,6 @@ int handover_ask(struct http_fetcher *fetcher, const char *address, const char *
                                         .write = discard,
                                         .connect_timeout_ms = ms,
                                         .timeout_ms = ms};
-    if (!buf_ok(&url))
-        return 0;
 
     enum status st = http_fetch(fetcher, &spec);
     return st ? 0 : http_fetch_status(fetcher);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -76,9 +77,7 @@ static void *keeper_run(void *arg)
 enum status lease_keepers_start(struct cluster *cluster)
 {
     const struct config *config = cluster->config;
-    cluster->keepers = calloc(config->cluster.count, sizeof *cluster->keepers);
-    if (!cluster->keepers)
-        return ST_NO_MEMORY;
+    cluster->keepers = xcalloc(config->cluster.count, sizeof *cluster->keepers);
 
     for (size_t i = 0; i < config->cluster.count; i++) {
         struct lease_keeper *keeper = &cluster->keepers[i];
@@ -87,7 +86,7 @@ enum status lease_keepers_start(struct cluster *cluster)
         if (!keeper->etcd || !thread_spawn(&keeper->thread, keeper_run, keeper)) {
             etcd_free(keeper->etcd);
             keeper->etcd = NULL;
-            return ST_NO_MEMORY;
+            return ST_BUSY;
         }
     }
     return ST_OK;

@@ -56,9 +56,7 @@ static bool publish_position(struct publisher *publisher)
     position_write(&value, synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, buf_text(&value), 0, 0}}};
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&status) && buf_ok(&value))
-        st = etcd_txn(publisher->etcd, &txn, REQUEST_MS);
+    enum status st = etcd_txn(publisher->etcd, &txn, REQUEST_MS);
 
     buf_free(&publisher->published);
     publisher->published = status;

@@ -70,7 +70,7 @@ struct oplog_leadership {
  *   ST_NO_SPACE         It never will be: etcd is out of space.
  *   ST_PEER             It never will be: etcd rejected it for another reason.
  *   ST_OUTCOME_UNKNOWN  The retries ended before the outcome was known.
- *   ST_TOO_LARGE, ST_NO_MEMORY, ST_INTERNAL  Nothing was sent. */
+ *   ST_TOO_LARGE, ST_INTERNAL  Nothing was sent. */
 enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
                          const struct oplog_leadership *leadership, struct entry *entry) MUST_CHECK;
 

@@ -20,6 +20,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/attr.h"
 #include "common/base/beat.h"
 #include "common/base/idle.h"
@@ -114,8 +115,6 @@ void peer_check_note(struct cluster *cluster, const char *checker)
         if (strcmp(master.address, checker) != 0)
             continue;
         (void)pthread_mutex_lock(&cluster->lock);
-        if (!buf_ok(&cluster->checkers))
-            buf_clear(&cluster->checkers);
         buf_add(&cluster->checkers, master.address, sizeof master.address);
         (void)pthread_mutex_unlock(&cluster->lock);
     }
@@ -258,13 +257,10 @@ static bool begin_connecting(struct knock *knock, const char *address)
 static struct knock *knock_start(struct loop *loop, const char *address, unsigned timeout_ms,
                                  void (*done)(void *arg, bool accepted), void *arg)
 {
-    struct knock *knock = malloc(sizeof *knock);
-    if (!knock)
-        return NULL;
-
+    struct knock *knock = xmalloc(sizeof *knock);
     *knock = (struct knock){.loop = loop, .fd = -1, .done = done, .arg = arg};
     knock->timeout = loop_timer_new(loop, timed_out, knock);
-    if (knock->timeout && begin_connecting(knock, address))
+    if (begin_connecting(knock, address))
         knock->watch = loop_watch_new(loop, knock->fd, false, true, connected, knock);
     if (!knock->watch) {
         knock_cancel(knock);
@@ -301,7 +297,6 @@ static void check_done(void *arg, struct http_call *call, enum status st)
         send_request(peer, true);
 }
 
-/* If memory runs out, a later tick tries again. */
 static void send_request(struct peer *peer, bool is_full)
 {
     char checker[sizeof HEADER_CHECKER ": " + CLUSTER_ADDRESS_MAX];
@@ -333,9 +328,7 @@ static void send_request(struct peer *peer, bool is_full)
         peer->full_wall_ms = loop_wall_ms();
         peer->own_generation = http_tls_generation();
     }
-    peer->call = NULL;
-    if (buf_ok(&url))
-        peer->call = http_call_start(peer->check->timed.worker->client, &spec);
+    peer->call = http_call_start(peer->check->timed.worker->client, &spec);
 }
 
 static void knocked(void *arg, bool accepted)
@@ -377,9 +370,7 @@ static struct peer *find_or_add(struct peer_check *check, const char address[CLU
         if (strcmp(peer->address, address) == 0)
             return peer;
 
-    peer = calloc(1, sizeof *peer);
-    if (!peer)
-        return NULL;
+    peer = xcalloc(1, sizeof *peer);
     peer->check = check;
     memcpy(peer->address, address, sizeof peer->address);
     peer->next = check->peers;
@@ -429,9 +420,6 @@ static void tick(void *arg)
         if (strcmp(master.address, cluster_address(check->cluster)) == 0)
             continue;
         struct peer *peer = find_or_add(check, master.address);
-        if (!peer)
-            continue;
-
         peer->listed_ms = now;
         if (!peer->call && !peer->knock && is_due(peer, master.role, now))
             send_check(peer);
@@ -445,8 +433,6 @@ struct peer_check *peer_check_new(struct worker *worker)
 {
     static const char name[] = HEADER_PADDING ": ";
     struct peer_check *check = timed_job_new(sizeof *check, worker, tick, TICK_MS);
-    if (!check)
-        return NULL;
 
     check->cluster = worker->master->cluster;
     memset(check->padding, 'x', PADDING);

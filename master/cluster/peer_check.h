@@ -13,7 +13,7 @@ struct cluster;
 struct peer_check;
 struct worker;
 
-/* Returns NULL if memory runs out. The job does nothing in a master without a cluster. */
+/* The job does nothing in a master without a cluster. */
 struct peer_check *peer_check_new(struct worker *worker) MUST_CHECK;
 void peer_check_free(void *job);
 

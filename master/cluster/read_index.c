@@ -238,7 +238,7 @@ bool read_index_describe_slots(struct cluster *cluster, const char *list, struct
 
     buf_addf(out, "%" PRId64 " ", (int64_t)cluster->lease);
     read_slots_write(out, numbers, count);
-    return buf_ok(out);
+    return true;
 }
 
 /* Asks the leader for `count` sequence numbers, and returns true if it has sent them. After a
@@ -276,8 +276,6 @@ static size_t ask_for_slots(struct cluster *cluster, const struct read_index_wai
 
     buf_adds(&path, ROUTE_HEALTH "?" HEAD_PARAMETER "=");
     read_slots_write(&path, slots, count);
-    if (!buf_ok(&path))
-        return 0;
 
     bool responded = ask_leader(cluster, cluster->slots_fetcher, path.data, count, needed);
     return responded ? count : 0;

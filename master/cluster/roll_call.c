@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/lock.h"
@@ -69,8 +70,7 @@ void roll_call_describe(struct cluster *cluster, uint64_t synced, struct buf *ou
     json_put_uint(out, "applied", index_sequence(cluster->master->index));
     json_put_uint(out, "synced", synced);
     json_put_text(out, "role", cluster_role_name(follower_role(cluster)));
-    if (buf_ok(&options))
-        json_put_text(out, "options", buf_text(&options));
+    json_put_text(out, "options", buf_text(&options));
     describe_health(cluster, out);
     json_close_object(out);
 }
@@ -210,9 +210,7 @@ static void read_listed(struct listed *listed, const char *address, const struct
 void roll_call_update(struct cluster *cluster, const struct etcd_response *members)
 {
     size_t count = members->count;
-    struct listed *list = calloc(count + 1, sizeof *list);
-    if (!list)
-        return;
+    struct listed *list = xcalloc(count + 1, sizeof *list);
 
     for (size_t i = 0; i < count; i++)
         read_listed(&list[i], members->kvs[i].key + strlen(cluster->keys.members),

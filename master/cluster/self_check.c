@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
@@ -222,10 +223,7 @@ struct sickness self_check_result(struct self_check *check)
 struct self_check *self_check_start(struct master *master)
 {
     struct self_check *check =
-        calloc(1, sizeof *check + master->worker_count * sizeof *check->pings);
-    if (!check)
-        return NULL;
-
+        xcalloc(1, sizeof *check + master->worker_count * sizeof *check->pings);
     check->master = master;
     if (thread_spawn(&check->thread, run, check))
         return check;

@@ -12,7 +12,7 @@ struct master;
 struct self_check;
 
 /* Starts the thread. The index, the volume table and the event loops must exist. Returns NULL if
- * memory runs out. */
+ * the thread cannot be started. */
 struct self_check *self_check_start(struct master *master) MUST_CHECK;
 /* Stops the thread, which waits for a disk that hangs. Accepts NULL. */
 void self_check_stop(struct self_check *check);

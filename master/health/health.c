@@ -126,9 +126,9 @@ void health_fill_status(const struct health *health, bool for_shards, struct sto
     health_summary(health, sentence);
     status->ready = health_is_ready(health);
     status->verdict = wire_copy(&status->memory, sentence);
-    status->problems = (struct status_problems){list, list ? health->count : 0};
+    status->problems = (struct status_problems){list, health->count};
 
-    for (size_t i = 0; list && i < health->count; i++) {
+    for (size_t i = 0; i < health->count; i++) {
         const struct health_finding *finding = &health->list[i];
         /* However the advice to give up a volume is worded, it must name the option. */
         list[i] =

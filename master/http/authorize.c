@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/index/cache/index_prefetch.h"
@@ -84,11 +85,7 @@ void authorize_eager(struct worker *worker, const struct access *access, struct 
         return;
     }
 
-    struct lookup *lookup = calloc(1, sizeof *lookup);
-    if (!lookup) {
-        done(arg, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct lookup *lookup = xcalloc(1, sizeof *lookup);
     if (key_from_bytes(&lookup->object.key, access->key, access->len)) {
         done(arg, ST_DENIED, NULL);
         free(lookup);

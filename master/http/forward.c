@@ -75,8 +75,6 @@ static size_t supply_body(void *arg, char *to, size_t max)
     struct forward *forward = arg;
     size_t left = forward->piece.len - forward->sent;
     size_t len = left < max ? left : max;
-    if (!buf_ok(&forward->piece))
-        return HTTP_READ_ABORT;
     if (!len)
         return forward->ended ? 0 : HTTP_READ_PAUSE;
 
@@ -94,7 +92,7 @@ static bool response_received(void *arg, const char *data, size_t len)
     if (forward->endpoint->receiving)
         forward->endpoint->receiving(forward, len);
     buf_add(&forward->response, data, len);
-    return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
+    return forward->response.len < RESPONSE_MAX;
 }
 
 static void fail_at_destination(struct forward *forward, enum status st, const char *what,
@@ -188,10 +186,14 @@ static bool check_privacy(struct forward *forward)
     return false;
 }
 
-static struct http_call *start_call(struct forward *forward)
+/* Starts the call and the timer that watches it. Returns false if it has failed the request. */
+static bool start_call(struct forward *forward)
 {
     SCOPED_BUF url = {}, lines = {};
-    forward->endpoint->describe(forward, &url, &lines);
+    if (!forward->endpoint->describe(forward, &url, &lines)) {
+        fail(forward, ST_INTERNAL, NULL);
+        return false;
+    }
 
     const char *const headers[] = {lines.data, NULL};
     const struct http_call_spec spec = {
@@ -206,9 +208,9 @@ static struct http_call *start_call(struct forward *forward)
         .done = call_done,
         .arg = forward,
         .stall_ms = STALL_MS};
-    if (!buf_ok(&url) || !buf_ok(&lines))
-        return NULL;
-    return http_call_start(forward->worker->client, &spec);
+    forward->call = http_call_start(forward->worker->client, &spec);
+    loop_timer_set(forward->watch, WATCH_MS);
+    return true;
 }
 
 /* Sends the request to the current leader, or waits until there is one. If this master has become
@@ -222,14 +224,8 @@ static void send_again(struct forward *forward)
             loop_timer_set(forward->watch, RETRY_MS);
         return;
     }
-    if (!check_privacy(forward))
-        return;
-
-    forward->call = start_call(forward);
-    if (forward->call)
-        loop_timer_set(forward->watch, WATCH_MS);
-    else
-        fail(forward, ST_NO_MEMORY, NULL);
+    if (check_privacy(forward))
+        (void)start_call(forward);
 }
 
 /* Runs every WATCH_MS, so that a frozen destination is detected long before STALL_MS has passed. If
@@ -257,12 +253,8 @@ void forward_start_eager(struct forward *forward)
         return;
 
     forward->watch = loop_timer_new(forward->worker->loop, check_destination, forward);
-    if (forward->watch)
-        forward->call = start_call(forward);
-    if (!forward->watch || !forward->call) {
-        fail(forward, ST_NO_MEMORY, NULL);
+    if (!start_call(forward))
         return;
-    }
 
     /* A request that has been held for a leader already gets only the rest of that time. */
     if (forward->deposited_ms)
@@ -270,7 +262,6 @@ void forward_start_eager(struct forward *forward)
     else if (!forward->shard)
         forward->retry_until_ms = http_request_started_ms(forward->req) + CLUSTER_HOLD_MS;
 
-    loop_timer_set(forward->watch, WATCH_MS);
     if (!forward->ended)
         http_request_read_body(forward->req, &sink, forward);
 }

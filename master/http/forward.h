@@ -21,8 +21,9 @@ struct worker;
 /* The parts of forwarding that differ between the native API and S3. `responded` or `failed` ends
  * the forwarding, and may call forward_clear(). */
 struct forward_endpoint {
-    /* Writes the URL at forward->address, and the header lines without a final line break. */
-    void (*describe)(const struct forward *forward, struct buf *url, struct buf *lines);
+    /* Writes the URL at forward->address, and the header lines without a final line break.
+     * Returns false if the request cannot be signed. */
+    bool (*describe)(const struct forward *forward, struct buf *url, struct buf *lines);
     /* Optional. Is called before `len` bytes are added to forward->response. */
     void (*receiving)(const struct forward *forward, size_t len);
     void (*responded)(struct forward *forward, struct http_call *call);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/network/query.h"
 #include "common/format/objects/key.h"
@@ -55,7 +56,7 @@ enum status input_text(const struct http_request *req, const char *name, struct 
         return ST_BAD_REQUEST;
 
     buf_add(out, text, n > 0 ? (size_t)n : 0);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 bool input_key(const struct http_request *req, const char *name, struct key *key)
@@ -143,7 +144,7 @@ enum status input_prefix(const struct http_request *req, struct buf *out)
         return ST_BAD_REQUEST;
 
     buf_add(out, text, (size_t)n);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* --- Request bodies --- */
@@ -174,8 +175,6 @@ static void body_ended(void *arg, enum status st)
     struct body *body = arg;
     if (!st && body->too_long)
         st = ST_TOO_LARGE;
-    if (!st && !buf_ok(&body->text))
-        st = ST_NO_MEMORY;
     if (!st && key_era_has_ended(body->worker, body->req))
         st = ST_LAGGING;
 
@@ -193,12 +192,7 @@ void input_body(struct worker *worker, struct http_request *req, size_t limit, i
         return;
     }
 
-    struct body *body = calloc(1, sizeof *body);
-    if (!body) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct body *body = xmalloc(sizeof *body);
     *body = (struct body){
         .worker = worker, .req = req, .limit = limit, .read = read, .context = context};
     http_request_read_body(req, &sink, body);

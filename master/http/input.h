@@ -24,8 +24,7 @@ bool input_is_number(const char *text, uint64_t *number) MUST_CHECK;
  * Returns false if it is not a number. */
 bool input_number(const struct http_request *req, const char *name, uint64_t *number) MUST_CHECK;
 /* Appends the decoded value of a query parameter to `out`, or nothing if the parameter is missing.
- * Returns ST_BAD_REQUEST if the value has a malformed escape or more than 4096 bytes, or
- * ST_NO_MEMORY. */
+ * Returns ST_BAD_REQUEST if the value has a malformed escape or more than 4096 bytes. */
 enum status input_text(const struct http_request *req, const char *name,
                        struct buf *out) MUST_CHECK;
 /* Parses a query parameter as a key, whose leading '/' is optional. Returns false if the parameter
@@ -42,17 +41,16 @@ bool input_is_listing(const struct http_head *head) MUST_CHECK;
  * parameter `prefix`: "/docs?prefix=a", "/docs/?prefix=a" and "/docs/?prefix=/docs/a" all mean
  * "/docs/a". Returns the length, or -1 if the prefix exceeds `max` or has a malformed escape. */
 long input_listed_prefix(const struct http_head *head, char *to, size_t max) MUST_CHECK;
-/* Appends that prefix to `out`. Returns ST_BAD_REQUEST if it is invalid or has a NUL byte, or
- * ST_NO_MEMORY. */
+/* Appends that prefix to `out`. Returns ST_BAD_REQUEST if it is invalid or has a NUL byte. */
 enum status input_prefix(const struct http_request *req, struct buf *out) MUST_CHECK;
 
 /*
  * input_body() reads a body of up to `limit` bytes and passes it to `read`, together with
- * `context`. The status is ST_OK, ST_TOO_LARGE, ST_NO_MEMORY, or the error that interrupted the
- * body. `text` is valid only during that call.
+ * `context`. The status is ST_OK, ST_TOO_LARGE, or the error that interrupted the body. `text` is
+ * valid only during that call.
  *
  * If the request has no body, input_body() responds with 411 and the message `expected`, and does
- * not call `read`. It also responds itself if it has no memory to start.
+ * not call `read`.
  */
 typedef void input_reader(struct worker *worker, struct http_request *req, enum status st,
                           const struct buf *text, int context);

@@ -353,8 +353,7 @@ static void ask_next_peer(struct rejoining *job)
                                         .arg = job,
                                         .name_timeout_ms = ASK_TIMEOUT_MS,
                                         .timeout_ms = ASK_TIMEOUT_MS};
-    if (buf_ok(&url))
-        job->call = http_call_start(job->timed.worker->client, &spec);
+    job->call = http_call_start(job->timed.worker->client, &spec);
 }
 
 /* Makes this master search for all risks again if it was unable to serve for a long time, because
@@ -446,18 +445,13 @@ const char *rejoining_obstacle(const struct master *master)
 struct rejoining *rejoining_new(struct worker *worker, bool (*can_serve)(struct master *master))
 {
     struct rejoining *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
-    if (!job)
-        return NULL;
-
     job->can_serve = can_serve;
     job->search.done = searched;
     job->led_ms = loop_now_ms();
     stand_back(job);
 
-    if (risk_search_init(&job->search, worker))
-        return job;
-    rejoining_free(job);
-    return NULL;
+    risk_search_init(&job->search, worker);
+    return job;
 }
 
 void rejoining_stop(void *arg)

@@ -34,7 +34,7 @@ struct master;
 struct rejoining;
 struct worker;
 
-/* The index is examined only while `can_serve` is true. Returns NULL if memory runs out. */
+/* The index is examined only while `can_serve` is true. */
 struct rejoining *rejoining_new(struct worker *worker,
                                 bool (*can_serve)(struct master *master)) MUST_CHECK;
 void rejoining_stop(void *arg);

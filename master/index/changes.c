@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/lock.h"
@@ -58,10 +59,7 @@ const char *changes_event_text(enum changes_event event)
 
 struct changes *changes_new(size_t max_bytes)
 {
-    struct changes *changes = calloc(1, sizeof *changes);
-    if (!changes)
-        return NULL;
-
+    struct changes *changes = xcalloc(1, sizeof *changes);
     changes->limit = max_bytes > BYTES_MIN ? max_bytes : BYTES_MIN;
     changes->capacity = changes->limit / sizeof(struct event) + 1;
     changes->ring = calloc(changes->capacity, sizeof(void *));
@@ -189,7 +187,7 @@ static void add_md5(struct changes *changes, const char *key, size_t key_len, co
 void changes_stage(struct changes *changes, const char *key, size_t key_len, const char *value,
                    size_t value_len)
 {
-    struct event *event = key_len > KEY_CAPACITY ? NULL : calloc(1, sizeof *event + key_len);
+    struct event *event = key_len > KEY_CAPACITY ? NULL : xcalloc(1, sizeof *event + key_len);
     if (!event || !decode(event, value, value_len)) {
         changes->staged_lost = true;
         free(event);

@@ -36,7 +36,8 @@ enum changes_event {
 /* Returns the event's name, such as "put" or "overwrite". */
 const char *changes_event_text(enum changes_event event);
 
-/* Creates a ring that keeps `max_bytes` of events. Returns NULL if out of memory. */
+/* Creates a ring that keeps `max_bytes` of events. Returns NULL if there is too little memory
+ * for a ring of that size. */
 struct changes *changes_new(size_t max_bytes) MUST_CHECK;
 /* Frees the ring, which must no longer be in use. */
 void changes_free(struct changes *changes);

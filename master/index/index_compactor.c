@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/base/thread.h"
@@ -68,9 +69,8 @@ void index_compactor_note(struct index_compactor *compactor, const char *key, si
         return;
 
     (void)pthread_mutex_lock(&compactor->thread.lock);
-    char *copy = noted->count < SAMPLES_MAX ? strndup(key, len) : NULL;
-    if (copy)
-        noted->keys[noted->count++] = copy;
+    if (noted->count < SAMPLES_MAX)
+        noted->keys[noted->count++] = xstrndup(key, len);
     (void)pthread_mutex_unlock(&compactor->thread.lock);
     thread_wake(&compactor->thread);
 }
@@ -121,8 +121,6 @@ static bool is_mostly_deleted(struct ldb *db, const char *from, const char *to)
         return false;
 
     struct ldb_iter *iter = ldb_iter_new(db);
-    if (!iter)
-        return false;
 
     for (ldb_iter_seek(iter, from, strlen(from)); live < size && ldb_iter_valid(iter);
          ldb_iter_next(iter)) {
@@ -146,7 +144,7 @@ static bool urge_window(struct index *index, const char *prefix, char *const key
     SCOPED_BUF from = {}, to = {}, missing = {};
     buf_addf(&from, "%s%s", prefix, keys[0]);
     buf_addf(&to, "%s%s", prefix, keys[WINDOW - 1]);
-    if (!buf_ok(&from) || !buf_ok(&to) || !index_has_spare(index, SPARE_BYTES))
+    if (!index_has_spare(index, SPARE_BYTES))
         return false;
 
     SCOPED_READ_LOCK(&index->db_lock);
@@ -240,10 +238,7 @@ static void *run(void *arg)
 
 struct index_compactor *index_compactor_start(struct index *index)
 {
-    struct index_compactor *compactor = calloc(1, sizeof *compactor);
-    if (!compactor)
-        return NULL;
-
+    struct index_compactor *compactor = xcalloc(1, sizeof *compactor);
     compactor->index = index;
     if (thread_spawn(&compactor->thread, run, compactor))
         return compactor;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "master/index/index_state.h"
@@ -58,8 +59,6 @@ static void copy_entries(struct index_cursor *cursor, struct ldb_iter *iter)
             break;
 
         char *to = buf_extend(&cursor->page, sizeof lengths + lengths.key + lengths.value + 1);
-        if (!to)
-            break;
         to = mempcpy(to, &lengths, sizeof lengths);
         to = mempcpy(to, key, lengths.key);
         *(char *)mempcpy(to, value, lengths.value) = 0;
@@ -95,20 +94,15 @@ static enum status read_page(struct index_cursor *cursor)
 {
     struct index *index = cursor->index;
     const struct index_snapshot *snapshot = cursor->snapshot;
-    enum status st = ST_NO_MEMORY;
 
     SCOPED_READ_LOCK(&index->db_lock);
     bool open = index->db && (!snapshot || snapshot->ldb);
-    struct ldb_iter *iter = NULL;
-    if (open)
-        iter = snapshot ? ldb_iter_new_at(snapshot->ldb) : ldb_iter_new(index->db);
-    else
-        st = snapshot ? ST_GONE : ST_IO;
+    if (!open)
+        return snapshot ? ST_GONE : ST_IO;
 
-    if (iter) {
-        fill_page(cursor, iter);
-        st = ldb_iter_status(iter);
-    }
+    struct ldb_iter *iter = snapshot ? ldb_iter_new_at(snapshot->ldb) : ldb_iter_new(index->db);
+    fill_page(cursor, iter);
+    enum status st = ldb_iter_status(iter);
     ldb_iter_free(iter);
     return st;
 }
@@ -119,15 +113,7 @@ static void next_page(struct index_cursor *cursor)
     cursor->at = 0;
     cursor->is_last_page = true;
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&cursor->prefix) && buf_ok(&cursor->next))
-        st = read_page(cursor);
-    if (!buf_ok(&cursor->page) || !buf_ok(&cursor->next)) {
-        st = ST_NO_MEMORY;
-        cursor->page.len = 0;
-        cursor->is_last_page = true;
-    }
-
+    enum status st = read_page(cursor);
     if (cursor->entries < ENTRIES_MAX)
         cursor->entries *= 2;
     if (st && !cursor->st) {
@@ -235,13 +221,10 @@ static enum status read_sequence(struct index_snapshot *snapshot, uint64_t *sequ
 enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,
                                 uint64_t *sequence)
 {
-    struct index_snapshot *snapshot = calloc(1, sizeof *snapshot);
-    if (!snapshot)
-        return ST_NO_MEMORY;
+    struct index_snapshot *snapshot = xcalloc(1, sizeof *snapshot);
     snapshot->index = index;
 
     (void)pthread_rwlock_rdlock(&index->db_lock);
-    enum status st = index->db ? ST_NO_MEMORY : ST_IO;
     if (index->db)
         snapshot->ldb = ldb_snapshot_new(index->db);
 
@@ -254,8 +237,7 @@ enum status index_snapshot_take(struct index *index, struct index_snapshot **tak
     bool made = snapshot->ldb != NULL;
     (void)pthread_rwlock_unlock(&index->db_lock);
 
-    if (made)
-        st = read_sequence(snapshot, sequence);
+    enum status st = made ? read_sequence(snapshot, sequence) : ST_IO;
     if (st) {
         log_event(LOG_ERROR, "index", "event=snapshot-failed status=\"%s\"", status_text(st));
         index_snapshot_free(snapshot);

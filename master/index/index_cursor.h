@@ -64,11 +64,11 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key) MUST_
 bool index_cursor_reads(const struct index_cursor *cursor) MUST_CHECK;
 /* Frees the cursor's buffers, and returns the first error in any page that it read. After
  * ST_CORRUPT or ST_IO, the cursor has continued with the entries that were readable. ST_GONE means
- * that the snapshot is no longer valid. ST_NO_MEMORY is also possible. */
+ * that the snapshot is no longer valid. */
 enum status index_cursor_end(struct index_cursor *cursor) MUST_CHECK;
 
-/* Takes a snapshot, and sets *sequence to the number of its last change. Returns ST_OK,
- * ST_NO_MEMORY, ST_IO or ST_CORRUPT, or ST_BUSY if the caller should try again. */
+/* Takes a snapshot, and sets *sequence to the number of its last change. Returns ST_OK, ST_IO or
+ * ST_CORRUPT, or ST_BUSY if the caller should try again. */
 enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,
                                 uint64_t *sequence) MUST_CHECK;
 /* Frees a snapshot, which may be NULL. This must be done before the index is closed. */

@@ -291,7 +291,7 @@ bool index_knows_epoch(struct index *index, const struct epoch *epoch)
 
 enum status index_listed(struct index *index, const char *volumes, struct buf *out)
 {
-    (void)pthread_mutex_lock(&index->write_lock);
+    SCOPED_LOCK(&index->write_lock);
     enum status st = ldb_get(index->db, INDEX_LISTED, strlen(INDEX_LISTED), out);
     if (st == ST_NOT_FOUND) {
         const char *listed = index_is_blank(index) ? "" : volumes;
@@ -299,11 +299,7 @@ enum status index_listed(struct index *index, const char *volumes, struct buf *o
         index_put_text(index, INDEX_LISTED, listed);
         st = index_write(index, true);
     }
-    (void)pthread_mutex_unlock(&index->write_lock);
-
-    if (st)
-        return st;
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return st;
 }
 
 /* After a failed write, this function leaves it to the next commit to reopen the database. It

@@ -37,8 +37,6 @@ enum status index_note_inherited(struct index *index)
 {
     struct buf *hashes = &index->inherited;
     enum status st = index_scan_work(index, &(struct buf){}, note_garbage, hashes);
-    if (!buf_ok(hashes))
-        return ST_NO_MEMORY;
 
     if (hashes->len)
         qsort(hashes->data, hashes->len / sizeof(uint64_t), sizeof(uint64_t), by_number);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/format/entry.h"
@@ -72,12 +73,9 @@ static void notify_volumes(const struct index *index, const struct entry *entry)
         if (!op.value || op.key_len <= prefix || memcmp(op.key, INDEX_VOLUME, prefix) != 0)
             continue;
 
-        char *name = strndup(op.key + prefix, op.key_len - prefix);
-        char *value = strndup(op.value, op.value_len);
-        if (name && value)
-            log->volume(log->arg, name, value);
-        else
-            log_event(LOG_ERROR, "index", "event=volume-not-taken error=\"out of memory\"");
+        char *name = xstrndup(op.key + prefix, op.key_len - prefix);
+        char *value = xstrndup(op.value, op.value_len);
+        log->volume(log->arg, name, value);
         free(name);
         free(value);
     }
@@ -141,8 +139,6 @@ enum status index_commit_to_log(struct index *index, const struct index_change *
     buf_clear(ops);
     for (; group; group = group->next)
         buf_add(ops, buf_text(&group->ops), group->ops.len);
-    if (!buf_ok(ops))
-        return ST_NO_MEMORY;
 
     const struct entry entry = {.first = index->sequence + 1,
                                 .count = count,
@@ -177,9 +173,7 @@ enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last)
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRIu64, last);
     entry_add_op(&skip.ops, INDEX_SEQUENCE, "", 0, text, strlen(text));
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&skip.ops))
-        st = index_commit_to_log(index, &skip, term, 1);
+    enum status st = index_commit_to_log(index, &skip, term, 1);
     buf_free(&skip.ops);
     return st;
 }

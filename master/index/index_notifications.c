@@ -35,7 +35,6 @@ static void add_op(struct index_change *change, const char *target, uint64_t num
     SCOPED_BUF name = {};
     index_notification_name(&name, target, number);
     entry_add_op(&change->ops, "", buf_text(&name), name.len, value, len);
-    change->ops.failed |= !buf_ok(&name);
 }
 
 void index_change_add_notification(struct index_change *change, const char *target,
@@ -43,7 +42,6 @@ void index_change_add_notification(struct index_change *change, const char *targ
 {
     /* The number 0 is a placeholder, which index_number_notifications() replaces. */
     add_op(change, target, 0, buf_text(value), value->len);
-    change->ops.failed |= !buf_ok(value);
     if (++change->notifications > INDEX_NOTIFICATIONS_PER_CHANGE)
         change->refusal = ST_INTERNAL;
 }

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -279,22 +280,18 @@ enum status index_scan_work(struct index *index, const struct buf *start,
 
     buf_adds(&from, INDEX_WORK);
     buf_add(&from, buf_text(start), start->len);
-    if (!buf_ok(&from))
-        st = ST_NO_MEMORY;
     index_cursor_begin(&cursor, index, INDEX_WORK, skip, &from);
     buf_free(&from);
 
-    for (bool more = !st; more && index_cursor_next(&cursor);) {
+    for (bool more = true; more && index_cursor_next(&cursor);) {
         struct record rec;
         record_init(&rec);
         enum status read = record_decode(&rec, NULL, 0, cursor.value, cursor.value_len);
         read = report_if_corrupt(index, read, cursor.key + skip, cursor.key_len - skip);
-        if (read) {
+        if (read)
             st = read;
-            more = read == ST_CORRUPT;
-        } else {
+        else
             more = fn(arg, cursor.key + skip, cursor.key_len - skip, &rec);
-        }
         record_free(&rec);
     }
 
@@ -308,18 +305,14 @@ enum status index_scan_volumes(struct index *index,
 {
     static const size_t skip = sizeof INDEX_VOLUME - 1;
     struct index_cursor cursor;
-    enum status st = ST_OK;
     index_cursor_begin(&cursor, index, INDEX_VOLUME, skip, NULL);
 
     for (bool more = true; more && index_cursor_next(&cursor);) {
-        char *name = strndup(cursor.key + skip, cursor.key_len - skip);
-        st = name ? ST_OK : ST_NO_MEMORY;
-        more = name && fn(arg, name, cursor.value);
+        char *name = xstrndup(cursor.key + skip, cursor.key_len - skip);
+        more = fn(arg, name, cursor.value);
         free(name);
     }
-
-    enum status end = index_cursor_end(&cursor);
-    return end ? end : st;
+    return index_cursor_end(&cursor);
 }
 
 /* --- The digest that the masters of a cluster compare --- */
@@ -354,7 +347,7 @@ enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys
     *sequence = *keys = 0;
 
     struct md5 *md5 = md5_new();
-    enum status st = md5 ? index_snapshot_take(index, &snapshot, sequence) : ST_NO_MEMORY;
+    enum status st = md5 ? index_snapshot_take(index, &snapshot, sequence) : ST_INTERNAL;
     if (!st)
         st = digest_snapshot(index, snapshot, md5, keys);
     index_snapshot_free(snapshot);

@@ -55,15 +55,9 @@ void index_stage_usage(struct index *index, const char *ops, size_t len)
             !is_followed(ledger, op.key + skip, op.key_len - skip))
             continue;
 
-        struct staged_size *list =
-            grow_list(index->sizes, index->size_count, &index->size_capacity, sizeof *list);
-        if (!list) {
-            ledger_forget(ledger);
-            return;
-        }
-
-        index->sizes = list;
-        list[index->size_count] = (struct staged_size){
+        index->sizes =
+            grow_list(index->sizes, index->size_count, &index->size_capacity, sizeof *index->sizes);
+        index->sizes[index->size_count] = (struct staged_size){
             .entry = op.key,
             .len = op.key_len,
             .order = index->size_count,

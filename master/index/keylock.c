@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/table.h"
 
@@ -41,9 +42,7 @@ struct keylock {
 
 struct keylock *keylock_new(void)
 {
-    struct keylock *locks = calloc(1, sizeof *locks);
-    if (!locks)
-        return NULL;
+    struct keylock *locks = xcalloc(1, sizeof *locks);
     locks->seed = hash_seed();
     (void)pthread_mutex_init(&locks->lock, NULL);
     return locks;
@@ -89,9 +88,7 @@ static bool try_lock(struct keylock *locks, const struct key *key, enum locker l
 {
     bool background = locker == MAINTENANCE || locker == BACKGROUND;
     bool guarded = locker != NESTED_EDIT;
-    struct held *held = malloc(sizeof *held + key->len);
-    if (!held)
-        return false;
+    struct held *held = xmalloc(sizeof *held + key->len);
     *held = (struct held){.background = background, .len = key->len};
     memcpy(held->bytes, key->bytes, key->len);
 

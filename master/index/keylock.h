@@ -20,8 +20,7 @@ void keylock_free(struct keylock *locks);
 void keylock_guard(struct keylock *locks, bool (*closed)(const void *arg, const struct key *key),
                    const void *arg);
 
-/* Locks a key. Returns false if it is already locked, if the guard refuses it, or if memory runs
- * out. Thread-safe. */
+/* Locks a key. Returns false if it is already locked, or if the guard refuses it. Thread-safe. */
 bool keylock_try(struct keylock *locks, const struct key *key) MUST_CHECK;
 /* Locks a key as keylock_try() does, but on behalf of background work. */
 bool keylock_try_background(struct keylock *locks, const struct key *key) MUST_CHECK;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "common/format/objects/version.h"
@@ -47,9 +48,8 @@ bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 
 
 struct ledger *ledger_new(void)
 {
-    struct ledger *ledger = calloc(1, sizeof *ledger);
-    if (ledger)
-        (void)pthread_mutex_init(&ledger->lock, NULL);
+    struct ledger *ledger = xcalloc(1, sizeof *ledger);
+    (void)pthread_mutex_init(&ledger->lock, NULL);
     return ledger;
 }
 
@@ -95,11 +95,9 @@ static void unlock(struct ledger *ledger)
     (void)pthread_mutex_unlock(&ledger->lock);
 }
 
-bool ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t count)
+void ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t count)
 {
-    struct usage *list = calloc(count + 1, sizeof *list);
-    if (!list)
-        return false;
+    struct usage *list = xcalloc(count + 1, sizeof *list);
 
     (void)pthread_mutex_lock(&ledger->lock);
     for (size_t i = 0; i < count; i++) {
@@ -114,7 +112,6 @@ bool ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t 
     ledger->list = list;
     ledger->count = count;
     unlock(ledger);
-    return true;
 }
 
 bool ledger_is_empty(const struct ledger *ledger)

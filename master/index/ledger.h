@@ -55,8 +55,8 @@ bool ledger_is_part(const char *key, size_t len) MUST_CHECK;
 struct ledger *ledger_new(void) MUST_CHECK;
 void ledger_free(struct ledger *ledger); /* Accepts NULL. */
 
-/* Makes these the ledger's buckets. The names must be sorted. Returns false if out of memory. */
-bool ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t count) MUST_CHECK;
+/* Makes these the ledger's buckets. The names must be sorted. */
+void ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t count);
 /* Takes no lock, and accepts NULL. */
 bool ledger_is_empty(const struct ledger *ledger) MUST_CHECK;
 /* Returns true once after a bucket has become USAGE_UNCOUNTED. */

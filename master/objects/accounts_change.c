@@ -118,7 +118,7 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
     change->table.size_limit = change->is_full ? ACCOUNTS_TABLE_MAX : 0;
 
     if (!accounts_encrypt(&document, base, &text))
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     if (may_use_reserve ? text.len > ACCOUNTS_WITH_RESERVE_MAX
                         : document.len > ACCOUNTS_DOCUMENT_MAX + BASE64_LENGTH(of_links)) {
         buf_adds(why, ACCOUNTS_TOO_LARGE);
@@ -126,8 +126,23 @@ static enum status store(struct accounts_change *change, uint64_t base, bool may
     }
 
     const struct settings_change update = {.text[SETTING_ACCOUNTS] = document.data};
-    return settings_change(change->worker, change->request_id, ACCOUNTS_BUCKET, &update, changed,
-                           change);
+    settings_change(change->worker, change->request_id, ACCOUNTS_BUCKET, &update, changed, change);
+    return ST_OK;
+}
+
+/* Removes what an edit has made obsolete. The table must not be stored after an error. */
+static enum status tidy_table(struct accounts_change *change)
+{
+    const struct master *master = change->worker->master;
+    enum status st = accounts_remove_ended_links(master, &change->table);
+    if (st)
+        return st;
+    if (!account_overrides_update(&change->table))
+        return ST_CORRUPT;
+
+    account_space_reclaim(&change->table, ACCOUNTS_TABLE_MAX, clock_earliest_ms(master),
+                          &change->expired);
+    return ST_OK;
 }
 
 /* Makes one attempt at the change: reads the table, edits it, and starts to store it. */
@@ -144,20 +159,15 @@ static void attempt(void *arg)
         account_rotation_demand(&change->table);
 
     /* Do this before the edit too, which may enable or extend the creator of an ended link. */
-    accounts_remove_ended_links(change->worker->master, &change->table);
+    if (!st)
+        st = accounts_remove_ended_links(change->worker->master, &change->table);
 
     size_t old_demand = account_space_demand(&change->table);
     if (!st && change->edit)
         st = change->edit(change->arg, &change->table, &why);
     buf_free(&change->expired);
-    if (!st && change->table.changed) {
-        accounts_remove_ended_links(change->worker->master, &change->table);
-        account_overrides_update(&change->table);
-        account_space_reclaim(&change->table, ACCOUNTS_TABLE_MAX,
-                              clock_earliest_ms(change->worker->master), &change->expired);
-    }
-    if (!st && change->table.failed)
-        st = ST_NO_MEMORY;
+    if (!st && change->table.changed)
+        st = tidy_table(change);
 
     bool may_use_reserve = account_space_demand(&change->table) <= old_demand;
     bool must_store = change->table.changed || stored.needs_reencryption;
@@ -174,16 +184,12 @@ static void attempt(void *arg)
     }
 }
 
-enum status accounts_change(struct accounts_change *change)
+void accounts_change(struct accounts_change *change)
 {
     change->timer = loop_timer_new(change->worker->loop, attempt, change);
-    if (!change->timer)
-        return ST_NO_MEMORY;
-
     change->is_full = false;
     change->until_ms = loop_now_ms() + GIVE_UP_MS;
     loop_timer_set(change->timer, 0);
-    return ST_OK;
 }
 
 /* --- Encrypting with a new secret --- */
@@ -214,21 +220,18 @@ static void tick(void *arg)
         const char *unavailable = accounts_read_stored(master, &stored);
         is_needed = !unavailable && stored.needs_reencryption;
     }
-
-    reencryption->timed.running = false;
-    if (is_needed)
-        reencryption->timed.running = accounts_change(&reencryption->change) == ST_OK;
     account_table_free(&stored.table);
-    if (!reencryption->timed.running)
+
+    reencryption->timed.running = is_needed;
+    if (is_needed)
+        accounts_change(&reencryption->change);
+    else
         loop_timer_set(reencryption->timed.timer, idle_delay_ms(REENCRYPT_MS));
 }
 
 struct reencryption *reencryption_new(struct worker *worker)
 {
     struct reencryption *reencryption = timed_job_new(sizeof *reencryption, worker, tick, 0);
-    if (!reencryption)
-        return NULL;
-
     reencryption->change = (struct accounts_change){
         .worker = worker, .request_id = "reseal", .done = reencrypted, .arg = reencryption};
     if (!worker->master->config->previous_secret)

@@ -30,8 +30,8 @@ struct accounts_change {
     struct buf expired; /* The service accounts that were removed to free space. */
 };
 
-/* Returns an error, and never calls `done`, if the change cannot start. */
-enum status accounts_change(struct accounts_change *change) MUST_CHECK;
+/* Starts the change, and later calls `done` once. */
+void accounts_change(struct accounts_change *change);
 
 /* A background job that encrypts the accounts with the current secret if they have the previous
  * one. It runs on the first event loop. */

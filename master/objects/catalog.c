@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
 #include "common/protocol/routes.h"
@@ -85,13 +86,12 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
     }
 
     merge_end_rows(rows, &page->next);
-    rows->failed |= !buf_ok(&key);
 }
 
 /* Returns whether the page's last two entries have the same key. */
 static bool repeats_key(const struct catalog *page)
 {
-    if (page->count < 2 || !buf_ok(&page->names))
+    if (page->count < 2)
         return false;
     size_t len = page->entries[page->count - 1].len;
     const char *name = page->names.data + page->names.len - len - 1;
@@ -172,7 +172,9 @@ static bool find_object(void *arg, size_t i)
     struct key key;
     if (entry->kind != CATALOG_NAME || key_from_bytes(&key, entry->key, entry->len))
         return false;
-    return parallel_find_version(&page->lookups, i, &key, entry->version);
+
+    parallel_find_version(&page->lookups, i, &key, entry->version);
+    return true;
 }
 
 static void object_found(void *arg, size_t i, const struct stored *object)
@@ -191,7 +193,9 @@ static bool find_md5(void *arg, size_t i)
     struct key key;
     if (!may_be_pending || key_from_bytes(&key, entry->key, entry->len))
         return false;
-    return parallel_find_version(&page->lookups, i, &key, entry->version);
+
+    parallel_find_version(&page->lookups, i, &key, entry->version);
+    return true;
 }
 
 static void md5s_done(void *arg, enum status st)
@@ -234,7 +238,7 @@ static void lookups_done(void *arg, enum status st)
         char text[TRUST_WHY];
         const char *why = trust_why(page->lookups.worker->master, text);
         buf_adds(&page->why, why ? why : status_text(st));
-    } else if (st && st != ST_NO_MEMORY) {
+    } else if (st) {
         const struct catalog_entry *entry = &page->entries[page->lookups.failed];
         buf_adds(&page->why, "cannot determine the size of ");
         key_encode(&page->why, entry->key, entry->len);
@@ -250,8 +254,6 @@ static void page_read(void *arg, enum status st, const char *why)
     struct catalog *page = arg;
     if (why)
         buf_adds(&page->why, why);
-    if (!buf_ok(&page->names) || !buf_ok(&page->next))
-        st = ST_NO_MEMORY;
 
     /* `names` no longer grows, so the entries can now point into it. */
     const char *name = page->names.data;
@@ -294,13 +296,8 @@ void catalog_start(struct catalog *page, struct worker *worker,
                                  .prepare_merge = prepare_merge};
 
     clear(page);
-    free(page->entries);
-    page->entries = malloc((page->limit + 1) * sizeof *page->entries);
-    if (!page->entries || !buf_ok(&page->prefix) || !buf_ok(&page->start) ||
-        !buf_ok(&page->delimiter))
-        page_read(page, ST_NO_MEMORY, NULL);
-    else
-        pager_start(&page->pager);
+    page->entries = xreallocarray(page->entries, page->limit + 1, sizeof *page->entries);
+    pager_start(&page->pager);
 }
 
 void catalog_free(struct catalog *page)

@@ -10,7 +10,6 @@
  * version and a null version, whose keys have no generation, and so sort before their positions.
  * Each record therefore waits in a short list until both cursors have passed its position.
  */
-#include <stdcountof.h>
 #include <string.h>
 
 #include "common/base/text.h"
@@ -61,9 +60,7 @@ static void write_suffix(char *to, const struct catalog_entry *entry)
 
 void catalog_add_suffix(struct buf *position, const struct catalog_entry *entry)
 {
-    char *to = buf_extend(position, SUFFIX);
-    if (to)
-        write_suffix(to, entry);
+    write_suffix(buf_extend(position, SUFFIX), entry);
 }
 
 void catalog_start_after(struct catalog *page, uint64_t generation)
@@ -113,10 +110,6 @@ static void range_begin(struct scan *scan, struct range *range, const char *pref
     buf_adds(text, INDEX_META);
     buf_adds(text, range->prefix);
     buf_add(text, prefix, len);
-    if (!buf_ok(text) || !buf_ok(&from)) {
-        scan->st = ST_NO_MEMORY;
-        return;
-    }
 
     index_cursor_begin(&range->keys, scan->index, text->data + skip, text->len - skip, &from);
     index_cursor_begin(&range->metas, scan->index, text->data, text->len, NULL);
@@ -135,19 +128,16 @@ static void range_end(struct scan *scan, struct range *range)
         scan->st = keys ? keys : metas;
 }
 
-/* Appends a waiting row for a key or a folder. Returns NULL if the name is too long, or if memory
- * runs out. */
+/* Appends a waiting row for a key or a folder. Returns NULL if the name is too long. */
 static struct row *add_row(struct scan *scan, const char *key, size_t len, enum catalog_kind kind)
 {
     if (len > KEY_CAPACITY)
         return NULL;
 
     struct row *row = (void *)buf_extend(&scan->waiting, sizeof *row);
-    if (row) {
-        row->entry = (struct catalog_entry){.kind = kind, .len = len};
-        row->len = len;
-        memcpy(row->position, key, len);
-    }
+    row->entry = (struct catalog_entry){.kind = kind, .len = len};
+    row->len = len;
+    memcpy(row->position, key, len);
     return row;
 }
 
@@ -353,11 +343,9 @@ enum status catalog_scan_versions(struct catalog *page, struct index *index)
         read_ranges(&scan);
     index_snapshot_free(scan.snapshot);
 
-    struct buf *buffers[] = {&scan.waiting, &scan.scratch, &scan.last_key, &scan.last_folder};
-    for (size_t i = 0; i < countof(buffers); i++) {
-        if (!buf_ok(buffers[i]))
-            scan.st = ST_NO_MEMORY;
-        buf_free(buffers[i]);
-    }
+    buf_free(&scan.waiting);
+    buf_free(&scan.scratch);
+    buf_free(&scan.last_key);
+    buf_free(&scan.last_folder);
     return scan.st == ST_GONE ? ST_BUSY : scan.st; /* The database was reopened. */
 }

@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/network/url.h"
@@ -224,7 +225,7 @@ static void tombstones_done(void *arg, struct http_call *call, enum status st)
     /* A list that cannot be read might contain the tombstone. */
     check->changed = !list && (st || http_call_status(call) != 404);
     for (size_t i = 0; i < json_count(list) && !check->changed; i++)
-        check->changed = covers_object(check, json_item(list, i)) || !buf_ok(&check->path);
+        check->changed = covers_object(check, json_item(list, i));
     json_free(json);
     check_tombstones(check);
 }
@@ -255,11 +256,7 @@ static void check_tombstones(struct confirmation *check)
     buf_clear(&check->path);
     buf_adds(&check->path, ROUTE_TOMBSTONES);
     url_put_text(&check->path, "place", *disk ? disk : "/");
-    struct http_call *call = NULL;
-    if (buf_ok(&check->path))
-        call = volume_request(check->worker, volume, buf_text(&check->path), &spec);
-    if (!call)
-        finish(check, ST_NO_MEMORY);
+    (void)!volume_request(check->worker, volume, buf_text(&check->path), &spec);
 }
 
 static void send_step(struct confirmation *check, enum step step);
@@ -304,9 +301,7 @@ static void listing_done(void *arg, struct http_call *call, enum status st)
         read_entry(check, json_item(listing, i));
     json_free(listing);
 
-    if (!buf_ok(&check->path)) {
-        finish(check, ST_NO_MEMORY);
-    } else if (cannot_list && check->must_confirm && !trust_may_serve_in_doubt(master)) {
+    if (cannot_list && check->must_confirm && !trust_may_serve_in_doubt(master)) {
         finish(check, ST_LAGGING);
     } else if (cannot_list) {
         send_step(check, HEAD_CURRENT);
@@ -362,11 +357,7 @@ static void send_step(struct confirmation *check, enum step step)
     buf_adds(&check->path,
              head ? file->data + check->directory_len : "?meta&fragments&client-keys");
 
-    struct http_call *call = NULL;
-    if (buf_ok(&check->path))
-        call = volume_request(check->worker, check->file.location, buf_text(&check->path), &spec);
-    if (!call)
-        finish(check, ST_NO_MEMORY);
+    (void)!volume_request(check->worker, check->file.location, buf_text(&check->path), &spec);
 }
 
 static void begin(void *arg)
@@ -402,12 +393,9 @@ static enum status name_files(struct confirmation *check)
     return st;
 }
 
-enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
-                          void *arg)
+void confirm_start(struct worker *worker, const struct key *key, confirm_done *done, void *arg)
 {
-    struct confirmation *check = malloc(sizeof *check);
-    if (!check)
-        return ST_NO_MEMORY;
+    struct confirmation *check = xmalloc(sizeof *check);
     *check = (struct confirmation){.worker = worker, .object.key = *key, .done = done, .arg = arg};
     check->must_confirm = trust_must_confirm(worker->master);
 
@@ -423,5 +411,4 @@ enum status confirm_start(struct worker *worker, const struct key *key, confirm_
     check->lookup = st == ST_NOT_FOUND ? ST_LAGGING : st;
     check->message = (struct loop_message){.fn = begin, .arg = check};
     loop_post(worker->loop, &check->message);
-    return ST_OK;
 }

@@ -31,12 +31,10 @@ struct worker;
 typedef void confirm_done(void *arg, enum status st, uint64_t replicas);
 
 /*
- * Starts to check the replicas of a key. The key is copied. Returns ST_NO_MEMORY if the check
- * cannot start, and otherwise calls `done` once.
+ * Starts to check the replicas of a key, and calls `done` once. The key is copied.
  *
  * Unless trust_must_confirm() is true, the index's record is trusted. A replica that
  * differs from the record then does not cause ST_LAGGING, but is only omitted from `replicas`. The
  * status is ST_UNAVAILABLE if no replica is left.
  */
-enum status confirm_start(struct worker *worker, const struct key *key, confirm_done *done,
-                          void *arg) MUST_CHECK;
+void confirm_start(struct worker *worker, const struct key *key, confirm_done *done, void *arg);

@@ -43,13 +43,14 @@ static enum status delete_check(void *arg)
 static void delete_locked(void *arg, enum status st)
 {
     struct edit *edit = arg;
-    if (!st)
-        st = record_mark_deleted(&edit->rec);
     edit->notification = NOTIFY_DELETE;
-    if (st)
+    if (st) {
         edit_end(edit, st, NULL);
-    else
-        edit_publish(edit, CHANGES_DELETE, NULL, delete_recorded);
+        return;
+    }
+
+    record_mark_deleted(&edit->rec);
+    edit_publish(edit, CHANGES_DELETE, NULL, delete_recorded);
 }
 
 static void delete_begin(void *arg)

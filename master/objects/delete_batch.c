@@ -27,7 +27,7 @@ static void end_item(struct batch_item *item, enum status st, const char *why)
     item->batch->each(item->batch->arg, item, st, why);
 }
 
-/* Submits the edit of one item. Calls `done` even if the edit cannot start. */
+/* Submits the edit of one item. Calls `done` even if `submit` refuses it. */
 static void submit_eager(struct delete_batch *batch, struct batch_item *item, edit_done *done)
 {
     struct edit_operation op = item->op;
@@ -56,14 +56,12 @@ static void ended_alone(void *arg, enum status st, const char *why, const char *
         loop_post(batch->worker->loop, &batch->message);
 }
 
-/* Starts the next round after PAUSE_MS. Returns false if there is no memory for the timer. */
-static bool start_pause(struct delete_batch *batch)
+/* Starts the next round after PAUSE_MS. */
+static void start_pause(struct delete_batch *batch)
 {
     if (!batch->pause)
         batch->pause = loop_timer_new(batch->worker->loop, start_round, batch);
-    if (batch->pause)
-        loop_timer_set(batch->pause, PAUSE_MS);
-    return batch->pause != NULL;
+    loop_timer_set(batch->pause, PAUSE_MS);
 }
 
 static void continue_round(void *arg)
@@ -82,10 +80,9 @@ static void continue_round(void *arg)
         return;
     }
 
-    bool pauses = false;
     if (batch->end % ROUND_MAX == 0)
-        pauses = start_pause(batch);
-    if (!pauses)
+        start_pause(batch);
+    else
         start_round(batch);
 }
 
@@ -171,9 +168,7 @@ static void start_round(void *arg)
                                         .exclusive = first->exclusive,
                                         .done = unlocked,
                                         .arg = batch};
-    enum status st = edit_submit(batch->worker, batch->key, &holder_flow, &hold);
-    if (st)
-        continue_round(batch);
+    edit_submit(batch->worker, batch->key, &holder_flow, &hold);
 }
 
 void delete_batch_start_eager(struct delete_batch *batch)

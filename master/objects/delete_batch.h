@@ -24,7 +24,8 @@ struct delete_batch {
     const struct key *key; /* NULL if it is not valid, so that `submit` refuses every item. */
     struct batch_item *items;
     size_t count; /* At least 1. */
-    /* Starts an edit of the key with delete_flow, as edit_submit() or edit_submit_eager() does. */
+    /* Starts an edit of the key with delete_flow, as edit_submit() or edit_submit_eager() does. It
+     * may instead refuse the item with an error, and then must not call `op->done`. */
     enum status (*submit)(void *arg, const struct edit_operation *op);
     /* Receives the result of each item, in any order. */
     void (*each)(void *arg, const struct batch_item *item, enum status st, const char *why);

@@ -26,6 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/base/table.h"
 #include "common/encryption/cipher_label.h"
@@ -79,14 +80,10 @@ static bool prefetch(struct edit *edit)
     return index_prefetch(index, &lookup, edit->worker->loop, edit_try, edit);
 }
 
-static enum status edit_new(struct worker *worker, const struct key *key,
-                            const struct edit_flow *flow, const struct edit_operation *op,
-                            bool eager)
+static void edit_new(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                     const struct edit_operation *op, bool eager)
 {
-    struct edit *edit = calloc(1, flow->size);
-    if (!edit)
-        return ST_NO_MEMORY;
-
+    struct edit *edit = xcalloc(1, flow->size);
     edit->worker = worker;
     edit->op = *op;
     edit->key = *key;
@@ -94,24 +91,23 @@ static enum status edit_new(struct worker *worker, const struct key *key,
     record_init(&edit->rec);
 
     if (prefetch(edit))
-        return ST_OK;
+        return;
     if (eager)
         edit_try(edit);
     else
         edit_restart(edit);
-    return ST_OK;
 }
 
-enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
-                        const struct edit_operation *op)
+void edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                 const struct edit_operation *op)
 {
-    return edit_new(worker, key, flow, op, false);
+    edit_new(worker, key, flow, op, false);
 }
 
-enum status edit_submit_eager(struct worker *worker, const struct key *key,
-                              const struct edit_flow *flow, const struct edit_operation *op)
+void edit_submit_eager(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                       const struct edit_operation *op)
 {
-    return edit_new(worker, key, flow, op, true);
+    edit_new(worker, key, flow, op, true);
 }
 
 void edit_restart(struct edit *edit)
@@ -122,14 +118,14 @@ void edit_restart(struct edit *edit)
 }
 
 /* Schedules another call of edit_try(). Returns false instead if the edit has already waited for
- * `limit_ms`, or if there is no memory for a timer. */
+ * `limit_ms`. */
 static bool retry_later(struct edit *edit, uint64_t limit_ms)
 {
     if (!edit->timer) {
         edit->timer = loop_timer_new(edit->worker->loop, edit_try, edit);
         edit->wait_start_ms = loop_now_ms();
     }
-    if (!edit->timer || loop_now_ms() - edit->wait_start_ms >= limit_ms)
+    if (loop_now_ms() - edit->wait_start_ms >= limit_ms)
         return false;
 
     loop_timer_set(edit->timer, RETRY_MS);
@@ -189,12 +185,10 @@ static void md5_awaited(void *arg, enum status st)
         edit_restart(edit);
 }
 
-/* Gives the edit another flow. Returns its new address, or NULL if out of memory. */
+/* Gives the edit another flow. Returns its new address. */
 static struct edit *change_flow(struct edit *edit, const struct edit_flow *flow)
 {
-    struct edit *changed = calloc(1, flow->size);
-    if (!changed)
-        return NULL;
+    struct edit *changed = xcalloc(1, flow->size);
 
     loop_timer_free(edit->timer); /* It points to the old address. */
     *changed = *edit;
@@ -219,7 +213,7 @@ static void edit_check_quota(struct edit *edit)
     else if (waits)
         edit_yield(edit);
     else
-        edit_end(edit, st, why.len && buf_ok(&why) ? why.data : NULL);
+        edit_end(edit, st, why.len ? why.data : NULL);
 }
 
 /* Continues once the record has been read with the result `st`. It lets versioning replace the
@@ -230,13 +224,8 @@ static void edit_check(struct edit *edit, enum status st)
     void (*missing)(void *edit) = flow->missing;
     if (!st)
         st = history_prepare(edit, &flow);
-    if (!st && flow != edit->flow) {
-        struct edit *changed = change_flow(edit, flow);
-        if (changed)
-            edit = changed;
-        else
-            st = ST_NO_MEMORY;
-    }
+    if (!st && flow != edit->flow)
+        edit = change_flow(edit, flow);
 
     if (!st)
         st = flow->check(edit);
@@ -303,7 +292,7 @@ static bool take_lock(struct edit *edit)
 
     bool waits = retry_later(edit, LOCK_WAIT_MS + volumes_spin_up_ms(master->volumes, NULL));
     if (!waits)
-        edit_end(edit, edit->timer ? ST_CONFLICT : ST_NO_MEMORY, NULL);
+        edit_end(edit, ST_CONFLICT, NULL);
     else if (keylock_is_deleted(master->locks, &edit->key))
         await_last_commit(edit);
     return false;
@@ -417,8 +406,9 @@ static enum status send_heads(struct edit *edit)
                                                   .generation = rec->generation,
                                                   .naming = rec->naming,
                                                   .header = header};
-    return fanout_start(edit->worker, edit->op.request_id, "HEAD", subject_key(edit), items, count,
-                        HEAD_TIMEOUT_MS, edit_heads_done, edit);
+    fanout_start(edit->worker, edit->op.request_id, "HEAD", subject_key(edit), items, count,
+                 HEAD_TIMEOUT_MS, edit_heads_done, edit);
+    return ST_OK;
 }
 
 /* Returns whether the ETag that the index gives the object is among `tags`. NULL matches nothing,
@@ -515,8 +505,6 @@ static void edit_check_conditions(struct edit *edit)
             add_condition(edit, "If-None-Match", none_match);
         if (is_coded && unmatched)
             st = ST_CONDITION;
-        else if (!buf_ok(&edit->conditions))
-            st = ST_NO_MEMORY;
     }
 
     if (!st && edit->conditions.len) {
@@ -643,10 +631,7 @@ bool edit_remove_later(struct edit *edit)
     if (!edit->locked || edit->history || key_is_internal(edit->key.bytes, edit->key.len))
         return false;
 
-    struct removal *removal = calloc(1, sizeof *removal);
-    if (!removal)
-        return false;
-
+    struct removal *removal = xcalloc(1, sizeof *removal);
     removal->locks = master->locks;
     removal->key = edit->key;
     edit->locked = false;

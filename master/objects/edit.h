@@ -172,21 +172,19 @@ extern const struct edit_flow put_flow, delete_flow, unlink_flow, rebalance_flow
 extern const struct edit_flow delete_version_flow, delete_marker_flow, unlink_marker_flow;
 
 /* Starts an edit of a key on this shard. The key is copied. If it belongs to another shard, the
- * edit ends with ST_WRONG_SHARD. Returns ST_NO_MEMORY, and never calls `done`, if the edit cannot
- * start. */
-enum status edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
-                        const struct edit_operation *op) MUST_CHECK;
+ * edit ends with ST_WRONG_SHARD. */
+void edit_submit(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                 const struct edit_operation *op);
 /* Works like edit_submit(), but starts at once, and so may call `done` before it returns. */
-enum status edit_submit_eager(struct worker *worker, const struct key *key,
-                              const struct edit_flow *flow,
-                              const struct edit_operation *op) MUST_CHECK;
+void edit_submit_eager(struct worker *worker, const struct key *key, const struct edit_flow *flow,
+                       const struct edit_operation *op);
 
 /* Writes edit->rec to the index, and then calls `committed`. A `lazy` commit is not synced, so a
  * power failure may lose it. */
 void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enum status st));
 /* Queues the commit of edit->rec, which must be KEY_ABSENT, and hands the key's lock over to that
  * commit. The flow must then call edit_end(), and does not learn the result. Returns false, and
- * does nothing, if the edit involves internal keys or memory runs out. */
+ * does nothing, if the edit involves internal keys. */
 bool edit_remove_later(struct edit *edit) MUST_CHECK;
 /* Commits edit->rec durably, and also sends `event` to watchers unless the key is internal. `meta`
  * is the metadata of a new object, or NULL. */

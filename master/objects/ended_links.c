@@ -26,7 +26,7 @@ struct ended_links_job {
     uint64_t next_expiry_ms;
 };
 
-/* Returns when the next access key of the file expires, or 0 if memory runs out. */
+/* Returns when the next access key of the file expires, or 0 if the file cannot be read. */
 static uint64_t find_next_expiry_ms(const struct master *master, uint64_t now_ms)
 {
     struct account_table file = {};
@@ -34,7 +34,7 @@ static uint64_t find_next_expiry_ms(const struct master *master, uint64_t now_ms
 
     for (const struct account_entry *entry = file.first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT account = {};
-        if (account_request_find(&file, entry->name, &account) == ST_NO_MEMORY)
+        if (account_request_find(&file, entry->name, &account) == ST_CORRUPT)
             next_ms = 0;
         else if (account.expires_ms > now_ms && account.expires_ms < next_ms)
             next_ms = account.expires_ms;
@@ -50,10 +50,10 @@ static enum status find_ended_link(const struct master *master)
     struct stored_accounts stored = {};
     const char *unavailable = accounts_read_stored(master, &stored);
     size_t old_space = account_space_of_links(&stored.table);
-    accounts_remove_ended_links(master, &stored.table);
+    enum status error = accounts_remove_ended_links(master, &stored.table);
 
     enum status st = account_space_of_links(&stored.table) < old_space ? ST_OK : ST_NOT_FOUND;
-    if (unavailable || stored.table.failed)
+    if (unavailable || error)
         st = ST_LAGGING;
     account_table_free(&stored.table);
     return st;
@@ -100,20 +100,18 @@ static void tick(void *arg)
         return;
     }
 
-    if (!st)
-        st = accounts_change(&job->change);
-    if (st)
+    if (st) {
         set_timer(job, st);
-    else
-        job->timed.running = true;
+        return;
+    }
+
+    job->timed.running = true;
+    accounts_change(&job->change);
 }
 
 struct ended_links_job *ended_links_job_new(struct worker *worker)
 {
     struct ended_links_job *job = timed_job_new(sizeof *job, worker, tick, 0);
-    if (!job)
-        return NULL;
-
     job->change = (struct accounts_change){.worker = worker,
                                            .request_id = "ended-links",
                                            .edit = mark_changed,

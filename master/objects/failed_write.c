@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "master/context.h"
 #include "master/objects/versions/history.h"
 #include "master/objects/versions/history_change.h"
@@ -142,7 +143,7 @@ static void settle_null(struct settling *settling)
         if (settling->has_null)
             st = ST_UNAVAILABLE;
         else
-            st = record_entomb(rec, file->generation);
+            record_entomb(rec, file->generation);
     }
 
     if (rec->has_tombstone && rec->state == KEY_PENDING)
@@ -157,14 +158,12 @@ static void version_locked(void *arg, enum status st)
 {
     struct edit *edit = arg;
     struct settling *settling = settling_of(edit);
-    struct edit_version *version = NULL;
-    if (!st)
-        st = history_entomb_abandoned(edit, settling->id, &version);
     if (st) {
         finish(settling, st, NULL);
         return;
     }
 
+    struct edit_version *version = history_entomb_abandoned(edit, settling->id);
     settling->id.kind = VERSION_NONE;
     if (edit->rec.state == KEY_PENDING && !edit->rec.garbage.count)
         record_move(&edit->rec, KEY_ABSENT);
@@ -243,16 +242,16 @@ static enum status find_files(struct settling *settling)
     const struct garbage_list *garbage = &settling->edit->rec.garbage;
     enum status st = history_null_generation(settling->edit, &settling->null_generation);
     settling->has_null = !st;
-    if (st == ST_NOT_FOUND)
-        st = ST_OK;
+    if (st && st != ST_NOT_FOUND)
+        return st;
 
-    for (size_t i = 0; i < garbage->count && !st; i++) {
+    for (size_t i = 0; i < garbage->count; i++) {
         const struct garbage_entry *file = &garbage->list[i];
         if (is_failed(settling, file))
-            st = record_add_garbage(&settling->failed, file->generation, file->naming,
-                                    garbage_file(file));
+            record_add_garbage(&settling->failed, file->generation, file->naming,
+                               garbage_file(file));
     }
-    return st;
+    return ST_OK;
 }
 
 /* Sets *id if the edit names a deleted version that still needs its tombstone on the volumes. */
@@ -281,12 +280,7 @@ void failed_write_settle_eager(struct edit *edit,
         return;
     }
 
-    struct settling *settling = edit->settling = malloc(sizeof *settling);
-    if (!settling) {
-        done(edit, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct settling *settling = edit->settling = xmalloc(sizeof *settling);
     *settling = (struct settling){.edit = edit, .id = id, .done = done};
     st = find_files(settling);
     if (st)

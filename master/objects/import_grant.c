@@ -55,8 +55,7 @@ static void add_parts(const struct import_claim *claim, struct buf *lines)
         return;
 
     buf_addf(&text, "%s %s%s", claim->etag, id, claim->runs);
-    if (buf_ok(&text))
-        stored_headers_collect(lines, STORED_MULTIPART, text.data);
+    stored_headers_collect(lines, STORED_MULTIPART, text.data);
 }
 
 void import_grant(const struct master *master, const struct import_claim *claim, struct buf *lines)

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "master/context.h"
 
 /* Starts as many operations as `width` allows. Most lookups end immediately, but they still count
@@ -62,23 +63,17 @@ static void looked_up(void *arg, enum status st)
     parallel_finish(parallel);
 }
 
-bool parallel_find(struct parallel *parallel, size_t i, const struct key *key)
+void parallel_find(struct parallel *parallel, size_t i, const struct key *key)
 {
-    return parallel_find_version(parallel, i, key, (struct version_id){VERSION_NONE, 0});
+    parallel_find_version(parallel, i, key, (struct version_id){VERSION_NONE, 0});
 }
 
-bool parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
+void parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
                            struct version_id version)
 {
-    struct lookup *lookup = malloc(sizeof *lookup);
-    if (!lookup) {
-        parallel->st = ST_NO_MEMORY;
-        return false;
-    }
-
+    struct lookup *lookup = xmalloc(sizeof *lookup);
     *lookup = (struct lookup){
         parallel, i, {.key = *key, .version = version, .needs_md5 = parallel->needs_md5}};
     lookup->object.is_for_listing = parallel->is_for_listing;
     stored_find_eager(parallel->worker, &lookup->object, looked_up, lookup);
-    return true;
 }

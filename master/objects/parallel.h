@@ -37,9 +37,9 @@ void parallel_start(struct parallel *parallel);
 /* Reports that one operation has ended. May be called from within `start`. */
 void parallel_finish(struct parallel *parallel);
 /* Looks up object `i` by its key, on any shard, and then calls parallel_finish(). A missing object
- * is not an error. Call this function from `start`, and return its result. */
-bool parallel_find(struct parallel *parallel, size_t i, const struct key *key) MUST_CHECK;
+ * is not an error. Call this function from `start`, and return true. */
+void parallel_find(struct parallel *parallel, size_t i, const struct key *key);
 /* Works like parallel_find() for one version, or for the current one if `version` is
  * VERSION_NONE. */
-bool parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
-                           struct version_id version) MUST_CHECK;
+void parallel_find_version(struct parallel *parallel, size_t i, const struct key *key,
+                           struct version_id version);

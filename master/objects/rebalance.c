@@ -58,9 +58,8 @@ static void rebalance_begin(void *arg)
     if (!rebalance->tried_conversion &&
         conversion_wants(edit->worker->master, &edit->key, &edit->rec)) {
         edit_release(edit);
-        if (!convert_key_start(edit->worker, edit->op.request_id, &edit->key, rebalance_converted,
-                               rebalance))
-            edit_end(edit, ST_NO_MEMORY, NULL);
+        convert_key_start(edit->worker, edit->op.request_id, &edit->key, rebalance_converted,
+                          rebalance);
         return;
     }
 

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/format/index_keys.h"
@@ -53,18 +54,12 @@ struct changing {
     struct buf value; /* The new stored form, or the body for another shard. */
 };
 
-enum status settings_change_copy(struct settings_change *to, const struct settings_change *from)
+void settings_change_copy(struct settings_change *to, const struct settings_change *from)
 {
-    enum status st = ST_OK;
     *to = *from;
-    for (enum setting i = 0; i < SETTING_COUNT; i++) {
-        if (!from->text[i])
-            continue;
-        to->text[i] = strdup(from->text[i]);
-        if (!to->text[i])
-            st = ST_NO_MEMORY;
-    }
-    return st;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (from->text[i])
+            to->text[i] = xstrdup(from->text[i]);
 }
 
 void settings_change_free(struct settings_change *copy)
@@ -81,19 +76,14 @@ bool settings_change_stores(const struct settings_change *change)
     return false;
 }
 
-static void changing_free(struct changing *changing)
-{
-    settings_change_free(&changing->change);
-    loop_timer_free(changing->timer);
-    buf_free(&changing->value);
-    free(changing);
-}
-
 static void finish(void *arg, enum status st)
 {
     struct changing *changing = arg;
     changing->done(changing->arg, st, &changing->error);
-    changing_free(changing);
+    settings_change_free(&changing->change);
+    loop_timer_free(changing->timer);
+    buf_free(&changing->value);
+    free(changing);
 }
 
 static void explain(struct changing *changing, const char *why)
@@ -163,8 +153,6 @@ static enum status validate(struct changing *changing, const struct bucket_setti
 
     struct bucket_settings *after =
         settings_decode(changing->bucket, changing->value.data, changing->value.len, error);
-    if (!after)
-        return ST_NO_MEMORY;
 
     bool valid = !after->unknown;
     for (enum setting i = 0; valid && !deletes && i < SETTING_COUNT; i++) {
@@ -240,8 +228,6 @@ static enum status merge(struct changing *changing, const struct record *rec)
     settings_encode(&changing->value, now > before->number ? now : before->number + 1, text);
     changing->put.source =
         text_source_new(changing->worker->loop, changing->value.data, changing->value.len);
-    if (!buf_ok(&changing->value) || !changing->put.source)
-        return ST_NO_MEMORY;
     return is_void ? ST_OK : validate(changing, before);
 }
 
@@ -299,8 +285,8 @@ static void spread(struct changing *changing)
     }
 
     if (!st || st == ST_EXISTS || is_overtaken(changing))
-        st = settings_spread(changing->worker, changing->bucket, spread_ended, changing);
-    if (st)
+        settings_spread(changing->worker, changing->bucket, spread_ended, changing);
+    else
         finish(changing, st);
 }
 
@@ -320,7 +306,7 @@ static void stored(void *arg, enum status st, const char *why, const char *)
     schedule(changing, spread);
 }
 
-static enum status store(struct changing *changing)
+static void store(struct changing *changing)
 {
     const struct edit_operation op = {
         .request_id = changing->request_id, .put = &changing->put, .done = stored, .arg = changing};
@@ -328,7 +314,7 @@ static enum status store(struct changing *changing)
     changing->flow = put_flow;
     changing->flow.check = check;
     changing->flow.publish = add_copy;
-    return edit_submit(changing->worker, &changing->key, &changing->flow, &op);
+    edit_submit(changing->worker, &changing->key, &changing->flow, &op);
 }
 
 /* --- Passing the change to another shard --- */
@@ -359,7 +345,6 @@ static void passed_on(void *arg, struct http_call *call, enum status st)
 static enum status pass_on(struct changing *changing, unsigned shard)
 {
     SCOPED_BUF url = {};
-    enum status st = ST_NO_MEMORY;
     buf_adds(&url, ROUTE_SETTINGS);
     key_encode(&url, changing->bucket, strlen(changing->bucket));
     url_put_uint(&url, "hops", changing->change.hops + 1);
@@ -380,10 +365,8 @@ static enum status pass_on(struct changing *changing, unsigned shard)
                                         .done = passed_on,
                                         .arg = changing,
                                         .timeout_ms = RESPONSE_MS};
-    if (!buf_ok(&url) || !buf_ok(&changing->value))
-        return ST_NO_MEMORY;
-    if (!shards_call(changing->worker, shard, &spec, &st))
-        return st;
+    if (!shards_call(changing->worker, shard, &spec))
+        return ST_SHARD_UNAVAILABLE;
     return ST_OK;
 }
 
@@ -412,7 +395,6 @@ static void route(struct changing *changing)
     const struct bucket_settings *known = current(changing);
     unsigned other = shards_other(shards, &changing->key);
     char why[SHARDS_WHY];
-    enum status st = ST_SHARD_UNAVAILABLE;
 
     changing->error = (struct setting_error){};
     changing->only_advances = false;
@@ -426,32 +408,29 @@ static void route(struct changing *changing)
         return;
     }
 
+    if (can_spread && !other) {
+        store(changing);
+        return;
+    }
+
+    enum status st = ST_SHARD_UNAVAILABLE;
     if (!can_spread)
         explain(changing, why);
-    else if (!other)
-        st = store(changing);
     else if (changing->change.hops < SHARD_RPC_HOPS)
         st = pass_on(changing, other);
     if (st)
         finish(changing, st);
 }
 
-enum status settings_change(struct worker *worker, const char *request_id, const char *bucket,
-                            const struct settings_change *change, settings_changed *done, void *arg)
+void settings_change(struct worker *worker, const char *request_id, const char *bucket,
+                     const struct settings_change *change, settings_changed *done, void *arg)
 {
-    struct changing *changing = malloc(sizeof *changing);
-    if (!changing)
-        return ST_NO_MEMORY;
-
+    struct changing *changing = xmalloc(sizeof *changing);
     *changing = (struct changing){.worker = worker,
                                   .done = done,
                                   .arg = arg,
                                   .timer = loop_timer_new(worker->loop, run_step, changing)};
-    enum status st = settings_change_copy(&changing->change, change);
-    if (st || !changing->timer) {
-        changing_free(changing);
-        return ST_NO_MEMORY;
-    }
+    settings_change_copy(&changing->change, change);
 
     (void)snprintf(changing->request_id, sizeof changing->request_id, "%s", request_id);
     (void)snprintf(changing->bucket, sizeof changing->bucket, "%s", bucket);
@@ -459,15 +438,14 @@ enum status settings_change(struct worker *worker, const char *request_id, const
                                          KEY_SETTINGS "%s", changing->bucket);
 
     schedule(changing, route);
-    return ST_OK;
 }
 
-enum status settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
-                                  uint64_t from, uint64_t to, settings_changed *done, void *arg)
+void settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
+                           uint64_t from, uint64_t to, settings_changed *done, void *arg)
 {
     char text[DELETION_MARK_BYTES] = "";
     if (to != DELETION_MARK_NONE)
         (void)snprintf(text, sizeof text, "%" PRIu64, to);
     const struct settings_change change = {.text[SETTING_DELETING] = text, .if_number = from};
-    return settings_change(worker, request_id, bucket, &change, done, arg);
+    settings_change(worker, request_id, bucket, &change, done, arg);
 }

@@ -36,9 +36,8 @@ struct settings_change {
     uint64_t if_number;
 };
 
-/* Copies a change with its strings. Free the copy even after an error. */
-enum status settings_change_copy(struct settings_change *to,
-                                 const struct settings_change *from) MUST_CHECK;
+/* Copies a change with its strings. The caller frees the copy. */
+void settings_change_copy(struct settings_change *to, const struct settings_change *from);
 void settings_change_free(struct settings_change *copy);
 /* Returns true if the change stores any document. */
 bool settings_change_stores(const struct settings_change *change);
@@ -53,13 +52,10 @@ bool settings_change_is_void(const struct settings_change *change,
 typedef void settings_changed(void *arg, enum status st, const struct setting_error *error);
 
 /* Applies a change to the named bucket, and calls `done` once. The arguments are copied. This
- * master must be its shard's leader. Returns an error, and never calls `done`, if the change cannot
- * start. */
-enum status settings_change(struct worker *worker, const char *request_id, const char *bucket,
-                            const struct settings_change *change, settings_changed *done,
-                            void *arg) MUST_CHECK;
+ * master must be its shard's leader. */
+void settings_change(struct worker *worker, const char *request_id, const char *bucket,
+                     const struct settings_change *change, settings_changed *done, void *arg);
 /* Calls settings_change() to replace the deletion mark `from` with `to`. Either may be
  * DELETION_MARK_NONE (buckets/deletion_mark.h). */
-enum status settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
-                                  uint64_t from, uint64_t to, settings_changed *done,
-                                  void *arg) MUST_CHECK;
+void settings_replace_mark(struct worker *worker, const char *request_id, const char *bucket,
+                           uint64_t from, uint64_t to, settings_changed *done, void *arg);

@@ -62,9 +62,8 @@ static enum status adopt(struct settings_refill *refill)
         json = settings_in_copy(known->copy, &generation);
     buf_addf(&copy, "%" PRIu64 " %s", refill->object.rec.generation, json);
     settings_add_line(&line, refill->bucket, buf_text(&copy));
-    if (!buf_ok(&copy) || !buf_ok(&line))
-        return ST_NO_MEMORY;
-    return settings_adopt(refill->timed.worker, line.data, refilled, refill);
+    settings_adopt(refill->timed.worker, line.data, refilled, refill);
+    return ST_OK;
 }
 
 static void ended(void *arg, enum status st)
@@ -92,8 +91,6 @@ static void found(void *arg, enum status st)
 
     refill->reader = reader_collect(refill->timed.worker, "settings", &refill->object,
                                     &refill->json, ended, refill);
-    if (!refill->reader)
-        refilled(refill, ST_NO_MEMORY);
 }
 
 /* Starts to refill the next outdated bucket after the previous one. At the end of the list, the
@@ -127,8 +124,8 @@ static void tick(void *arg)
 struct settings_refill *settings_refill_new(struct worker *worker)
 {
     struct settings_refill *refill = timed_job_new(sizeof *refill, worker, tick, 0);
-    if (refill) /* The volumes have not been checked yet. */
-        refill->log_ms = loop_now_ms() + SHARDS_WAIT_MS;
+    /* The volumes have not been checked yet. */
+    refill->log_ms = loop_now_ms() + SHARDS_WAIT_MS;
     return refill;
 }
 

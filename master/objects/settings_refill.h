@@ -9,6 +9,6 @@
 
 struct worker;
 
-/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. */
 struct settings_refill *settings_refill_new(struct worker *worker) MUST_CHECK;
 void settings_refill_free(void *job);

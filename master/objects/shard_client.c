@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/properties.h"
 #include "common/http/client/http_client.h"
 #include "common/protocol/headers.h"
@@ -104,8 +105,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
         return;
     }
 
-    if (!http_call_start(request->worker->client, &request->spec))
-        finish(request, ST_NO_MEMORY, NULL);
+    (void)!http_call_start(request->worker->client, &request->spec);
 }
 
 /* Sends the request to the key's shard. `shard` is 0 if the key has moved to this shard meanwhile,
@@ -119,17 +119,14 @@ static void located(void *arg, enum status st, unsigned shard)
         return;
     }
 
-    if (!shards_call(request->worker, request->shard, &request->spec, &st))
-        finish(request, st, NULL);
+    if (!shards_call(request->worker, request->shard, &request->spec))
+        finish(request, ST_SHARD_UNAVAILABLE, NULL);
 }
 
 static void locate(void *arg)
 {
     struct shard_request *request = arg;
-    if (buf_ok(&request->path) && buf_ok(&request->lines))
-        shards_locate_eager(request->worker, &request->key, located, request);
-    else
-        finish(request, ST_NO_MEMORY, NULL);
+    shards_locate_eager(request->worker, &request->key, located, request);
 }
 
 static const char *write_path(struct buf *path, const struct key *key)
@@ -139,13 +136,10 @@ static const char *write_path(struct buf *path, const struct key *key)
     return path->data;
 }
 
-enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
-                                 const char *lines, shard_client_done *done, void *arg)
+void shard_client_request(struct worker *worker, const char *method, const struct key *key,
+                          const char *lines, shard_client_done *done, void *arg)
 {
-    struct shard_request *request = malloc(sizeof *request);
-    if (!request)
-        return ST_NO_MEMORY;
-
+    struct shard_request *request = xmalloc(sizeof *request);
     *request = (struct shard_request){.worker = worker,
                                       .key = *key,
                                       .message = {.fn = locate, .arg = request},
@@ -165,7 +159,6 @@ enum status shard_client_request(struct worker *worker, const char *method, cons
                                 .arg = request,
                                 .timeout_ms = strcmp(method, "GET") ? CHANGE_MS : READ_MS};
     loop_post(worker->loop, &request->message);
-    return ST_OK;
 }
 
 static void ignore(void *, struct http_call *, enum status)
@@ -175,14 +168,12 @@ static void ignore(void *, struct http_call *, enum status)
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key)
 {
     SCOPED_BUF path = {};
-    enum status st;
     const struct http_call_spec spec = {.method = "POST",
                                         .url = write_path(&path, key),
                                         .repeatable = true,
                                         .done = ignore,
                                         .timeout_ms = READ_MS};
-    if (buf_ok(&path))
-        (void)!shards_call(worker, shard, &spec, &st);
+    (void)!shards_call(worker, shard, &spec);
 }
 
 /* An edit that is tried locally if the key is here, and sent to another shard otherwise. */
@@ -215,7 +206,7 @@ static void remote_edit_done(void *arg, enum status st, const char *text)
     shard_edit_end(arg, st, text);
 }
 
-static enum status send_edit(struct shard_edit *edit)
+static void send_edit(struct shard_edit *edit)
 {
     const struct edit_operation *op = &edit->op;
     SCOPED_BUF lines = {};
@@ -241,38 +232,29 @@ static enum status send_edit(struct shard_edit *edit)
             buf_addf(&lines, PROPERTY_TAGS ": %s\n", op->put->tags);
     }
 
-    if (!buf_ok(&lines))
-        return ST_NO_MEMORY;
-    return shard_client_request(edit->worker, op->put ? "PUT" : "DELETE", &edit->key,
-                                buf_text(&lines), remote_edit_done, edit);
+    shard_client_request(edit->worker, op->put ? "PUT" : "DELETE", &edit->key, buf_text(&lines),
+                         remote_edit_done, edit);
 }
 
 static void local_edit_done(void *arg, enum status st, const char *why, const char *)
 {
     if (st != ST_WRONG_SHARD)
         shard_edit_end(arg, st, why);
-    else if (send_edit(arg))
-        shard_edit_end(arg, ST_NO_MEMORY, NULL);
+    else
+        send_edit(arg);
 }
 
-enum status shard_edit_submit(struct worker *worker, const struct key *key,
-                              const struct edit_operation *op)
+void shard_edit_submit(struct worker *worker, const struct key *key,
+                       const struct edit_operation *op)
 {
-    struct shard_edit *edit = malloc(sizeof *edit);
-    if (!edit)
-        return ST_NO_MEMORY;
-
+    struct shard_edit *edit = xmalloc(sizeof *edit);
     *edit = (struct shard_edit){worker, *key, *op};
     struct edit_operation local = *op;
     local.done = local_edit_done;
     local.arg = edit;
 
-    enum status st;
     if (shards_other(worker->master->shards, key))
-        st = send_edit(edit);
+        send_edit(edit);
     else
-        st = edit_submit(worker, key, op->put ? &put_flow : &delete_flow, &local);
-    if (st)
-        free(edit);
-    return st;
+        edit_submit(worker, key, op->put ? &put_flow : &delete_flow, &local);
 }

@@ -19,17 +19,17 @@ enum { SHARD_RPC_HOPS = 8 }; /* the most masters that a request may visit while 
 typedef void shard_client_done(void *arg, enum status st, const char *text);
 
 /* Sends a request to the shard that has `key`. `lines` contains "Name: value\n" for each request
- * header. The key and the lines are copied. If this returns an error, `done` is never called. */
-enum status shard_client_request(struct worker *worker, const char *method, const struct key *key,
-                                 const char *lines, shard_client_done *done, void *arg) MUST_CHECK;
+ * header. The key and the lines are copied. */
+void shard_client_request(struct worker *worker, const char *method, const struct key *key,
+                          const char *lines, shard_client_done *done, void *arg);
 /* Returns the name of a status in the HEADER_RESULT header. */
 const char *shard_client_status_name(enum status st);
 
 /* Works like edit_submit(), but on whichever shard has the key. If `op->put` is NULL, the key is
  * deleted. Otherwise an empty object is created, and the key must be an internal one that has no
  * object yet. `done` does not receive an MD5, and `op->seen` must be NULL. */
-enum status shard_edit_submit(struct worker *worker, const struct key *key,
-                              const struct edit_operation *op) MUST_CHECK;
+void shard_edit_submit(struct worker *worker, const struct key *key,
+                       const struct edit_operation *op);
 
 /* Asks `shard` to check the key's replicas. Failures are ignored. */
 void shard_client_mark_suspect(struct worker *worker, unsigned shard, const struct key *key);

@@ -41,7 +41,7 @@ enum status sign_in_secret_replace(void *arg, struct account_table *table, struc
     table->follows_mirror = account_table_is_provisional(table) && table->revision;
     if (table->follows_mirror)
         table->revision = table->horizon;
-    return web_session_replace_secret(table) ? ST_OK : ST_NO_MEMORY;
+    return web_session_replace_secret(table) ? ST_OK : ST_IO;
 }
 
 static enum status create(void *arg, struct account_table *table, struct buf *why)
@@ -78,21 +78,20 @@ static void tick(void *arg)
     bool is_needed = master_may_write(master) && !master->config->founding &&
                      !credentials_why_incomplete(master->credentials) &&
                      !web_session_has_secret(master->credentials);
-    job->timed.running = false;
+    job->timed.running = is_needed;
     if (is_needed)
-        job->timed.running = accounts_change(&job->change) == ST_OK;
-    if (!job->timed.running)
+        accounts_change(&job->change);
+    else
         set_timer(job);
 }
 
 struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker)
 {
     struct sign_in_secret_job *job = timed_job_new(sizeof *job, worker, tick, 0);
-    if (job)
-        job->change = (struct accounts_change){.worker = worker,
-                                               .request_id = "sign-in-secret",
-                                               .edit = create,
-                                               .done = created,
-                                               .arg = job};
+    job->change = (struct accounts_change){.worker = worker,
+                                           .request_id = "sign-in-secret",
+                                           .edit = create,
+                                           .done = created,
+                                           .arg = job};
     return job;
 }

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
@@ -305,7 +306,7 @@ enum status stored_encode(const struct stored *object, struct buf *out)
         return ST_INTERNAL;
     buf_addc(out, '\n');
     meta_encode(out, &object->meta, object->rec.generation, object->rec.md5);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 static enum status decode(struct stored *object, const char *text)
@@ -324,8 +325,6 @@ static enum status decode(struct stored *object, const char *text)
         return st;
 
     buf_adds(&object->text, end + 1);
-    if (!buf_ok(&object->text))
-        return ST_NO_MEMORY;
     bool valid = meta_decode(&object->meta, buf_text(&object->text), object->rec.generation,
                              object->rec.md5);
     if (!valid)
@@ -362,8 +361,7 @@ static void query_shard(struct lookup *lookup, const struct key *key)
         (void)snprintf(end, sizeof lines - (size_t)(end - lines), HEADER_VERSION ": %s\n",
                        version_id_text(object->version, id));
 
-    if (shard_client_request(lookup->worker, "GET", key, lines, shard_responded, lookup))
-        finish(lookup, ST_NO_MEMORY);
+    shard_client_request(lookup->worker, "GET", key, lines, shard_responded, lookup);
 }
 
 /* --- Querying the volumes --- */
@@ -444,7 +442,6 @@ static void add_vote(struct lookup *lookup, const struct http_call *call)
     meta_add_type(&lines, http_call_header(call, "Content-Type"));
     meta.headers = buf_text(&lines);
     meta_votes_add(&lookup->votes, &meta, has_attributes);
-    lookup->votes.text.failed |= !buf_ok(&lines);
     lookup->with_attributes += has_attributes;
     lookup->unverified |= unverified;
 }
@@ -470,7 +467,8 @@ static enum status protect(struct lookup *lookup)
               "v advice=\"the replicas have lost this version's lock, so it has a legal hold "
               "now; set its retention again, and then lift the hold\"",
               settings->bucket, object->rec.generation);
-    return meta_add_hold(&object->meta, &object->text);
+    meta_add_hold(&object->meta, &object->text);
+    return ST_OK;
 }
 
 /* Returns whether a rebuild has made the record from files without attributes. It leaves their
@@ -490,14 +488,13 @@ static bool is_rebuilt_without_attributes(const struct master *master, const str
 }
 
 /* Marks the tags of an object without attributes as lost, so that a Deny on them still applies. */
-static enum status mark_lost_tags(struct lookup *lookup)
+static void mark_lost_tags(struct lookup *lookup)
 {
     struct stored *object = lookup->object;
-    if (!lookup->on_larder || !key_is_client_object(&object->key) ||
-        lost_label_is_in(object->meta.headers) ||
-        !is_rebuilt_without_attributes(lookup->worker->master, &object->rec))
-        return ST_OK;
-    return meta_mark_tags_lost(&object->meta, &object->text);
+    if (lookup->on_larder && key_is_client_object(&object->key) &&
+        !lost_label_is_in(object->meta.headers) &&
+        is_rebuilt_without_attributes(lookup->worker->master, &object->rec))
+        meta_mark_tags_lost(&object->meta, &object->text);
 }
 
 /* Derives the metadata from the responses, and ends the lookup. The result is saved only if no
@@ -509,7 +506,7 @@ static void count_votes(struct lookup *lookup)
     enum status st =
         meta_votes_count(&lookup->votes, &object->rec, &object->text, &object->meta, &verdict);
     if (!st && verdict == META_NO_ATTRIBUTES)
-        st = mark_lost_tags(lookup);
+        mark_lost_tags(lookup);
     if (!st && verdict != META_CERTAIN)
         st = protect(lookup);
 
@@ -609,21 +606,15 @@ static void find_now(struct worker *worker, const struct key *key, struct stored
         return;
     }
 
-    struct lookup *lookup = malloc(sizeof *lookup);
-    if (!lookup) {
-        report(worker, object, ST_NO_MEMORY, found, arg);
-        return;
-    }
-
+    struct lookup *lookup = xmalloc(sizeof *lookup);
     *lookup = (struct lookup){
         .worker = worker, .object = object, .lacks_meta = lacks_meta, .found = found, .arg = arg};
     if (st == ST_WRONG_SHARD)
         query_shard(lookup, key);
     else if (!must_confirm)
         head_next_replica(lookup);
-    else if (confirm_start(worker, object ? stored_record_key(object, &buffer) : key, confirmed,
-                           lookup))
-        finish(lookup, ST_NO_MEMORY);
+    else
+        confirm_start(worker, object ? stored_record_key(object, &buffer) : key, confirmed, lookup);
 }
 
 /* A lookup that waits for its entries to be read from a slow disk. */
@@ -652,14 +643,12 @@ static void find(struct worker *worker, const struct key *key, struct stored *ob
                                                           : (struct version_id){VERSION_NONE, 0}};
     bool slow =
         index_should_prefetch(master->index, &lookup) && shards_is_here(master->shards, key);
-    struct prefetching *waiting = NULL;
-    if (slow)
-        waiting = malloc(sizeof *waiting);
-    if (!waiting) {
+    if (!slow) {
         find_now(worker, key, object, found, arg);
         return;
     }
 
+    struct prefetching *waiting = xmalloc(sizeof *waiting);
     *waiting = (struct prefetching){worker, *key, object, found, arg};
     if (!index_prefetch(master->index, &lookup, worker->loop, prefetched, waiting))
         prefetched(waiting);
@@ -706,9 +695,9 @@ static void md5_looked_up(void *arg, enum status st)
         st = ST_BUSY;
 
     bool waits = st == ST_BUSY && loop_now_ms() - lookup->started_ms < LATE_MD5_WAIT_MS;
-    if (waits && !lookup->timer)
-        lookup->timer = loop_timer_new(lookup->worker->loop, find_md5, lookup);
-    if (waits && lookup->timer) {
+    if (waits) {
+        if (!lookup->timer)
+            lookup->timer = loop_timer_new(lookup->worker->loop, find_md5, lookup);
         loop_timer_set(lookup->timer, LATE_MD5_POLL_MS);
         return;
     }
@@ -732,12 +721,7 @@ void stored_find_eager(struct worker *worker, struct stored *object,
         return;
     }
 
-    struct md5_lookup *lookup = malloc(sizeof *lookup);
-    if (!lookup) {
-        found(arg, ST_NO_MEMORY);
-        return;
-    }
-
+    struct md5_lookup *lookup = xmalloc(sizeof *lookup);
     *lookup = (struct md5_lookup){worker, object, NULL, loop_now_ms(), found, arg};
     find_md5(lookup);
 }

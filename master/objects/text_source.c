@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 
 struct text_source {
@@ -53,16 +54,9 @@ static void start(struct http_source *source, const struct http_body_sink *sink,
 
 struct http_source *text_source_new(struct loop *loop, const char *text, size_t len)
 {
-    struct text_source *to = malloc(sizeof *to);
-    if (!to)
-        return NULL;
-
+    struct text_source *to = xmalloc(sizeof *to);
     *to = (struct text_source){.source = {(int64_t)len, start, resume}, .rest = text, .left = len};
     to->timer = loop_timer_new(loop, deliver, to);
-    if (!to->timer) {
-        free(to);
-        return NULL;
-    }
     return &to->source;
 }
 

@@ -8,7 +8,7 @@
 
 struct loop;
 
-/* Creates a source, or returns NULL if there is no memory. The bytes are not copied. */
+/* Creates a source. The bytes are not copied. */
 struct http_source *text_source_new(struct loop *loop, const char *text, size_t len) MUST_CHECK;
 /* Cancels and frees a source. It may be called even from within the sink. `source` may be NULL. */
 void text_source_free(struct http_source *source);

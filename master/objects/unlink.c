@@ -82,11 +82,11 @@ static void unlink_recorded(void *arg, enum status st)
             items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
                                                   rec->labels[i], NULL};
 
-    if (!st)
-        st = fanout_start(edit->worker, edit->op.request_id, "UNLINK", &edit->key, items, count,
-                          TIMEOUT_MS, unlink_marked, edit);
     if (st)
         edit_end(edit, st, NULL);
+    else
+        fanout_start(edit->worker, edit->op.request_id, "UNLINK", &edit->key, items, count,
+                     TIMEOUT_MS, unlink_marked, edit);
 }
 
 /* Ends the edit, which fails if no replica was marked although one could be. A replica cannot be

@@ -27,7 +27,6 @@ static void add_basic(struct buf *header, const char *client_id, const char *sec
 
     buf_adds(header, "Authorization: Basic ");
     base64_add(header, buf_text(&pair), pair.len);
-    header->failed |= !buf_ok(&pair);
 }
 
 /* Returns the response of the token endpoint, or NULL. */
@@ -54,9 +53,7 @@ static struct json *request_tokens(struct exchange *exchange, const struct disco
         add_field(&form, "client_secret", secret.data);
 
     struct issuer_request request = {discovery->token_url, header.data, &form, 0};
-    struct json *tokens = NULL;
-    if (buf_ok(&secret) && buf_ok(&form) && buf_ok(&header))
-        tokens = issuer_client_call(issuer_code_client(master->issuer), &request, &why);
+    struct json *tokens = issuer_client_call(issuer_code_client(master->issuer), &request, &why);
     *status = request.status;
 
     if (!tokens)
@@ -79,7 +76,7 @@ static struct json *request_userinfo(struct exchange *exchange, const char *url,
     bool is_valid_bearer = *access_token &&
                            text_is_one_of("Bearer", string_member(tokens, "token_type")) &&
                            !strpbrk(access_token, "\r\n");
-    if (!is_valid_bearer || !buf_ok(&header)) {
+    if (!is_valid_bearer) {
         buf_adds(why, "the issuer sent no valid bearer token");
         return NULL;
     }

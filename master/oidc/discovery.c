@@ -79,5 +79,4 @@ void discovery_add_authorization_url(struct buf *url, const struct discovery *di
     url_put_text(url, "response_type", "code");
     url_put_text(url, "client_id", options->client_id);
     url_put_text(url, "scope", buf_text(&scopes));
-    url->failed |= !buf_ok(&scopes);
 }

@@ -94,13 +94,13 @@ static void await_secret(void *arg)
     bool waits = !web_session_has_secret(worker->master->credentials) &&
                  exchange->waited_ms < SECRET_WAIT_MS;
 
-    if (waits && !exchange->timer)
-        exchange->timer = loop_timer_new(worker->loop, await_secret, exchange);
-    if (!waits || !exchange->timer) {
+    if (!waits) {
         grant(exchange);
         return;
     }
 
+    if (!exchange->timer)
+        exchange->timer = loop_timer_new(worker->loop, await_secret, exchange);
     exchange->waited_ms += SECRET_POLL_MS;
     loop_timer_set(exchange->timer, SECRET_POLL_MS);
 }

@@ -63,7 +63,6 @@ static void claim_policies(struct claimed *claimed, const struct exchange *excha
         const char *value = json_text(json_is_list(claim) ? json_item(claim, i) : claim);
         buf_clear(&names);
         buf_adds(&names, value ? value : "");
-        claimed->policies.failed |= !buf_ok(&names);
 
         for (char *rest = names.len ? names.data : NULL; rest;) {
             char *name = strsep(&rest, splits ? "," : "");
@@ -167,7 +166,7 @@ static void add_claims(struct buf *description, const struct exchange *exchange,
     session_claims_write(&claims, identity, exchange->parsed.claims,
                          exchange->userinfo ? exchange->userinfo : exchange->profile,
                          spare ? spare - strlen("?") : 0);
-    if (!claims.len || !buf_ok(&claims))
+    if (!claims.len)
         return;
 
     parts.claims = claims.data;
@@ -195,8 +194,6 @@ static enum status issue(struct exchange *exchange, enum web_kind kind, const ch
                                           .policies = policies};
     SCOPED_BUF description = {};
     web_session_describe(&description, &parts);
-    if (!buf_ok(&description))
-        return ST_NO_MEMORY;
 
     account_release(*identity);
     *identity = web_session_open(exchange->worker->master->credentials, description.data);
@@ -207,8 +204,6 @@ static enum status issue(struct exchange *exchange, enum web_kind kind, const ch
 
     exchange->lacks_claims |= session_claims_are_missing(*identity, exchange->parsed.claims);
     add_claims(&description, exchange, *identity, parts);
-    if (!buf_ok(&description))
-        return ST_NO_MEMORY;
     return session_issue(*identity, description.data, exchange->policy, key);
 }
 
@@ -245,10 +240,8 @@ static enum exchange_result issue_keys(struct exchange *exchange, const struct j
         kind = WEB_CONSOLE;
 
     exchange->key.expires_s = clock_latest_ms(master) / 1000 + exchange->seconds;
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&claimed->policies))
-        st = issue(exchange, kind, is_admin ? "" : buf_text(&claimed->policies),
-                   &exchange->identity, &exchange->key);
+    enum status st = issue(exchange, kind, is_admin ? "" : buf_text(&claimed->policies),
+                           &exchange->identity, &exchange->key);
 
     switch (st) {
     case ST_OK:

@@ -167,8 +167,6 @@ static void warn_of_spaces(const char *option, const struct option_list *values)
 static struct issuer *new_issuers(struct worker *worker, const struct oidc_options *options)
 {
     struct issuer *issuer = timed_job_new(sizeof *issuer, worker, tick, 0);
-    if (!issuer)
-        return NULL;
 
     /* A flood of tokens must not keep the thread from replacing the keys. */
     issuer->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
@@ -189,7 +187,7 @@ static struct issuer *new_issuers(struct worker *worker, const struct oidc_optio
     if (ok && !*options->id)
         ok = issuer_client_open(&issuer->code_client, options, CODES_MAX);
     if (ok && !options->ca)
-        ok = http_tls_load_system_cas();
+        http_tls_load_system_cas();
     if (ok && options->next) {
         issuer->next = new_issuers(worker, options->next);
         ok = issuer->next != NULL;

@@ -12,8 +12,9 @@
 struct issuer;
 struct worker;
 
-/* Returns the main issuer, or NULL if memory runs out. These four functions also handle the extra
- * issuers, each of which has its own thread, so that an unavailable issuer delays no other. */
+/* Returns the main issuer, or NULL if a thread or an HTTP client cannot be created. These four
+ * functions also handle the extra issuers, each of which has its own thread, so that an unavailable
+ * issuer delays no other. */
 struct issuer *issuer_new(struct worker *worker) MUST_CHECK;
 void issuer_stop(void *arg);
 bool issuer_idle(const void *arg) MUST_CHECK;

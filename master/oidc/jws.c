@@ -132,7 +132,7 @@ static bool is_signed_by(const struct jws *jws, const struct json *key)
     json_close_object(&text);
     json_close_object(&text);
 
-    SCOPED_JSON *both = buf_ok(&text) ? json_parse(text.data, text.len, NULL) : NULL;
+    SCOPED_JSON *both = json_parse(text.data, text.len, NULL);
     /* A struct json is jansson's json_t, which libjose uses too. */
     return both && verify(quiet, (const json_t *)json_member(both, "jws"), NULL,
                           (const json_t *)json_member(both, "key"), false);

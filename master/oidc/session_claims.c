@@ -64,7 +64,6 @@ static void add_groups(struct buf *values, const struct account *identity, const
     }
 
     buf_add(values, buf_text(&others), others.len);
-    values->failed |= !buf_ok(&others);
 }
 
 void session_claims_write(struct buf *text, const struct account *identity,

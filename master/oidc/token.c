@@ -45,12 +45,10 @@ static struct json *decode_object(const char *part)
             buf_addc(&padded, *at);
     }
     buf_add(&padded, "===", (4 - padded.len % 4) % 4);
-    if (!padded.len || !buf_ok(&padded))
+    if (!padded.len)
         return NULL;
 
     char *to = buf_extend(&text, padded.len);
-    if (!to)
-        return NULL;
     long len = base64_decode(to, text.len, padded.data, padded.len);
 
     struct json *json = len > 0 ? json_parse(to, (size_t)len, NULL) : NULL;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/format/objects/key.h"
@@ -56,12 +57,10 @@ static struct attempt *find(const struct attempts *attempts, uint64_t id)
 }
 
 /* Moves the attempts to a new table. With `only_current`, those that the current round has not
- * offered are dropped. Returns false, and changes nothing, if out of memory. */
-static bool resize(struct attempts *attempts, size_t capacity, bool only_current)
+ * offered are dropped. */
+static void resize(struct attempts *attempts, size_t capacity, bool only_current)
 {
-    struct attempt *slots = calloc(capacity, sizeof *slots);
-    if (!slots)
-        return false;
+    struct attempt *slots = xcalloc(capacity, sizeof *slots);
 
     attempts->count = 0;
     for (size_t i = 0; i < attempts->capacity; i++) {
@@ -75,7 +74,6 @@ static bool resize(struct attempts *attempts, size_t capacity, bool only_current
     free(attempts->slots);
     attempts->slots = slots;
     attempts->capacity = capacity;
-    return true;
 }
 
 /* Returns the slot for a new ID, or NULL if the table cannot grow. */
@@ -84,8 +82,7 @@ static struct attempt *add(struct attempts *attempts, uint64_t id)
     if (attempts->count >= attempts->capacity / 4 * 3) {
         if (attempts->capacity >= SLOTS_MAX)
             return NULL;
-        if (!resize(attempts, MAX(2 * attempts->capacity, SLOTS_MIN), false))
-            return NULL;
+        resize(attempts, MAX(2 * attempts->capacity, SLOTS_MIN), false);
     }
 
     attempts->count++;
@@ -185,7 +182,7 @@ void attempts_end_round(struct attempts *attempts)
     while (capacity / 4 * 3 < current)
         capacity *= 2;
     if (4 * current < 3 * attempts->count)
-        (void)resize(attempts, capacity, true);
+        resize(attempts, capacity, true);
 
     for (size_t i = 0; i < attempts->capacity; i++)
         attempts->slots[i].is_current = false;
@@ -209,10 +206,7 @@ void attempts_clear(struct attempts *attempts)
 
 struct attempts *attempts_new(void)
 {
-    struct attempts *attempts = calloc(1, sizeof *attempts);
-    if (!attempts)
-        return NULL;
-
+    struct attempts *attempts = xcalloc(1, sizeof *attempts);
     attempts->seed = hash_seed();
     (void)pthread_mutex_init(&attempts->lock, NULL);
     return attempts;

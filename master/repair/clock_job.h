@@ -13,5 +13,5 @@ struct worker;
 enum status clock_load(struct master *master) MUST_CHECK;
 enum status clock_save(struct master *master, bool sync) MUST_CHECK;
 
-/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. */
 struct clock_job *clock_job_new(struct worker *worker) MUST_CHECK;

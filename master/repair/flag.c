@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/record.h"
 #include "master/repair/census/census.h"
 #include "master/repair/janitor.h"
@@ -39,40 +40,36 @@ static void flag_try(void *arg);
 static void flag_committed(void *arg, enum status st);
 static void flag_finish(struct flag *flag, enum status st);
 
-static bool flag_submit(const struct flag *initial)
+static void flag_submit(const struct flag *initial)
 {
-    struct flag *flag = malloc(sizeof *flag);
-    if (!flag)
-        return false;
-
+    struct flag *flag = xmalloc(sizeof *flag);
     *flag = *initial;
     flag->message = (struct loop_message){.fn = flag_try, .arg = flag};
     loop_post(flag->entry.worker->loop, &flag->message);
-    return true;
 }
 
-bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
+void flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
-    return flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
-                                      .reason = reason,
-                                      .flagged = flagged,
-                                      .arg = arg});
+    flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
+                               .reason = reason,
+                               .flagged = flagged,
+                               .arg = arg});
 }
 
-bool flag_file(struct worker *worker, const struct key *key, uint64_t generation,
+void flag_file(struct worker *worker, const struct key *key, uint64_t generation,
                enum naming naming, void (*flagged)(void *arg, enum status st), void *arg)
 {
-    return flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
-                                      .reason = FLAG_SUSPECT,
-                                      .is_file = true,
-                                      .naming = naming,
-                                      .generation = generation,
-                                      .flagged = flagged,
-                                      .arg = arg});
+    flag_submit(&(struct flag){.entry = {.worker = worker, .key = *key},
+                               .reason = FLAG_SUSPECT,
+                               .is_file = true,
+                               .naming = naming,
+                               .generation = generation,
+                               .flagged = flagged,
+                               .arg = arg});
 }
 
-bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
+void flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
                        const char *fingerprint, const struct bad_replicas *bad,
                        void (*flagged)(void *arg, enum status st), void *arg)
 {
@@ -83,7 +80,7 @@ bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t ge
                            .flagged = flagged,
                            .arg = arg};
     (void)snprintf(initial.fingerprint, sizeof initial.fingerprint, "%s", fingerprint);
-    return flag_submit(&initial);
+    flag_submit(&initial);
 }
 
 /* Replaces the record's bad replicas with the reported ones, and returns true if that changes the

@@ -26,19 +26,17 @@ enum flag_reason {
  * `flagged` is called once with the result. The result is ST_OK if the flag was written or was not
  * needed, ST_BUSY if the key stayed locked, ST_WRONG_SHARD if another shard has the key, or an
  * error from the index.
- *
- * Returns false if out of memory, in which case `flagged` is not called.
  */
-bool flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
+void flag_start(struct worker *worker, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg);
 
 /* Works like flag_start() with FLAG_SUSPECT, but flags the record that has a given file, which may
  * be that of a noncurrent version. `key`, `generation` and `naming` come from name_parse(). */
-bool flag_file(struct worker *worker, const struct key *key, uint64_t generation,
+void flag_file(struct worker *worker, const struct key *key, uint64_t generation,
                enum naming naming, void (*flagged)(void *arg, enum status st), void *arg);
 
 /* Works like flag_start(), but records which replicas of this generation are bad, and does not
  * start a repair. Writes nothing if the key's generation or record_fingerprint() has changed. */
-bool flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
+void flag_bad_replicas(struct worker *worker, const struct key *key, uint64_t generation,
                        const char *fingerprint, const struct bad_replicas *bad,
                        void (*flagged)(void *arg, enum status st), void *arg);

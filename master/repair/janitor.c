@@ -29,6 +29,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/idle.h"
 #include "common/base/loop.h"
@@ -313,30 +314,23 @@ static void key_repaired(void *arg, enum repair_key_result end)
     count_outcome(janitor, &janitor->round.repaired, end);
 }
 
-static bool begin_repair(struct janitor *janitor, struct worker *worker, const struct key *key,
+static void begin_repair(struct janitor *janitor, struct worker *worker, const struct key *key,
                          unsigned reason)
 {
     bool small = reason == REPAIR_SMALL, is_counted = reason != RECHECK;
-    struct timed_repair *repair = malloc(sizeof *repair);
-    if (!repair)
-        return false;
-
+    struct timed_repair *repair = xmalloc(sizeof *repair);
     *repair = (struct timed_repair){janitor, loop_now_ms(), small, is_counted};
-    if (!repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, true, key_repaired,
-                          repair)) {
-        free(repair);
-        return false;
-    }
+    repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, true, key_repaired,
+                     repair);
 
     repair_pace_begin(&janitor->pace);
     janitor->small_repairs += small;
     janitor->round.repairing = true;
     set_concurrency(janitor);
-    return true;
 }
 
 /* Starts the work for a key. Keys are assigned to the event loops in rotation. Returns false if the
- * walk has nothing to wait for, because memory ran out or the key was left to late_md5.h. */
+ * walk has nothing to wait for, because the key was left to late_md5.h. */
 static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
     struct janitor *janitor = arg;
@@ -353,16 +347,12 @@ static bool begin_key(void *arg, const struct key *key, unsigned reason)
             return false;
     }
 
-    bool begun;
     if (repair)
-        begun = begin_repair(janitor, worker, key, reason);
+        begin_repair(janitor, worker, key, reason);
     else
-        begun = repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, false,
-                                 key_cleared, janitor);
-
-    /* Work that could not start is counted among the failures of CLEAR, even if it is a repair. */
-    janitor->round.cleared.failed += !begun;
-    return begun;
+        repair_key_start(worker, janitor->worker->loop, janitor->attempts, key, false, key_cleared,
+                         janitor);
+    return true;
 }
 
 /* --- rounds --- */
@@ -709,10 +699,7 @@ static void watch_tick(void *arg)
 
 struct janitor *janitor_new(struct worker *worker)
 {
-    struct janitor *janitor = calloc(1, sizeof *janitor);
-    if (!janitor)
-        return NULL;
-
+    struct janitor *janitor = xcalloc(1, sizeof *janitor);
     janitor->worker = worker;
     janitor->wakeup = (struct loop_message){.fn = woken, .arg = janitor};
     janitor->walk = (struct key_walk){.worker = worker,
@@ -724,17 +711,13 @@ struct janitor *janitor_new(struct worker *worker)
                                       .concurrency = CONCURRENCY};
     janitor->count = (struct queue_count){.counted = queue_counted, .arg = janitor};
 
-    bool walks = key_walk_init(&janitor->walk) && queue_count_init(&janitor->count, worker);
+    key_walk_init(&janitor->walk);
+    queue_count_init(&janitor->count, worker);
     janitor->timer = loop_timer_new(worker->loop, begin_round, janitor);
     janitor->watch = loop_timer_new(worker->loop, watch_tick, janitor);
     janitor->sweep = sweep_new(worker);
     janitor->audit = audit_new(worker);
     janitor->attempts = attempts_new();
-    if (!walks || !janitor->timer || !janitor->watch || !janitor->sweep || !janitor->audit ||
-        !janitor->attempts) {
-        janitor_free(janitor);
-        return NULL;
-    }
 
     janitor->pace.share = worker->master->config->repair_share;
     janitor->tick_ms = loop_now_ms();

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
 #include "master/context.h"
@@ -27,11 +28,10 @@ struct key_walk_key {
     unsigned reason;
 };
 
-bool key_walk_init(struct key_walk *walk)
+void key_walk_init(struct key_walk *walk)
 {
-    walk->page = calloc(PAGE_KEYS, sizeof *walk->page);
+    walk->page = xcalloc(PAGE_KEYS, sizeof *walk->page);
     walk->timer = loop_timer_new(walk->worker->loop, key_walk_advance, walk);
-    return walk->page && walk->timer;
 }
 
 void key_walk_free(struct key_walk *walk)

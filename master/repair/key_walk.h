@@ -41,7 +41,7 @@ struct key_walk {
     /* If not NULL, this is called on the thread pool after each page has been read. `last` is then
      * true if no page follows. */
     void (*page_ended)(void *arg);
-    /* Starts work on a key, and returns false if that is not possible. If it returns true,
+    /* Starts work on a key, or returns false if it skips the key. If it returns true,
      * key_walk_done() must be called later, when the work has ended. */
     bool (*begin)(void *arg, const struct key *key, unsigned reason);
     /* Called when the walk has finished or was stopped, and no key is in progress. The status is an
@@ -67,8 +67,7 @@ struct key_walk {
     uint64_t reading_ms; /* The time spent reading all pages of this walk. */
 };
 
-/* Returns false if out of memory. Call key_walk_free() in either case. */
-bool key_walk_init(struct key_walk *walk) MUST_CHECK;
+void key_walk_init(struct key_walk *walk);
 void key_walk_free(struct key_walk *walk);
 
 /* Starts a walk. No walk may be in progress. */

@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -340,11 +341,8 @@ static void ask_leader(struct job *job, const struct buf *leader)
     key_encode(&path, job->entry.key.bytes, job->entry.key.len);
     buf_adds(&path, "?record");
 
-    if (buf_ok(&path) && buf_ok(leader))
-        job->call = volume_request_at(job->entry.worker, buf_text(leader), buf_text(&path),
-                                      SEND_ANONYMOUSLY, &spec);
-    if (!job->call)
-        job_end(job, true);
+    job->call = volume_request_at(job->entry.worker, buf_text(leader), buf_text(&path),
+                                  SEND_ANONYMOUSLY, &spec);
 }
 
 /* --- Starting and watching a job --- */
@@ -409,7 +407,7 @@ static void job_begin(void *arg)
     struct job *job = arg;
     job->started_ms = loop_now_ms();
     job->watch = loop_timer_new(job->entry.worker->loop, job_watch, job);
-    if (!job->watch || index_get_all(master_of(job)->index, &job->entry.key, &job->rec))
+    if (index_get_all(master_of(job)->index, &job->entry.key, &job->rec))
         job_end(job, true);
     else if (!job->rec.md5_pending)
         job_end(job, false);
@@ -434,12 +432,9 @@ static struct slot *find_slot(struct late_md5 *late, const struct key *key)
     return unused;
 }
 
-static bool add_job(struct late_md5 *late, struct slot *slot, const struct key *key)
+static void add_job(struct late_md5 *late, struct slot *slot, const struct key *key)
 {
-    struct job *job = malloc(sizeof *job);
-    if (!job)
-        return false;
-
+    struct job *job = xmalloc(sizeof *job);
     *job = (struct job){.late = late,
                         .slot = slot,
                         .entry = {.worker = late->worker, .key = *key},
@@ -447,7 +442,6 @@ static bool add_job(struct late_md5 *late, struct slot *slot, const struct key *
     *slot = (struct slot){.key = *key, .running = true};
     late->running++;
     loop_post(late->worker->loop, &job->message);
-    return true;
 }
 
 static unsigned running_retries(const struct late_md5 *late)
@@ -475,7 +469,7 @@ static bool can_retry(const struct master *master, const struct key *key)
 
 /* Starts a job for the janitor if fewer than `limit` are running. Retries get only half of those,
  * so that keys that keep failing cannot starve the others. Returns true if the job has started or
- * only waits for others to end, and false if the key must wait for a retry or memory runs out. */
+ * only waits for others to end, and false if the key must wait for a retry. */
 static bool add_background_job(struct late_md5 *late, struct slot *slot, const struct key *key,
                                unsigned limit)
 {
@@ -486,9 +480,9 @@ static bool add_background_job(struct late_md5 *late, struct slot *slot, const s
         return false;
 
     bool must_wait = late->running >= limit || (has_failed && running_retries(late) >= limit / 2);
-    if (must_wait)
-        return true;
-    return add_job(late, slot, key);
+    if (!must_wait)
+        add_job(late, slot, key);
+    return true;
 }
 
 /* Starts a job for a request, which does not wait for the janitor's next retry. The result is as
@@ -499,9 +493,9 @@ static bool add_demanded_job(struct late_md5 *late, struct slot *slot, const str
     uint64_t failed_ms = md5_retries_failed_ms(&late->retries, key);
     if (failed_ms && loop_now_ms() < failed_ms + DEMAND_RETRY_MS)
         return false;
-    if (late->running >= limit)
-        return true;
-    return add_job(late, slot, key);
+    if (late->running < limit)
+        add_job(late, slot, key);
+    return true;
 }
 
 /* Calls `add` unless the key has a job. Returns true if the key has a job now, or can get one when
@@ -572,16 +566,8 @@ void late_md5_wait_eager(struct worker *worker, const struct key *key,
         return;
     }
 
-    struct wait *wait = malloc(sizeof *wait);
-    struct loop_timer *timer = NULL;
-    if (wait)
-        timer = loop_timer_new(worker->loop, poll_md5, wait);
-    if (!timer) {
-        free(wait);
-        done(arg, ST_NO_MEMORY);
-        return;
-    }
-
+    struct wait *wait = xmalloc(sizeof *wait);
+    struct loop_timer *timer = loop_timer_new(worker->loop, poll_md5, wait);
     *wait = (struct wait){worker->master, *key, timer, loop_now_ms(), done, arg};
     loop_timer_set(timer, LATE_MD5_POLL_MS);
 }
@@ -591,12 +577,8 @@ void late_md5_wait_eager(struct worker *worker, const struct key *key,
 struct late_md5 *late_md5_new(struct worker *worker,
                               bool (*find_leader)(struct master *master, struct buf *address))
 {
-    struct late_md5 *late = calloc(1, sizeof *late);
-    if (!late || pthread_mutex_init(&late->lock, NULL)) {
-        free(late);
-        return NULL;
-    }
-
+    struct late_md5 *late = xcalloc(1, sizeof *late);
+    (void)pthread_mutex_init(&late->lock, NULL);
     late->worker = worker;
     late->retries.seed = hash_seed();
     late->find_leader = find_leader;

@@ -46,6 +46,6 @@ bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent
 bool late_md5_demand(struct master *master, const struct key *key);
 
 /* Calls `done` with ST_OK as soon as late_md5_demand() returns false, with ST_BUSY after
- * LATE_MD5_WAIT_MS, or with ST_NO_MEMORY. */
+ * LATE_MD5_WAIT_MS. */
 void late_md5_wait_eager(struct worker *worker, const struct key *key,
                          void (*done)(void *arg, enum status st), void *arg);

@@ -62,9 +62,8 @@ bool locked_record_retry(struct locked_record *entry, const struct loop_message 
 
     if (!entry->timer)
         entry->timer = loop_timer_new(entry->worker->loop, retry->fn, retry->arg);
-    if (entry->timer)
-        loop_timer_set(entry->timer, delay_ms);
-    return entry->timer != NULL;
+    loop_timer_set(entry->timer, delay_ms);
+    return true;
 }
 
 void locked_record_commit(struct locked_record *entry, bool lazy,

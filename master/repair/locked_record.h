@@ -37,7 +37,7 @@ enum status locked_record_locate(struct index *index, struct key *key, uint64_t 
                                  enum naming naming) MUST_CHECK;
 
 /* Delivers `retry` after `delay_ms`, so that the caller can try locked_record_open() again. Pass
- * the same message each time. Returns false after `max_retries` retries, or if out of memory. */
+ * the same message each time. Returns false after `max_retries` retries. */
 bool locked_record_retry(struct locked_record *entry, const struct loop_message *retry,
                          unsigned max_retries, unsigned delay_ms) MUST_CHECK;
 

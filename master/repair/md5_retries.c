@@ -48,8 +48,6 @@ void md5_retries_add(struct md5_retries *retries, const struct key *key, uint64_
     if (!at.found) {
         struct md5_failure *list =
             grow_list(retries->failures, retries->count, &retries->capacity, sizeof *list);
-        if (!list)
-            return;
         memmove(list + at.index + 1, list + at.index, (retries->count - at.index) * sizeof *list);
         retries->failures = list;
         retries->count++;

@@ -36,7 +36,7 @@ struct md5_retries {
 
 void md5_retries_free(struct md5_retries *retries);
 
-/* Records a failure. If there is no memory for that, the key counts as one that has not failed. */
+/* Records that the computation for the key has failed. */
 void md5_retries_add(struct md5_retries *retries, const struct key *key, uint64_t now);
 void md5_retries_forget(struct md5_retries *retries, const struct key *key);
 

@@ -33,14 +33,14 @@ static void count_ended(void *arg, enum status st)
         count->counted(count->arg, count->keys, count->oldest_ms);
 }
 
-bool queue_count_init(struct queue_count *count, struct worker *worker)
+void queue_count_init(struct queue_count *count, struct worker *worker)
 {
     count->walk = (struct key_walk){.worker = worker,
                                     .prefix = INDEX_WORK "/",
                                     .select = count_key,
                                     .ended = count_ended,
                                     .arg = count};
-    return key_walk_init(&count->walk);
+    key_walk_init(&count->walk);
 }
 
 void queue_count_tick(struct queue_count *count)

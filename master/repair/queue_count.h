@@ -21,7 +21,6 @@ struct queue_count {
     uint64_t due_ms; /* The earliest time for the next count, from loop_now_ms(). */
 };
 
-/* Returns false if out of memory. */
-bool queue_count_init(struct queue_count *count, struct worker *worker) MUST_CHECK;
+void queue_count_init(struct queue_count *count, struct worker *worker);
 /* Starts a count unless there was a recent one. Counting takes at most a twentieth of the time. */
 void queue_count_tick(struct queue_count *count);

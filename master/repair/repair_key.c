@@ -18,8 +18,8 @@
 #include "master/repair/repair_key.h"
 
 #include <stdlib.h>
-#include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/objects/record.h"
@@ -170,8 +170,7 @@ static void try_lock(void *arg)
 
     /* A record that may be outdated must not be used to delete anything. Work on an index that
      * cannot be written would only have to be repeated. */
-    if (st || !buf_ok(&repair->before) || entry->rec.term == INDEX_NO_TERM ||
-        index_write_failed(entry->worker->master->index))
+    if (st || entry->rec.term == INDEX_NO_TERM || index_write_failed(entry->worker->master->index))
         finish(repair, REPAIR_KEY_LATER);
     else if (!has_work)
         finish(repair, REPAIR_KEY_DONE);
@@ -181,14 +180,11 @@ static void try_lock(void *arg)
         purge(repair);
 }
 
-bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
+void repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
                       const struct key *key, bool fix_replicas,
                       void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
-    struct repair *repair = calloc(1, sizeof *repair);
-    if (!repair)
-        return false;
-
+    struct repair *repair = xcalloc(1, sizeof *repair);
     repair->entry.worker = worker;
     repair->entry.key = *key;
     repair->home = home;
@@ -199,17 +195,14 @@ bool repair_key_start(struct worker *worker, struct loop *home, struct attempts 
 
     repair->message = (struct loop_message){.fn = try_lock, .arg = repair};
     loop_post(worker->loop, &repair->message);
-    return true;
 }
 
-/* Returns true if the record differs from the one that was read. Also returns true if out of
- * memory, because an unnecessary commit is harmless. */
+/* Returns true if the record differs from the one that was read. */
 static bool has_changed(const struct repair *repair)
 {
     SCOPED_BUF now = {};
     (void)encode_record(repair, &now);
-    return !buf_ok(&now) || now.len != repair->before.len ||
-           memcmp(buf_text(&now), buf_text(&repair->before), now.len) != 0;
+    return !buf_equal(&now, &repair->before);
 }
 
 /* Begins an attempt. Returns false if the work must wait for a change (attempts.h). */
@@ -310,10 +303,8 @@ static void survey(struct repair *repair)
 {
     struct locked_record *entry = &repair->entry;
     repair->asked = evidence_files_on(entry->worker->master->volumes, &entry->rec, volume_readable);
-    enum status st = evidence_ask(entry->worker, request, "HEAD", &entry->key, &entry->rec,
-                                  repair->asked, SURVEY_MS, surveyed, repair);
-    if (st)
-        placed(repair, st, 0, 0);
+    evidence_ask(entry->worker, request, "HEAD", &entry->key, &entry->rec, repair->asked, SURVEY_MS,
+                 surveyed, repair);
 }
 
 static void copy_ended(void *arg, enum status st, size_t copied, uint64_t bytes)

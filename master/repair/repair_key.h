@@ -28,9 +28,8 @@ enum repair_key_result {
  * it is under-replicated, or if a replica is known or suspected to be missing or corrupt. Work that
  * must wait for a change (attempts.h) is skipped.
  *
- * `done` is called once, on the loop `home`. Returns false if out of memory, in which case `done`
- * is not called.
+ * `done` is called once, on the loop `home`.
  */
-bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
+void repair_key_start(struct worker *worker, struct loop *home, struct attempts *attempts,
                       const struct key *key, bool fix_replicas,
-                      void (*done)(void *arg, enum repair_key_result end), void *arg) MUST_CHECK;
+                      void (*done)(void *arg, enum repair_key_result end), void *arg);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/properties.h"
@@ -66,7 +67,7 @@ static bool has_md5(const struct buf *body, const char *md5)
 {
     unsigned char digest[MD5_SIZE];
     char hex[MD5_HEX + 1];
-    if (!buf_ok(body) || md5_pair(buf_text(body), body->len, NULL, 0, digest))
+    if (md5_pair(buf_text(body), body->len, NULL, 0, digest))
         return false;
     md5_hex(digest, hex);
     return !strcmp(hex, md5);
@@ -102,7 +103,7 @@ static void written(void *arg, enum status st)
 }
 
 /* Starts to send the body to the targets. A sidecar's content is also sent as its stored headers if
- * it fits, as when it was first written. Returns false if memory runs out. */
+ * it fits, as when it was first written. Returns false if replicate_start() fails. */
 static bool start_writing(struct rewrite *rewrite)
 {
     bool fits = rewrite->body.len <= STORED_HEADERS_MAX;
@@ -212,10 +213,7 @@ bool rewrite_start(struct worker *worker, const char *request, const struct key 
     if (!is_sidecar && !key_is_settings(key))
         return false;
 
-    struct rewrite *rewrite = malloc(sizeof *rewrite);
-    if (!rewrite)
-        return false;
-
+    struct rewrite *rewrite = xmalloc(sizeof *rewrite);
     *rewrite = (struct rewrite){.worker = worker,
                                 .request = request,
                                 .is_sidecar = is_sidecar,

@@ -23,6 +23,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
@@ -153,30 +154,22 @@ static void flagged(void *arg, enum status st)
     sweep->retrying = false;
 }
 
-/* Starts flagging the key, and takes ownership of `pending`. Returns false if out of memory. */
-static bool flag_key(struct pending_flag *pending)
+/* Starts flagging the key, and takes ownership of `pending`. */
+static void flag_key(struct pending_flag *pending)
 {
-    bool started =
-        flag_start(pending->sweep->worker, &pending->key, pending->reason, flagged, pending);
-    if (!started)
-        drop_pending(pending, true);
-    return started;
+    flag_start(pending->sweep->worker, &pending->key, pending->reason, flagged, pending);
 }
 
 static bool begin_key(void *arg, const struct key *key, unsigned reason)
 {
     struct sweep *sweep = arg;
-    struct pending_flag *pending = malloc(sizeof *pending);
-    if (!pending) {
-        sweep->failed = true;
-        return false;
-    }
-
+    struct pending_flag *pending = xmalloc(sizeof *pending);
     *pending =
         (struct pending_flag){.sweep = sweep,
                               .key = *key,
                               .reason = reason == FEW ? FLAG_UNDER_REPLICATED : FLAG_SUSPECT};
-    return flag_key(pending);
+    flag_key(pending);
+    return true;
 }
 
 /* Retries one of the locked keys. This happens once per tick while no sweep is running. */
@@ -189,9 +182,8 @@ static void retry_locked(struct sweep *sweep)
     sweep->locked = pending->next;
     sweep->locked_count--;
 
-    /* If the flag cannot be started, drop_pending() must know that this was a retry. */
     sweep->retrying = true;
-    sweep->retrying = flag_key(pending);
+    flag_key(pending);
 }
 
 static void forget_locked(struct sweep *sweep)
@@ -322,10 +314,7 @@ uint64_t sweep_loss_count_done(const struct sweep *sweep)
 
 struct sweep *sweep_new(struct worker *worker)
 {
-    struct sweep *sweep = calloc(1, sizeof *sweep);
-    if (!sweep)
-        return NULL;
-
+    struct sweep *sweep = xcalloc(1, sizeof *sweep);
     sweep->worker = worker;
     sweep->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
@@ -341,10 +330,7 @@ struct sweep *sweep_new(struct worker *worker)
      * because nothing records whether its sweep completed. */
     sweep->loss_count_done = VOLUMES_FIRST_LOSS_COUNT;
 
-    if (!key_walk_init(&sweep->walk)) {
-        sweep_free(sweep);
-        return NULL;
-    }
+    key_walk_init(&sweep->walk);
     return sweep;
 }
 

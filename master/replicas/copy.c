@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/planted.h"
@@ -110,7 +111,7 @@ static const char *source(const struct copy_job *job)
 /* Starts a GET from the next source. If `spec.md5` is known, the master or the targets verify the
  * content, so the source is asked to skip its own check. Otherwise, the source may have to read the
  * entire object before it responds, and gets more time for that. */
-static enum status call_source(struct copy_job *job)
+static void call_source(struct copy_job *job)
 {
     static const char *const headers[] = {HEADER_CHECK ": none", NULL};
     uint64_t verify_ms = job->spec.md5[0] ? 0 : job->spec.length / VERIFY_BYTES_PER_MS;
@@ -126,7 +127,6 @@ static enum status call_source(struct copy_job *job)
 
     job->next_source++;
     job->call = volume_request(job->spec.worker, source(job), buf_text(&job->path), &spec);
-    return job->call ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Discards the current attempt, and copies from the next source through the master. If no source is
@@ -139,11 +139,10 @@ static void copy_from_next(struct copy_job *job)
     job->pending_used = 0;
     job->source_ended = false;
 
-    enum status st = job->st;
     if (job->next_source < job->spec.source_count)
-        st = call_source(job);
-    if (st)
-        copy_finish(job, st, 0);
+        call_source(job);
+    else
+        copy_finish(job, job->st, 0);
 }
 
 /* Passes on the pending bytes, and continues with the source once they have all been accepted. */
@@ -189,14 +188,12 @@ static void take_index_headers(struct copy_job *job)
     SCOPED_BUF lines = {};
     buf_adds(&lines, job->spec.meta->headers);
 
-    char *at = buf_ok(&lines) ? lines.data : NULL;
-    for (const char *name, *value; at && stored_headers_next(&at, &name, &value);)
+    char *at = lines.data;
+    for (const char *name, *value; stored_headers_next(&at, &name, &value);)
         if (strcmp(name, "Content-Type") == 0)
             buf_adds(&job->type, value);
         else
             stored_headers_collect(&job->headers, name, value);
-
-    job->headers.failed |= !buf_ok(&lines);
 }
 
 /* Returns true if the index has a header that `response` lacks, or has with another value. The
@@ -208,7 +205,7 @@ static bool lacks_index_header(const struct copy_job *job, const struct http_cal
     SCOPED_BUF lines = {};
     buf_adds(&lines, job->spec.meta->headers);
 
-    bool lacks = !buf_ok(&lines);
+    bool lacks = false;
     char *at = lines.data;
     for (const char *name, *value; !lacks && stored_headers_next(&at, &name, &value);) {
         const char *found = response ? http_call_header(response, name) : NULL;
@@ -266,7 +263,7 @@ static void take_headers(struct copy_job *job)
         buf_adds(&job->headers, LOST_LABEL_LINE);
 }
 
-/* Starts the PUTs, with the length of the source's response. Returns false if memory runs out. */
+/* Starts the PUTs, with the length of the source's response. Returns false if that fails. */
 static bool start_replicas(struct copy_job *job)
 {
     const char *length = http_call_header(job->call, "Content-Length");
@@ -295,8 +292,7 @@ static bool start_replicas(struct copy_job *job)
         .arg = job,
     };
 
-    if (buf_ok(&job->type) && buf_ok(&job->headers))
-        job->rep = replicate_start(&spec);
+    job->rep = replicate_start(&spec);
     return job->rep != NULL;
 }
 
@@ -317,7 +313,7 @@ static bool copy_arrived(void *arg, const char *data, size_t len)
         buf_add(&job->pending, data + taken, len - taken);
     else
         http_call_resume(job->call);
-    return buf_ok(&job->pending);
+    return true;
 }
 
 /* Returns whether an empty response is the real object. A crash can leave an empty file, so one is
@@ -427,11 +423,11 @@ static void copy_fetched(void *arg, const struct fanout_response *responses, siz
 
 /* Makes the targets fetch the object from the first source. If they all fail, the copy is repeated
  * through the master, which can determine whether the source is at fault. */
-static enum status start_fetch(struct copy_job *job)
+static void start_fetch(struct copy_job *job)
 {
     const struct copy_spec *spec = &job->spec;
     uint64_t wait_ms = FETCH_MS + copy_timeout_ms(spec->worker) + spec->length / BYTES_PER_MS;
-    struct fanout_item *items = calloc(spec->target_count + 1, sizeof *items);
+    struct fanout_item *items = xcalloc(spec->target_count + 1, sizeof *items);
 
     SCOPED_BUF from = {};
     buf_addf(&from, HEADER_COPY_FROM ": %s %s", spec->md5, url_scheme());
@@ -441,17 +437,13 @@ static enum status start_fetch(struct copy_job *job)
     if (spec->meta)
         buf_addf(&from, "\n" HEADER_TIME ": %" PRIu64, spec->meta->time_ms);
 
-    for (size_t i = 0; items && i < spec->target_count; i++)
+    for (size_t i = 0; i < spec->target_count; i++)
         items[i] = (struct fanout_item){spec->targets[i], spec->generation, spec->naming,
                                         REPLICA_LABEL, buf_text(&from)};
 
-    enum status st = ST_NO_MEMORY;
-    if (items && buf_ok(&from))
-        st = fanout_start(spec->worker, spec->request, "PUT", spec->key, items, spec->target_count,
-                          wait_ms < FETCH_MAX_MS ? (unsigned)wait_ms : FETCH_MAX_MS, copy_fetched,
-                          job);
+    fanout_start(spec->worker, spec->request, "PUT", spec->key, items, spec->target_count,
+                 wait_ms < FETCH_MAX_MS ? (unsigned)wait_ms : FETCH_MAX_MS, copy_fetched, job);
     free(items);
-    return st;
 }
 
 static void source_checked(void *arg, struct http_call *call, enum status st)
@@ -461,24 +453,25 @@ static void source_checked(void *arg, struct http_call *call, enum status st)
 
     bool source_is_good = !st && http_call_status(call) == 200 && !lacks_index_header(job, call);
     if (source_is_good)
-        st = start_fetch(job);
-    if (!source_is_good || st)
+        start_fetch(job);
+    else
         copy_from_next(job);
 }
 
 /* Starts a direct fetch. A fetch gives the new replicas the source's headers, so if the index has
  * any headers, a HEAD first checks that the source has them too. */
-static enum status check_source(struct copy_job *job)
+static void check_source(struct copy_job *job)
 {
-    if (!job->spec.meta || !lacks_index_header(job, NULL))
-        return start_fetch(job);
+    if (!job->spec.meta || !lacks_index_header(job, NULL)) {
+        start_fetch(job);
+        return;
+    }
 
     const struct http_call_spec spec = {.method = "HEAD",
                                         .done = source_checked,
                                         .arg = job,
                                         .timeout_ms = copy_timeout_ms(job->spec.worker)};
     job->call = volume_request(job->spec.worker, job->spec.sources[0], buf_text(&job->path), &spec);
-    return job->call ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Returns true if the targets can fetch the object directly from the first source. */
@@ -490,23 +483,22 @@ static bool can_fetch_directly(const struct copy_spec *spec)
 
 enum status copy_start(const struct copy_spec *spec)
 {
-    struct copy_job *job = calloc(1, sizeof *job);
-    if (!job)
-        return ST_NO_MEMORY;
-
+    struct copy_job *job = xcalloc(1, sizeof *job);
     job->spec = *spec;
     job->st = ST_PEER;
     job->master_verifies = !targets_verify(spec);
-    job->stored = calloc(spec->target_count + 1, sizeof *job->stored);
+    job->stored = xcalloc(spec->target_count + 1, sizeof *job->stored);
 
     enum status st =
         name_path(&job->path, spec->key, spec->generation, spec->naming, REPLICA_LABEL);
-    if (!st && !job->stored)
-        st = ST_NO_MEMORY;
-
-    if (!st)
-        st = can_fetch_directly(spec) ? check_source(job) : call_source(job);
-    if (st)
+    if (st) {
         copy_free(job);
-    return st;
+        return st;
+    }
+
+    if (can_fetch_directly(spec))
+        check_source(job);
+    else
+        call_source(job);
+    return ST_OK;
 }

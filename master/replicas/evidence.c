@@ -13,9 +13,9 @@ uint64_t evidence_files_on(struct volumes *volumes, const struct record *rec,
     return files;
 }
 
-enum status evidence_ask(struct worker *worker, const char *request, const char *method,
-                         const struct key *key, const struct record *rec, uint64_t files,
-                         unsigned timeout_ms, fanout_done *done, void *arg)
+void evidence_ask(struct worker *worker, const char *request, const char *method,
+                  const struct key *key, const struct record *rec, uint64_t files,
+                  unsigned timeout_ms, fanout_done *done, void *arg)
 {
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0;
@@ -24,7 +24,7 @@ enum status evidence_ask(struct worker *worker, const char *request, const char 
             items[count++] = (struct fanout_item){rec->locations[i], rec->generation, rec->naming,
                                                   rec->labels[i], NULL};
 
-    return fanout_start(worker, request, method, key, items, count, timeout_ms, done, arg);
+    fanout_start(worker, request, method, key, items, count, timeout_ms, done, arg);
 }
 
 /* Returns whether a fragment is sealed, which means that it has its manifest. The manifest must

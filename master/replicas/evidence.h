@@ -19,9 +19,9 @@ uint64_t evidence_files_on(struct volumes *volumes, const struct record *rec,
                            bool (*test)(enum volume_state state)) MUST_CHECK;
 
 /* Works like fanout_start(), with one request for each of `files`, in the record's order. */
-enum status evidence_ask(struct worker *worker, const char *request, const char *method,
-                         const struct key *key, const struct record *rec, uint64_t files,
-                         unsigned timeout_ms, fanout_done *done, void *arg) MUST_CHECK;
+void evidence_ask(struct worker *worker, const char *request, const char *method,
+                  const struct key *key, const struct record *rec, uint64_t files,
+                  unsigned timeout_ms, fanout_done *done, void *arg);
 
 /* What a response proves about a file. The values are ordered, so that EVIDENCE_PLAUSIBLE and above
  * mean that the file exists and may be the right one. */

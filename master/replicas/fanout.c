@@ -4,8 +4,7 @@
  * caller's callback and frees the fanout. A fanout cannot be cancelled, but every request has a
  * timeout.
  *
- * The fanout is allocated before the first request starts. After that, a failure to start a request
- * is reported as that item's response.
+ * A failure to start a request is reported as that item's response.
  */
 #include "master/replicas/fanout.h"
 
@@ -13,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -164,11 +164,8 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     /* If the item has several headers, split a copy of them into lines. */
     const char *headers[HEADERS_MAX + 1] = {item->header};
     char *lines = NULL;
-    if (item->header && strchr(item->header, '\n')) {
-        lines = strdup(item->header);
-        if (!lines)
-            return ST_NO_MEMORY;
-    }
+    if (item->header && strchr(item->header, '\n'))
+        lines = xstrdup(item->header);
     char *rest = lines;
     for (size_t i = 0; rest && i < HEADERS_MAX; i++)
         headers[i] = strsep(&rest, "\n");
@@ -187,29 +184,19 @@ static enum status launch(struct fanout_call *slot, const char *method, const st
     if (!st) {
         slot->call = volume_request(worker, item->location, buf_text(&path), &spec);
         if (!slot->call)
-            st = ST_NO_MEMORY;
+            st = ST_NOT_LEADER;
     }
     free(lines);
     return st;
 }
 
-enum status fanout_start(struct worker *worker, const char *request, const char *method,
-                         const struct key *key, const struct fanout_item *items, size_t count,
-                         unsigned timeout_ms, fanout_done *done, void *arg)
+void fanout_start(struct worker *worker, const char *request, const char *method,
+                  const struct key *key, const struct fanout_item *items, size_t count,
+                  unsigned timeout_ms, fanout_done *done, void *arg)
 {
-    struct fanout *fanout = calloc(1, sizeof *fanout + count * sizeof fanout->calls[0]);
-    if (!fanout)
-        return ST_NO_MEMORY;
-
-    fanout->responses = calloc(count + 1, sizeof *fanout->responses);
+    struct fanout *fanout = xcalloc(1, sizeof *fanout + count * sizeof fanout->calls[0]);
+    fanout->responses = xcalloc(count + 1, sizeof *fanout->responses);
     fanout->timer = loop_timer_new(worker->loop, on_timer, fanout);
-    if (!fanout->responses || !fanout->timer) {
-        loop_timer_free(fanout->timer);
-        free(fanout->responses);
-        free(fanout);
-        return ST_NO_MEMORY;
-    }
-
     fanout->worker = worker;
     fanout->fetches = strcmp(method, "PUT") == 0;
     fanout->done = done;
@@ -228,5 +215,4 @@ enum status fanout_start(struct worker *worker, const char *request, const char 
 
     if (fanout->left == 0 || fanout->fetches || strcmp(method, "DELETE") == 0)
         loop_timer_set(fanout->timer, fanout->left ? WATCH_MS : 0);
-    return ST_OK;
 }

@@ -53,9 +53,7 @@ typedef void fanout_done(void *arg, const struct fanout_response *responses, siz
  * A PUT does not mark the volume, because the delay may be the source's fault. If this master is no
  * longer the leader, every request except HEAD ends with ST_NOT_LEADER without being sent.
  * A PUT or DELETE ends early, with ST_UNAVAILABLE, if its volume stops responding to health checks.
- *
- * Returns ST_NO_MEMORY if nothing was started; `done` is then not called.
  */
-enum status fanout_start(struct worker *worker, const char *request, const char *method,
-                         const struct key *key, const struct fanout_item *items, size_t count,
-                         unsigned timeout_ms, fanout_done *done, void *arg) MUST_CHECK;
+void fanout_start(struct worker *worker, const char *request, const char *method,
+                  const struct key *key, const struct fanout_item *items, size_t count,
+                  unsigned timeout_ms, fanout_done *done, void *arg);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -248,10 +249,9 @@ static unsigned deadline_ms(const struct fragment_call_spec *spec)
     return ms < DEADLINE_MAX_MS ? (unsigned)ms : DEADLINE_MAX_MS;
 }
 
-static void add_path(struct buf *out, const struct fragment_call_spec *spec, unsigned number)
+static enum status add_path(struct buf *out, const struct fragment_call_spec *spec, unsigned number)
 {
-    if (name_path(out, spec->key, spec->generation, spec->naming, label_of(spec, number)))
-        out->failed = true;
+    return name_path(out, spec->key, spec->generation, spec->naming, label_of(spec, number));
 }
 
 /* Appends the query that tells a server from which sources to gather, and what to produce. */
@@ -265,14 +265,10 @@ static void add_plan(struct buf *url, const struct fragment_call_spec *spec, enu
     for (size_t i = 0; i < spec->source_count; i++) {
         SCOPED_BUF address = {};
         volumes_add_address(spec->worker->master->volumes, spec->sources[i].location, &address);
-        if (buf_ok(&address))
-            gather_plan_add(&plan, spec->sources[i].number, buf_text(&address), address.len);
-        else
-            url->failed = true;
+        gather_plan_add(&plan, spec->sources[i].number, buf_text(&address), address.len);
     }
 
-    if (buf_ok(url))
-        gather_plan_put(url, &plan);
+    gather_plan_put(url, &plan);
 }
 
 /* Returns the source that has the bytes of the new file, or NULL if they must be computed. */
@@ -286,7 +282,7 @@ static const struct fragment_source *source_to_copy(const struct fragment_call_s
 
 /* Adds the headers that name the URL to pull, and the MD5 of the file there. That MD5 is "-" for a
  * new parity fragment, because it is not known yet. */
-static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
+static enum status add_source(struct buf *lines, const struct fragment_call_spec *spec)
 {
     const struct fragment_source *source = source_to_copy(spec);
     const char *md5 = md5_of(spec, source ? source->number : spec->number);
@@ -295,14 +291,16 @@ static void add_source(struct buf *lines, const struct fragment_call_spec *spec)
     buf_adds(&url, url_scheme());
     volumes_add_address(spec->worker->master->volumes, source ? source->location : spec->location,
                         &url);
-    add_path(&url, spec, source ? source->number : 0);
+    enum status st = add_path(&url, spec, source ? source->number : 0);
+    if (st)
+        return st;
     if (!source)
         add_plan(&url, spec, spec->number ? GATHER_FRAGMENT : GATHER_OBJECT);
 
     buf_addf(lines, HEADER_COPY_FROM ": %s %s\n", spec->task == FRAGMENT_ENCODE ? "-" : md5,
              buf_text(&url));
     buf_addf(lines, HEADER_COPY_TIMEOUT ": %u\n", stall_ms(spec));
-    lines->failed |= !buf_ok(&url);
+    return ST_OK;
 }
 
 /* Adds the range of the replica's bytes that make up a data fragment. */
@@ -334,7 +332,7 @@ static void add_attributes(struct buf *lines, const struct fragment_call_spec *s
     }
 }
 
-static void add_headers(struct buf *lines, const struct fragment_call_spec *spec)
+static enum status add_headers(struct buf *lines, const struct fragment_call_spec *spec)
 {
     if (spec->task == FRAGMENT_SEAL || spec->task == FRAGMENT_RESTORE) {
         buf_adds(lines, HEADER_MANIFEST ": ");
@@ -344,27 +342,34 @@ static void add_headers(struct buf *lines, const struct fragment_call_spec *spec
         buf_adds(lines, HEADER_CONVERTING ": 1\n");
     }
     if (spec->task == FRAGMENT_SEAL)
-        return;
+        return ST_OK;
 
-    add_source(lines, spec);
+    enum status st = add_source(lines, spec);
+    if (st)
+        return st;
     if (spec->task == FRAGMENT_CUT)
         add_range(lines, spec);
     add_attributes(lines, spec);
+    return ST_OK;
 }
 
-/* Starts the request, and leaves `call->http` NULL if that fails. */
-static void send_request(struct fragment_call *call, const struct fragment_call_spec *spec)
+static enum status send_request(struct fragment_call *call, const struct fragment_call_spec *spec)
 {
     SCOPED_BUF path = {}, lines = {};
     const char *headers[VOLUME_REQUEST_HEADERS + 1] = {NULL};
     bool proves = spec->task == FRAGMENT_PROVE;
-    add_path(&path, spec, spec->number);
+    enum status st = add_path(&path, spec, spec->number);
+    if (st)
+        return st;
+
     if (proves)
         add_plan(&path, spec, GATHER_PROOF);
     else
-        add_headers(&lines, spec);
+        st = add_headers(&lines, spec);
+    if (st)
+        return st;
 
-    char *rest = buf_ok(&lines) ? lines.data : NULL;
+    char *rest = lines.data;
     for (size_t i = 0; rest && *rest && i < VOLUME_REQUEST_HEADERS; i++)
         headers[i] = strsep(&rest, "\n");
 
@@ -375,8 +380,8 @@ static void send_request(struct fragment_call *call, const struct fragment_call_
                                            .arg = call,
                                            .timeout_ms = deadline_ms(spec),
                                            .stall_ms = proves ? stall_ms(spec) : 0};
-    if (buf_ok(&path) && buf_ok(&lines))
-        call->http = volume_request(spec->worker, spec->location, buf_text(&path), &request);
+    call->http = volume_request(spec->worker, spec->location, buf_text(&path), &request);
+    return call->http ? ST_OK : ST_NOT_LEADER;
 }
 
 /* Returns an error if the call must not be sent. A volume server without FEATURE_FRAGMENTS is
@@ -409,10 +414,7 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     if (st)
         return st;
 
-    struct fragment_call *new = malloc(sizeof *new);
-    if (!new)
-        return ST_NO_MEMORY;
-
+    struct fragment_call *new = xmalloc(sizeof *new);
     bool writes_file = spec->task != FRAGMENT_PROVE && spec->task != FRAGMENT_SEAL;
     *new = (struct fragment_call){.task = spec->task,
                                   .stores_label =
@@ -430,11 +432,10 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     if (!makes_unsealed_fragment(spec) && !lacks_md5)
         memcpy(new->expected, md5_of(spec, spec->number), sizeof new->expected);
 
-    if (new->watch)
-        send_request(new, spec);
-    if (!new->http) {
+    st = send_request(new, spec);
+    if (st) {
         fragment_call_cancel(new);
-        return ST_NO_MEMORY;
+        return st;
     }
 
     loop_timer_set(new->watch, WATCH_MS);

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/pool.h"
@@ -141,10 +142,7 @@ static void on_job_done(void *arg)
 struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advanced)(void *arg),
                           void *arg)
 {
-    struct hasher *hasher = malloc(sizeof *hasher);
-    if (!hasher)
-        return NULL;
-
+    struct hasher *hasher = xmalloc(sizeof *hasher);
     unsigned others = atomic_fetch_add(&hasher_count, 1);
     bool is_large = others < FEW_HASHERS && length >= LARGE_UPLOAD;
     *hasher = (struct hasher){
@@ -160,7 +158,7 @@ struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advance
         .progress = {.fn = on_progress, .arg = hasher},
     };
 
-    if (hasher->ring && hasher->md5 && hasher->digest)
+    if (hasher->ring && hasher->md5)
         return hasher;
     hasher_free(hasher);
     return NULL;

@@ -21,7 +21,8 @@ struct worker;
 enum { HASHER_RING = 512 * 1024 }; /* The usual size of a ring, and the smallest. */
 
 /* Creates a hasher for an object of `length` bytes. `advanced` is called on the worker's loop when
- * hasher_position() has grown, and may free the hasher. Returns NULL if memory runs out. */
+ * hasher_position() has grown, and may free the hasher. Returns NULL if there is no memory for the
+ * ring, or if OpenSSL lacks MD5. */
 struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advanced)(void *arg),
                           void *arg) MUST_CHECK;
 /* Frees the hasher and its ring. `advanced` is not called afterwards. Accepts NULL. */

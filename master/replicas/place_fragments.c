@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/encryption/cipher_label.h"
@@ -325,36 +326,31 @@ static void intent_saved(void *arg, enum status st)
 /* Commits the record with the new files listed as garbage, so that they are removed if the job does
  * not finish. If the record has just got its MD5, the metadata entry is rewritten in the same
  * commit, because that entry names the MD5 of its object. */
-static enum status save_intent(struct place_fragments *job)
+static void save_intent(struct place_fragments *job)
 {
     struct record *rec = job->rec;
-    enum status st = ST_OK;
-    for (size_t i = 0; i < job->layout.target_count && !st; i++)
+    for (size_t i = 0; i < job->layout.target_count; i++)
         if (!record_has_file(rec, target_file(job, i)))
-            st = record_add_garbage(rec, rec->generation, rec->naming, target_file(job, i));
-    if (st)
-        return st;
+            record_add_garbage(rec, rec->generation, rec->naming, target_file(job, i));
 
     index_change_begin(&job->change, job->worker->loop, intent_saved, job);
     index_change_record(&job->change, job->key, rec);
     if (job->learned_md5 && job->has_meta)
         index_change_meta(&job->change, job->key, rec, &job->meta);
     index_commit(job->worker->master->index, &job->change);
-    return ST_OK;
 }
 
 /* Stores a fragment's manifest in the record. A record lacks the manifest if its fragments had no
  * attributes during a rebuild, or were taken back before it had an MD5. If the record has no MD5
  * either, it takes the manifest's MD5. But if a replica is confirmed, the record stays unchanged,
  * because the replica should supply the MD5. */
-static enum status learn_manifest(struct place_fragments *job,
-                                  const struct fanout_response *response)
+static void learn_manifest(struct place_fragments *job, const struct fanout_response *response)
 {
     const struct manifest *manifest = &response->manifest;
     struct record *rec = job->rec;
     if (!rec->md5[0]) {
         if (job->confirmed)
-            return ST_OK;
+            return;
         memcpy(rec->md5, manifest->md5, sizeof rec->md5);
         job->learned_md5 = true;
         job->has_meta &= job->meta.stored_size == manifest->size;
@@ -364,20 +360,19 @@ static enum status learn_manifest(struct place_fragments *job,
         if (job->has_meta && response->keeps_labels)
             job->has_meta = cipher_label_read(&(struct cipher_label){}, &job->meta);
     }
-    return record_set_manifest(rec, manifest);
+    record_set_manifest(rec, manifest);
 }
 
 /* Enters the response to the HEAD of file `i` in the job's sets of files, and in `rec->bad`. */
-static enum status apply_response(struct place_fragments *job, size_t i,
-                                  const struct fanout_response *response)
+static void apply_response(struct place_fragments *job, size_t i,
+                           const struct fanout_response *response)
 {
     struct record *rec = job->rec;
     struct label label = rec->labels[i];
     uint64_t bit = file_bit(i);
     enum evidence found = evidence_of(rec, label, response);
-    enum status st = ST_OK;
     if (found == EVIDENCE_NONE)
-        return ST_OK;
+        return;
     job->answered |= bit;
     if (response->is_quarantined && record_manifest(rec, label.code))
         job->quarantined |= bit;
@@ -388,7 +383,7 @@ static enum status apply_response(struct place_fragments *job, size_t i,
     } else {
         rec->bad.missing &= ~bit;
         if (label_is_fragment(label) && !record_manifest(rec, label.code))
-            st = learn_manifest(job, response);
+            learn_manifest(job, response);
     }
 
     if (found == EVIDENCE_ABSENT)
@@ -397,21 +392,18 @@ static enum status apply_response(struct place_fragments *job, size_t i,
         job->confirmed |= bit;
     else if (response->md5[0] && strcmp(response->md5, record_file_md5(rec, label)) == 0)
         job->doubtful |= bit;
-    return st;
 }
 
 /* Calls apply_response() for each of `files` that was asked. `response` points to the responses of
  * all asked files, in the record's order. */
-static enum status apply_responses(struct place_fragments *job, uint64_t files,
-                                   const struct fanout_response *response)
+static void apply_responses(struct place_fragments *job, uint64_t files,
+                            const struct fanout_response *response)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < job->rec->location_count && !st; i++) {
+    for (size_t i = 0; i < job->rec->location_count; i++) {
         if (job->asked & files & file_bit(i))
-            st = apply_response(job, i, response);
+            apply_response(job, i, response);
         response += job->asked >> i & 1;
     }
-    return st;
 }
 
 /* Chooses the form to complete, among those that can be read now. The forms are compared by their
@@ -455,16 +447,15 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
 
     /* The replicas come first, because learn_manifest() must know whether one is confirmed. */
     uint64_t replicas = files_with_label(rec, REPLICA_LABEL);
-    enum status st = apply_responses(job, replicas, responses);
-    if (!st)
-        st = apply_responses(job, ~replicas, responses);
+    apply_responses(job, replicas, responses);
+    apply_responses(job, ~replicas, responses);
 
     uint64_t kept = fragments_kept(job->volumes, FILES_OF(rec));
     uint64_t existing = job->confirmed | (kept & ~job->answered & ~record_bad_bits(rec));
     struct form_state form = choose_form(job, existing & kept);
     job->code = form.code;
-    if (st || !form.readable) {
-        finish(job, st ? st : ST_NOT_FOUND);
+    if (!form.readable) {
+        finish(job, ST_NOT_FOUND);
         return;
     }
 
@@ -475,12 +466,14 @@ static void files_checked(void *arg, const struct fanout_response *responses, si
         return;
     }
 
-    st = fragment_layout_choose(job->volumes, job->key, rec, job->code, existing, &job->layout);
-    bool commits = job->layout.target_count || job->learned_md5;
-    if (!st)
-        st = commits ? save_intent(job) : update_record(job);
-    if (st || !commits)
+    enum status st =
+        fragment_layout_choose(job->volumes, job->key, rec, job->code, existing, &job->layout);
+    if (st)
         finish(job, st);
+    else if (job->layout.target_count || job->learned_md5)
+        save_intent(job);
+    else
+        finish(job, update_record(job));
 }
 
 /* --- Step 1 --- */
@@ -490,10 +483,7 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
                                   void (*use_replicas)(void *arg), void *arg)
 {
     struct volumes *volumes = worker->master->volumes;
-    struct place_fragments *job = malloc(sizeof *job);
-    if (!job)
-        return ST_NO_MEMORY;
-
+    struct place_fragments *job = xmalloc(sizeof *job);
     *job = (struct place_fragments){.worker = worker,
                                     .volumes = volumes,
                                     .request = request,
@@ -505,13 +495,14 @@ enum status place_fragments_start(struct worker *worker, const char *request, co
                                     .arg = arg};
 
     enum status st = index_get_meta(worker->master->index, key, rec, &job->meta_text, &job->meta);
-    job->has_meta = !st;
-    if (!st || st == ST_NOT_FOUND)
-        st = evidence_ask(worker, request, "HEAD", key, rec, job->asked, TIMEOUT_MS, files_checked,
-                          job);
-    if (st)
+    if (st && st != ST_NOT_FOUND) {
         job_free(job);
-    return st;
+        return st;
+    }
+
+    job->has_meta = !st;
+    evidence_ask(worker, request, "HEAD", key, rec, job->asked, TIMEOUT_MS, files_checked, job);
+    return ST_OK;
 }
 
 /* A repair is useful if the record has several forms, if a fragment can be written now, or if the

@@ -26,6 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/log.h"
@@ -170,11 +171,10 @@ static enum status choose_locations(struct place_replicas *job)
     if (st)
         return st;
 
-    job->locations = calloc(replicas + rec->location_count + 1, sizeof *job->locations);
-    job->sources = calloc(replicas + rec->location_count + 1, sizeof *job->sources);
-    job->targets = calloc(replicas + rec->location_count + 1, sizeof *job->targets);
-    if (!job->locations || !job->sources || !job->targets)
-        return ST_NO_MEMORY;
+    size_t capacity = replicas + rec->location_count + 1;
+    job->locations = xcalloc(capacity, sizeof *job->locations);
+    job->sources = xcalloc(capacity, sizeof *job->sources);
+    job->targets = xcalloc(capacity, sizeof *job->targets);
 
     struct spread spread = {.ranked = job->ranked,
                             .ranked_count = job->ranked_count,
@@ -219,7 +219,7 @@ static void presume_source(struct place_replicas *job)
  * Correctly placed replicas are checked too. The record may be out of date, and a copy needs a
  * source that is known to respond.
  */
-static enum status check_replicas(struct place_replicas *job)
+static void check_replicas(struct place_replicas *job)
 {
     struct fanout_item items[RECORD_REPLICAS_MAX];
     size_t count = 0, readable = 0;
@@ -239,8 +239,8 @@ static enum status check_replicas(struct place_replicas *job)
     }
 
     job->check_all = count == readable;
-    return fanout_start(job->worker, job->request, "HEAD", job->key, items, count, TIMEOUT_MS,
-                        place_replicas_checked, job);
+    fanout_start(job->worker, job->request, "HEAD", job->key, items, count, TIMEOUT_MS,
+                 place_replicas_checked, job);
 }
 
 /* Rebuilds `rec->bad` from the locations. A replica that this job has just stored is not bad. */
@@ -318,22 +318,18 @@ static size_t choose_targets(struct place_replicas *job, bool overwrites)
 /* Puts the targets on the garbage list and commits the record before any byte is sent. After a
  * crash, the janitor can then remove whatever was written. update_record() takes the successful
  * targets off the list again. */
-static enum status save_intent(struct place_replicas *job)
+static void save_intent(struct place_replicas *job)
 {
     struct record *rec = job->rec;
-    enum status st = ST_OK;
     /* A location that is already in the record needs no intent, and must not become garbage. */
-    for (size_t i = 0; i < job->count && !st; i++)
+    for (size_t i = 0; i < job->count; i++)
         if (job->locations[i].target && !job->locations[i].recorded)
-            st = record_add_garbage(rec, rec->generation, rec->naming,
-                                    replica_at(job->locations[i].location));
-    if (st)
-        return st;
+            record_add_garbage(rec, rec->generation, rec->naming,
+                               replica_at(job->locations[i].location));
 
     index_change_begin(&job->change, job->worker->loop, place_replicas_intent_saved, job);
     index_change_record(&job->change, job->key, rec);
     index_commit(job->worker->master->index, &job->change);
-    return ST_OK;
 }
 
 /* --- Updating the record --- */
@@ -483,9 +479,7 @@ static void start_over(struct place_replicas *job)
     for (size_t i = 0; i < job->count; i++)
         job->locations[i].seen = job->locations[i].target = false;
 
-    enum status st = check_replicas(job);
-    if (st)
-        place_replicas_finish(job, st);
+    check_replicas(job);
 }
 
 /* Decides on the next step after the HEADs. If no good replica was found, the remaining replicas
@@ -512,20 +506,17 @@ static void place_replicas_checked(void *arg, const struct fanout_response *resp
         return;
     }
 
-    /* This is the result if no branch below applies, because nothing can be read or written. */
-    enum status st = has_quarantined(job) && can_salvage(job) ? ST_UNAVAILABLE : ST_NOT_FOUND;
     if (checks_again) {
         job->check_all = true;
-        st = check_replicas(job);
+        check_replicas(job);
     } else if (targets) {
-        st = save_intent(job);
+        save_intent(job);
     } else if (found) {
-        st = update_record(job);
+        place_replicas_finish(job, update_record(job));
+    } else { /* Nothing can be read or written. */
+        bool may_recover = has_quarantined(job) && can_salvage(job);
+        place_replicas_finish(job, may_recover ? ST_UNAVAILABLE : ST_NOT_FOUND);
     }
-
-    bool continues = checks_again || targets;
-    if (st || !continues)
-        place_replicas_finish(job, st);
 }
 
 /* Fills `sources` and returns their number. A presumed replica is the only source, so that success
@@ -685,10 +676,9 @@ static void place_replicas_copied(void *arg, enum status st, const bool *stored,
         update_bad_replicas(job);
 
     if (!st && count) {
-        st = fanout_start(job->worker, job->request, "UNLINK", job->key, items, count, TIMEOUT_MS,
-                          place_replicas_unlinked, job);
-        if (!st)
-            return;
+        fanout_start(job->worker, job->request, "UNLINK", job->key, items, count, TIMEOUT_MS,
+                     place_replicas_unlinked, job);
+        return;
     }
 
     if (!st)
@@ -739,7 +729,8 @@ static enum status place_replicas(struct place_replicas *job)
     if (st)
         return st;
     presume_source(job);
-    return check_replicas(job);
+    check_replicas(job);
+    return ST_OK;
 }
 
 static void use_replicas(void *arg)
@@ -760,10 +751,7 @@ static void fragments_placed(void *arg, enum status st, size_t files, uint64_t b
 enum status place_replicas_start(struct worker *worker, const char *request, const struct key *key,
                                  struct record *rec, place_replicas_done *done, void *arg)
 {
-    struct place_replicas *job = calloc(1, sizeof *job);
-    if (!job)
-        return ST_NO_MEMORY;
-
+    struct place_replicas *job = xcalloc(1, sizeof *job);
     job->worker = worker;
     job->volumes = worker->master->volumes;
     (void)snprintf(job->request, sizeof job->request, "%s", request);

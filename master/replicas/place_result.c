@@ -4,23 +4,21 @@
 #include "common/base/loop.h"
 #include "master/volumes/volumes.h"
 
-/* The dropped files are listed as garbage before the record's files are replaced, so that no file
- * is forgotten if memory runs out. */
 enum status place_result_files(struct record *rec, const struct object_file *list, size_t count,
                                uint64_t grace_ms)
 {
     uint64_t due = loop_wall_ms() + grace_ms;
-    enum status st = ST_OK;
-    for (size_t i = 0; i < rec->location_count && !st; i++) {
+    for (size_t i = 0; i < rec->location_count; i++) {
         struct object_file file = record_file(rec, i);
         bool listed = false;
         for (size_t j = 0; j < count && !listed; j++)
             listed = object_file_equal(list[j], file);
         if (!listed)
-            st = record_add_late_garbage(rec, rec->generation, rec->naming, file, due);
+            record_add_late_garbage(rec, rec->generation, rec->naming, file, due);
     }
 
-    if (!st && count)
+    enum status st = ST_OK;
+    if (count)
         st = record_set_files(rec, list, count);
     for (size_t i = 0; i < rec->location_count; i++)
         record_drop_garbage(rec, rec->generation, record_file(rec, i));

@@ -27,6 +27,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/format/objects/record.h"
@@ -83,20 +84,15 @@ static void purge_fail(struct purge *purge, enum status st)
     purge_finish(purge);
 }
 
-static enum status add_target(struct purge *purge, struct object_file file, uint64_t generation,
-                              enum naming naming)
+static void add_target(struct purge *purge, struct object_file file, uint64_t generation,
+                       enum naming naming)
 {
-    struct replica_file *more = realloc(purge->targets, (purge->count + 1) * sizeof *more);
-    if (!more)
-        return ST_NO_MEMORY;
-    purge->targets = more;
-
-    struct replica_file *target = &more[purge->count++];
+    purge->targets = xreallocarray(purge->targets, purge->count + 1, sizeof *purge->targets);
+    struct replica_file *target = &purge->targets[purge->count++];
     (void)snprintf(target->location, sizeof target->location, "%s", file.location);
     target->label = file.label;
     target->generation = generation;
     target->naming = naming;
-    return ST_OK;
 }
 
 /* Returns true if the file is gone, which includes a 404. */
@@ -180,11 +176,9 @@ static bool must_set_aside(const struct purge *purge, const struct replica_file 
 
 /* Sends a DELETE for each target. `header` is NULL to delete replicas, or a Larder-Tombstone header
  * to write or remove tombstones. */
-static enum status send_deletes(struct purge *purge, const char *header, fanout_done *done)
+static void send_deletes(struct purge *purge, const char *header, fanout_done *done)
 {
-    struct fanout_item *items = calloc(purge->count + 1, sizeof *items);
-    if (!items)
-        return ST_NO_MEMORY;
+    struct fanout_item *items = xcalloc(purge->count + 1, sizeof *items);
 
     char set_aside[64];
     (void)snprintf(set_aside, sizeof set_aside, HEADER_SET_ASIDE ": %" PRIu64, loop_wall_ms());
@@ -195,17 +189,16 @@ static enum status send_deletes(struct purge *purge, const char *header, fanout_
         if (!header && must_set_aside(purge, target))
             items[i].header = set_aside;
     }
-    enum status st = fanout_start(purge->worker, purge->request, "DELETE", purge->key, items,
-                                  purge->count, TIMEOUT_MS, done, purge);
+    fanout_start(purge->worker, purge->request, "DELETE", purge->key, items, purge->count,
+                 TIMEOUT_MS, done, purge);
     free(items);
-    return st;
 }
 
-static enum status send_tombstones(struct purge *purge)
+static void send_tombstones(struct purge *purge)
 {
     char header[48];
     (void)snprintf(header, sizeof header, HEADER_TOMBSTONE ": %" PRIu64, purge->rec->tombstone);
-    return send_deletes(purge, header, purge_marked);
+    send_deletes(purge, header, purge_marked);
 }
 
 /* --- The steps --- */
@@ -231,14 +224,13 @@ static void forget_removed(struct purge *purge)
 
 /* Adds the garbage that is due to the targets: either the surplus files (surplus.h), or all others
  * except the shield. A careful purge skips the volumes that have come up only recently. */
-static enum status add_due(struct purge *purge, bool surplus, struct shield shield)
+static void add_due(struct purge *purge, bool surplus, struct shield shield)
 {
     struct volumes *volumes = purge->worker->master->volumes;
     const struct garbage_list *garbage = &purge->rec->garbage;
     uint64_t now = loop_wall_ms();
     size_t limit = purge->careful ? CAREFUL_MAX : garbage->count;
-    enum status st = ST_OK;
-    for (size_t i = 0; i < garbage->count && purge->count < limit && !st; i++) {
+    for (size_t i = 0; i < garbage->count && purge->count < limit; i++) {
         const struct garbage_entry *copy = &garbage->list[i];
         if (surplus_applies(purge->rec, copy->generation) != surplus ||
             !garbage_is_due(copy, now) || !volume_erasable(volumes_state(volumes, copy->location)))
@@ -247,27 +239,24 @@ static enum status add_due(struct purge *purge, bool surplus, struct shield shie
         bool is_shield =
             shield.is_needed && copy->generation == shield.generation && i >= shield.first;
         if (!must_wait && !is_shield)
-            st = add_target(purge, garbage_file(copy), copy->generation, copy->naming);
+            add_target(purge, garbage_file(copy), copy->generation, copy->naming);
     }
-    return st;
 }
 
 /* Deletes the targets and the garbage of other versions. The fanout is started even without
  * targets, because the following steps must run in any case. */
-static enum status erase(struct purge *purge)
+static void erase(struct purge *purge)
 {
     struct shield shield = find_shield(purge);
     purge->has_shield = shield.is_needed;
-    enum status st = add_due(purge, false, shield);
-    if (st)
-        return st;
-    return send_deletes(purge, NULL, purge_erased);
+    add_due(purge, false, shield);
+    send_deletes(purge, NULL, purge_erased);
 }
 
-static enum status erase_shield(struct purge *purge)
+static void erase_shield(struct purge *purge)
 {
     purge->count = 0;
-    return erase(purge);
+    erase(purge);
 }
 
 /* Keeps only the targets that may be removed, and continues with erase(). */
@@ -280,26 +269,22 @@ static void surplus_checked(void *arg, uint64_t removable)
         if (removable >> i & 1)
             purge->targets[purge->count++] = purge->targets[i];
 
-    enum status st = erase(purge);
-    if (st)
-        purge_fail(purge, st);
+    erase(purge);
 }
 
 /* Finds out which of the surplus files may be removed, and continues with erase(). Only a careful
  * purge does that, and any other leaves those files alone. */
-static enum status check_surplus(struct purge *purge)
+static void check_surplus(struct purge *purge)
 {
     purge->count = 0;
-    if (purge->careful) {
-        enum status st = add_due(purge, true, (struct shield){});
-        if (st)
-            return st;
-    }
+    if (purge->careful)
+        add_due(purge, true, (struct shield){});
 
-    if (!purge->count)
-        return erase(purge);
-    return surplus_check(purge->worker, purge->request, purge->key, purge->rec, purge->targets,
-                         purge->count, surplus_checked, purge);
+    if (purge->count)
+        surplus_check(purge->worker, purge->request, purge->key, purge->rec, purge->targets,
+                      purge->count, surplus_checked, purge);
+    else
+        erase(purge);
 }
 
 static enum spread_fit accepts_tombstone(const void *, const struct ranked *location)
@@ -324,17 +309,16 @@ static enum status mark(struct purge *purge)
     purge->count = 0;
     struct spread spread = {.ranked = ranked, .ranked_count = count, .fit = accepts_tombstone};
     spread_choose(&spread, purge->worker->master->config->replicas);
-    for (size_t i = 0; i < spread.count && !st; i++) {
-        st = add_target(purge, replica_at(spread.chosen[i]->location), 0, NAMING_LARDER);
-        if (!st)
-            st = record_add_maybe(rec, spread.chosen[i]->location);
+    for (size_t i = 0; i < spread.count; i++) {
+        add_target(purge, replica_at(spread.chosen[i]->location), 0, NAMING_LARDER);
+        record_add_maybe(rec, spread.chosen[i]->location);
     }
     free(ranked);
-    if (st)
-        return st;
 
-    if (rec->maybe_count == purge->old_maybes)
-        return send_tombstones(purge);
+    if (rec->maybe_count == purge->old_maybes) {
+        send_tombstones(purge);
+        return ST_OK;
+    }
 
     index_change_begin(&purge->change, purge->worker->loop, purge_intent_saved, purge);
     purge->change.uses_reserve = true;
@@ -344,21 +328,17 @@ static enum status mark(struct purge *purge)
 }
 
 /* Removes the tombstone from all holders and maybes that are available. */
-static enum status unmark(struct purge *purge)
+static void unmark(struct purge *purge)
 {
     const struct record *rec = purge->rec;
-    enum status st = ST_OK;
     purge->count = 0;
-    for (size_t i = 0; i < rec->holder_count + rec->maybe_count && !st; i++) {
+    for (size_t i = 0; i < rec->holder_count + rec->maybe_count; i++) {
         const char *location =
             i < rec->holder_count ? rec->holders[i] : rec->maybes[i - rec->holder_count];
         if (volume_erasable(volumes_state(purge->worker->master->volumes, location)))
-            st = add_target(purge, replica_at(location), 0, NAMING_LARDER);
+            add_target(purge, replica_at(location), 0, NAMING_LARDER);
     }
-
-    if (st)
-        return st;
-    return send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
+    send_deletes(purge, HEADER_TOMBSTONE ": drop", purge_unmarked);
 }
 
 static void log_set_aside(const struct purge *purge, const struct replica_file *file)
@@ -387,11 +367,11 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
 
     enum status st = ST_OK;
     if (may_erase_shield(purge))
-        st = erase_shield(purge);
+        erase_shield(purge);
     else if (needs_mark(purge))
         st = mark(purge);
     else if (rec->garbage.count == 0 && rec->holder_count + rec->maybe_count)
-        st = unmark(purge);
+        unmark(purge);
     else
         purge_finish(purge);
     if (st)
@@ -402,26 +382,23 @@ static void purge_erased(void *arg, const struct fanout_response *responses, siz
  * tombstone, because deletes must still free space if the disks or the index are full. */
 static void continue_after_mark(struct purge *purge)
 {
-    enum status st = ST_OK;
     if (!purge->has_erased)
-        st = check_surplus(purge);
+        check_surplus(purge);
     else if (may_erase_shield(purge))
-        st = erase_shield(purge);
+        erase_shield(purge);
     else
         purge_finish(purge);
-    if (st)
-        purge_fail(purge, st);
 }
 
-/* Sends the tombstones, now that the index lists their locations. If that fails, the new maybes are
- * dropped, so that the next mark() does not take them for committed. */
+/* Sends the tombstones, now that the index lists their locations. If the commit has failed, the new
+ * maybes are dropped, so that the next mark() does not take them for committed. */
 static void purge_intent_saved(void *arg, enum status st)
 {
     struct purge *purge = arg;
-    if (!st)
-        st = send_tombstones(purge);
-    if (!st)
+    if (!st) {
+        send_tombstones(purge);
         return;
+    }
 
     log_failure(purge, st);
     struct record *rec = purge->rec;
@@ -436,10 +413,8 @@ static void purge_marked(void *arg, const struct fanout_response *responses, siz
     struct purge *purge = arg;
     for (size_t i = 0; i < count; i++) {
         bool accepted = is_gone(&responses[i]) && responses[i].http != 404;
-        if (!accepted)
-            continue;
-        if (record_add_holder(purge->rec, purge->targets[i].location))
-            log_event(LOG_WARN, "bury", "request=%s error=\"out of memory\"", purge->request);
+        if (accepted)
+            record_add_holder(purge->rec, purge->targets[i].location);
     }
     continue_after_mark(purge);
 }
@@ -484,10 +459,7 @@ static bool has_overwritten_files(const struct record *rec)
 enum status purge_start(struct worker *worker, const char *request, const struct key *key,
                         struct record *rec, bool careful, void (*done)(void *arg), void *arg)
 {
-    struct purge *purge = calloc(1, sizeof *purge);
-    if (!purge)
-        return ST_NO_MEMORY;
-
+    struct purge *purge = xcalloc(1, sizeof *purge);
     purge->worker = worker;
     (void)snprintf(purge->request, sizeof purge->request, "%s", request);
     purge->key = key;
@@ -498,7 +470,12 @@ enum status purge_start(struct worker *worker, const char *request, const struct
 
     forget_removed(purge);
     bool marks_first = needs_mark(purge) && has_overwritten_files(rec);
-    enum status st = marks_first ? mark(purge) : check_surplus(purge);
+    if (!marks_first) {
+        check_surplus(purge);
+        return ST_OK;
+    }
+
+    enum status st = mark(purge);
     if (st)
         purge_free(purge);
     return st;

@@ -32,6 +32,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -677,7 +678,7 @@ static void add_time(struct buf *lines, const struct replicate_spec *spec)
 }
 
 /* Builds the headers that are sent to each volume with the object. */
-static enum status build_headers(struct replicate *rep)
+static void build_headers(struct replicate *rep)
 {
     const struct replicate_spec *spec = &rep->spec;
     buf_clear(&rep->lines);
@@ -712,13 +713,10 @@ static enum status build_headers(struct replicate *rep)
                   * empty. */
                  STORED_MULTIPART ": \n");
 
-    if (!buf_ok(&rep->lines))
-        return ST_NO_MEMORY;
     char *rest = NULL;
     char *line = strtok_r(rep->lines.data, "\n", &rest);
     for (size_t i = 0; line && i < LINES_MAX; i++, line = strtok_r(NULL, "\n", &rest))
         rep->headers[i] = line;
-    return ST_OK;
 }
 
 /* Returns true if the MD5 can be left to the volumes. At least two replicas must be required, all
@@ -775,23 +773,21 @@ static bool create_ring(struct replicate *rep)
     return rep->ring != NULL;
 }
 
-/* Allocates what the write needs, and chooses where the MD5 is computed. Returns false if memory
- * runs out. */
+/* Allocates what the write needs, and chooses where the MD5 is computed. Returns false if there is
+ * no memory for the ring, or if OpenSSL lacks MD5. */
 static bool prepare(struct replicate *rep)
 {
     const struct replicate_spec *spec = &rep->spec;
     rep->term = master_term(spec->worker->master);
     rep->buffered = spec->parts || (spec->length >= 0 && spec->length <= BUFFERED_MAX);
 
-    rep->path = strdup(spec->path);
-    rep->replicas = calloc(spec->candidate_count + 1, sizeof *rep->replicas);
+    rep->path = xstrdup(spec->path);
+    rep->replicas = xcalloc(spec->candidate_count + 1, sizeof *rep->replicas);
     rep->notify = loop_timer_new(spec->worker->loop, notify_caller, rep);
     rep->watch = loop_timer_new(spec->worker->loop, on_watch_timer, rep);
-    bool has_ring = create_ring(rep);
-    if (!has_ring || !rep->path || !rep->replicas || !rep->notify || !rep->watch)
+    if (!create_ring(rep))
         return false;
-    if (build_headers(rep))
-        return false;
+    build_headers(rep);
 
     for (size_t i = 0; i < spec->candidate_count; i++)
         rep->replicas[i] = (struct replica){.rep = rep, .location = spec->candidates[i]};
@@ -810,10 +806,7 @@ static bool prepare(struct replicate *rep)
 
 struct replicate *replicate_start(const struct replicate_spec *spec)
 {
-    struct replicate *rep = calloc(1, sizeof *rep);
-    if (!rep)
-        return NULL;
-
+    struct replicate *rep = xcalloc(1, sizeof *rep);
     rep->spec = *spec;
     if (spec->copy)
         rep->spec.parts = ""; /* Apart from its requests, a copy works like a join. */
@@ -870,7 +863,7 @@ static void end_body(struct replicate *rep)
 
     if (!rep->body_error && rep->buffered && rep->spec.last_headers) {
         rep->spec.headers = *rep->spec.last_headers;
-        rep->body_error = build_headers(rep);
+        build_headers(rep);
     }
     if (!rep->body_error && rep->trailer_size > TRAILER_SIZE)
         add_late_checksum(rep);

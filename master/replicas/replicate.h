@@ -87,7 +87,7 @@ struct replicate_spec {
     void *arg;
 };
 
-/* Starts the write. Returns NULL if memory runs out. */
+/* Starts the write. Returns NULL if there is no memory for its ring, or if OpenSSL lacks MD5. */
 struct replicate *replicate_start(const struct replicate_spec *spec) MUST_CHECK;
 
 /* Supplies bytes of the object, and returns how many were accepted. If that is fewer than `len`,

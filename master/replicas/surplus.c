@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -66,10 +67,10 @@ static void finish(struct surplus *job, uint64_t removable)
     free(job);
 }
 
-static enum status ask_recorded(struct surplus *job, const char *method, fanout_done *done)
+static void ask_recorded(struct surplus *job, const char *method, fanout_done *done)
 {
-    return evidence_ask(job->worker, job->request, method, job->key, job->rec, job->asked,
-                        TIMEOUT_MS, done, job);
+    evidence_ask(job->worker, job->request, method, job->key, job->rec, job->asked, TIMEOUT_MS,
+                 done, job);
 }
 
 /* --- What a response shows --- */
@@ -137,14 +138,10 @@ static void mark_recorded(struct surplus *job)
         if (volumes_kind(job->volumes, rec->locations[i]) == VOLUME_LARDER)
             job->asked |= job->confirmed & file_bit(i);
 
-    if (!job->asked) {
+    if (job->asked)
+        ask_recorded(job, "UNLINK", recorded_marked);
+    else
         finish(job, job->removable);
-        return;
-    }
-
-    enum status st = ask_recorded(job, "UNLINK", recorded_marked);
-    if (st)
-        finish(job, 0);
 }
 
 /* --- Step 2 --- */
@@ -158,8 +155,8 @@ static void take_back(struct surplus *job, const struct replica_file *file,
     struct record *rec = job->rec;
     char label[LABEL_TEXT];
     bool has_manifest = label_is_fragment(file->label) && rec->md5[0];
-    if (has_manifest && record_set_manifest(rec, &response->manifest))
-        return;
+    if (has_manifest)
+        record_set_manifest(rec, &response->manifest);
     if (record_add_file(rec, surplus_file(file)))
         return;
 
@@ -229,10 +226,8 @@ static void check_files(struct surplus *job)
             (struct fanout_item){file->location, file->generation, file->naming, file->label, NULL};
     }
 
-    enum status st = fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count,
-                                  TIMEOUT_MS, files_checked, job);
-    if (st)
-        finish(job, 0);
+    fanout_start(job->worker, job->request, "HEAD", job->key, items, job->count, TIMEOUT_MS,
+                 files_checked, job);
 }
 
 /* --- Step 1 --- */
@@ -295,15 +290,12 @@ static void recorded_checked(void *arg, const struct fanout_response *response, 
         check_files(job);
 }
 
-enum status surplus_check(struct worker *worker, const char *request, const struct key *key,
-                          struct record *rec, const struct replica_file *files, size_t count,
-                          surplus_done *done, void *arg)
+void surplus_check(struct worker *worker, const char *request, const struct key *key,
+                   struct record *rec, const struct replica_file *files, size_t count,
+                   surplus_done *done, void *arg)
 {
     assert(count > 0 && count <= SURPLUS_FILES_MAX && surplus_applies(rec, files->generation));
-    struct surplus *job = malloc(sizeof *job);
-    if (!job)
-        return ST_NO_MEMORY;
-
+    struct surplus *job = xmalloc(sizeof *job);
     *job = (struct surplus){.worker = worker,
                             .volumes = worker->master->volumes,
                             .request = request,
@@ -316,8 +308,5 @@ enum status surplus_check(struct worker *worker, const char *request, const stru
     job->claimed = evidence_files_on(job->volumes, rec, volume_erasable);
     job->asked = evidence_files_on(job->volumes, rec, volume_readable);
 
-    enum status st = ask_recorded(job, "HEAD", recorded_checked);
-    if (st)
-        free(job);
-    return st;
+    ask_recorded(job, "HEAD", recorded_checked);
 }

@@ -56,8 +56,8 @@ typedef void surplus_done(void *arg, uint64_t removable);
  *
  * The key becomes suspect if a recorded file is missing or a file is taken back. The caller holds
  * the key's lock, and commits `rec` afterwards. All arguments must stay valid until `done` is
- * called. If this function returns an error, `done` is not called.
+ * called.
  */
-enum status surplus_check(struct worker *worker, const char *request, const struct key *key,
-                          struct record *rec, const struct replica_file *files, size_t count,
-                          surplus_done *done, void *arg) MUST_CHECK;
+void surplus_check(struct worker *worker, const char *request, const struct key *key,
+                   struct record *rec, const struct replica_file *files, size_t count,
+                   surplus_done *done, void *arg);

@@ -205,8 +205,6 @@ static bool read_acl(struct s3 *s3, const struct xml *document, struct acl previ
 
     if (!parse_acl(s3, document, previous, out, &error))
         s3_refuse_setting(s3, &error);
-    else if (!buf_ok(out))
-        s3_fail(s3, ST_NO_MEMORY, NULL);
     else if (public_access_has(settings, BLOCK_PUBLIC_ACLS) && acl_is_public(acl_in(out)))
         s3_refuse(s3, S3_AccessDenied, BLOCKED_ACL);
     else

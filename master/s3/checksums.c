@@ -10,6 +10,7 @@
 
 #include "common/access/accounts/restore_key.h"
 #include "common/access/payload.h"
+#include "common/base/alloc.h"
 #include "master/http/key_era.h"
 #include "master/objects/reader.h"
 #include "master/s3/buckets/bucket_settings.h"
@@ -169,12 +170,16 @@ enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_al
                                 void (*done)(void *arg, enum status st), void *arg)
 {
     static const struct http_body_sink sink = {bytes_read, all_read};
-    struct computation *computation = malloc(sizeof *computation);
     struct http_source *source = reader_new(spec);
-    if (!computation || !source || checksum_begin(&computation->sum, algorithm)) {
+    if (!source)
+        return ST_ALTERED;
+
+    struct computation *computation = xmalloc(sizeof *computation);
+    enum status st = checksum_begin(&computation->sum, algorithm);
+    if (st) {
         free(computation);
         reader_free(source);
-        return ST_NO_MEMORY;
+        return st;
     }
 
     *computation = (struct computation){source, computation->sum, result, done, arg};

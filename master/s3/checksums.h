@@ -41,7 +41,8 @@ void s3_xml_checksum(struct s3 *s3, const struct checksum_value *value);
 void s3_xml_checksum_type(struct s3 *s3, const struct checksum_value *value);
 
 /* Reads the stored bytes that `spec` describes, writes their checksum to `result`, and calls
- * `done`. If it cannot start, returns ST_NO_MEMORY and does not call `done`. */
+ * `done`. Returns ST_ALTERED if reader_new() fails, or an error of checksum_begin(). `done` is not
+ * called then. */
 enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
                                 struct checksum_value *result,
                                 void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/access/payload.h"
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/xml.h"
 #include "master/s3/checksums.h"
@@ -38,8 +39,6 @@ static bool element_started(void *arg, const char *name, const char *)
 
     buf_addc(&doc->path, '/');
     buf_adds(&doc->path, name);
-    if (!buf_ok(&doc->path))
-        return false;
 
     while (allowed && *allowed && strcmp(*allowed, doc->path.data + 1) != 0)
         allowed++;
@@ -58,8 +57,6 @@ static bool element_ended(void *arg, const char *name, const char *text)
 
 static void document_free(struct document *doc)
 {
-    if (!doc)
-        return;
     xml_stream_free(doc->stream);
     md5_free(doc->md5);
     buf_free(&doc->path);
@@ -121,17 +118,15 @@ void s3_read_document(struct s3 *s3, const struct s3_document *kind)
         return;
     }
 
-    struct document *doc = calloc(1, sizeof *doc);
-    if (doc)
-        doc->stream = xml_stream_new(&events, doc);
-    if (doc && doc->stream)
-        doc->md5 = md5_new();
-    if (!doc || !doc->md5) {
-        document_free(doc);
-        s3_fail(s3, ST_NO_MEMORY, NULL);
+    struct md5 *md5 = md5_new();
+    if (!md5) {
+        s3_fail(s3, ST_INTERNAL, NULL);
         return;
     }
 
+    struct document *doc = xcalloc(1, sizeof *doc);
+    doc->stream = xml_stream_new(&events, doc);
+    doc->md5 = md5;
     doc->s3 = s3;
     doc->kind = kind;
     doc->bytes_max = bytes_max;

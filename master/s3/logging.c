@@ -176,7 +176,7 @@ static void log_source(const struct s3 *s3, const struct access_entry *entry)
     struct version_id id;
     char text[VERSION_ID_TEXT];
     const char *named = copy_source_split(s3_header(s3, "x-amz-copy-source"), &path);
-    if (!buf_ok(&path) || key_from_path(&source, path.data, path.len))
+    if (key_from_path(&source, path.data, path.len))
         return;
 
     const char *version = named && version_id_parse(&id, named)

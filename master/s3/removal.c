@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "master/objects/delete_batch.h"
 #include "master/objects/shard_client.h"
 
@@ -47,7 +48,9 @@ static enum status submit(void *arg, const struct edit_operation *op)
     const struct run *run = arg;
     if (run->key_status)
         return run->key_status;
-    return shard_edit_submit(run->removal->worker, &run->key, op);
+
+    shard_edit_submit(run->removal->worker, &run->key, op);
+    return ST_OK;
 }
 
 static void report(void *arg, const struct batch_item *item, enum status st, const char *why)
@@ -98,12 +101,7 @@ static bool start_run(void *arg, size_t)
 
     (void)read_entry(removal, removal->offset, &entry);
     size_t count = count_entries(removal, entry.key);
-    struct run *run = calloc(1, sizeof *run + count * sizeof *run->items);
-    if (!run) {
-        removal->parallel.st = ST_NO_MEMORY;
-        return false;
-    }
-
+    struct run *run = xcalloc(1, sizeof *run + count * sizeof *run->items);
     run->removal = removal;
     run->name = entry.key;
     run->key_status = key_from_bytes(&run->key, entry.key, strlen(entry.key));
@@ -158,7 +156,6 @@ void removal_start(struct removal *removal)
                           .width = removal->background ? AT_ONCE_IN_BACKGROUND : AT_ONCE,
                           .start = start_run,
                           .done = all_deleted,
-                          .arg = removal,
-                          .st = buf_ok(&removal->list) ? ST_OK : ST_NO_MEMORY};
+                          .arg = removal};
     parallel_start(&removal->parallel);
 }

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "common/access/payload.h"
+#include "common/base/alloc.h"
 #include "common/base/idle.h"
 #include "common/format/iso_time.h"
 #include "common/format/xml.h"
@@ -27,12 +28,8 @@ enum { SILENCE_MS = 10000 };
 
 struct s3 *s3_new(struct worker *worker, struct http_request *req)
 {
-    struct s3 *s3 = calloc(1, sizeof *s3);
+    struct s3 *s3 = xcalloc(1, sizeof *s3);
     atomic_fetch_add_explicit(&worker->requests, 1, memory_order_relaxed);
-    if (!s3) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return NULL;
-    }
 
     s3->worker = worker;
     s3->req = req;
@@ -52,11 +49,7 @@ static void drop_state(struct s3 *s3)
 
 void *s3_state(struct s3 *s3, size_t size, void (*clear)(void *state))
 {
-    struct s3 **state = calloc(1, size);
-    if (!state) {
-        s3_fail(s3, ST_NO_MEMORY, NULL);
-        return NULL;
-    }
+    struct s3 **state = xcalloc(1, size);
 
     drop_state(s3);
     *state = s3;
@@ -156,8 +149,7 @@ void s3_xml_begin(struct s3 *s3, const char *root)
 static void add_tag(struct buf *out, const char *opening, const char *name)
 {
     char *at = buf_extend(out, strlen(opening) + strlen(name) + 1);
-    if (at)
-        *stpcpy(stpcpy(at, opening), name) = '>';
+    *stpcpy(stpcpy(at, opening), name) = '>';
 }
 
 void s3_xml_bytes(struct s3 *s3, const char *name, const char *text, size_t len, bool as_url)
@@ -249,8 +241,7 @@ void s3_may_take_long(struct s3 *s3)
         return;
 
     s3->timer = loop_timer_new(s3->worker->loop, send_blank, s3);
-    if (s3->timer)
-        loop_timer_set(s3->timer, SILENCE_MS);
+    loop_timer_set(s3->timer, SILENCE_MS);
 }
 
 static void text_sent(void *text, int)
@@ -274,20 +265,21 @@ void s3_respond(struct s3 *s3, int status)
 
     if (s3->started) {
         bool wrong_id = s3->announced.kind && !version_id_equal(s3->announced, s3->changed.id);
-        bool complete = buf_ok(xml) && status == 200 && !wrong_id;
+        bool complete = status == 200 && !wrong_id;
         if (complete)
             http_reply_piece(s3->req, xml->data, xml->len, NULL, NULL);
         else /* The access log must not show the early 200. */
             http_request_trace(s3->req)->status = status == 200 ? 500 : status;
         http_reply_end(s3->req, complete);
-    } else if (xml->len && buf_extend(xml, BEFORE)) {
+    } else if (xml->len) {
+        (void)!buf_extend(xml, BEFORE);
         memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);
         memcpy(xml->data, S3_DECLARATION, BEFORE);
         http_reply_header(s3->req, "Content-Type", "application/xml");
         http_reply_block_eager(s3->req, status, xml->data, xml->len, text_sent, xml->data);
         *xml = (struct buf){};
     } else {
-        http_reply(s3->req, buf_ok(xml) ? status : 500, NULL, 0);
+        http_reply(s3->req, status, NULL, 0);
     }
 
     s3_free(s3);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/network/url.h"
@@ -60,7 +61,7 @@ static void on_response(void *arg, struct http_call *call, enum status st)
     advance(broadcast);
 }
 
-/* Sends the request to the shard at index `i` of the map. If nothing can be sent, its response
+/* Sends the request to the shard at index `i` of the map. If that shard is down, its response
  * stays empty, and advance() reports that shard as the failure. */
 static void send_request(struct broadcast *broadcast, size_t i)
 {
@@ -81,19 +82,18 @@ static void send_request(struct broadcast *broadcast, size_t i)
     broadcast->slots[i] = broadcast;
     broadcast->spec.url = buf_text(&url);
     broadcast->spec.arg = &broadcast->slots[i];
-    if (!buf_ok(&url))
-        return;
-    if (http_call_start(broadcast->worker->client, &broadcast->spec))
-        broadcast->pending++;
+    (void)!http_call_start(broadcast->worker->client, &broadcast->spec);
+    broadcast->pending++;
 }
 
-static void finish(struct broadcast *broadcast, const struct shard_responses *responses)
+static void finish(struct broadcast *broadcast)
 {
+    const struct shard_responses *responses = &broadcast->responses;
     broadcast->done(broadcast->arg, responses);
-    for (size_t i = 0; responses && i < responses->map->count; i++)
+    for (size_t i = 0; i < responses->map->count; i++)
         json_free(responses->list[i].json);
-    free(broadcast->responses.list);
-    free(broadcast->responses.map);
+    free(responses->list);
+    free(responses->map);
     free(broadcast);
 }
 
@@ -104,10 +104,6 @@ static void advance(void *arg)
     struct broadcast *broadcast = arg;
     struct shard_responses *responses = &broadcast->responses;
     const struct shard_map *map = responses->map;
-    if (!map || !responses->list) {
-        finish(broadcast, NULL);
-        return;
-    }
 
     for (; !broadcast->pending && broadcast->rounds < 2; broadcast->rounds++)
         for (size_t i = 0; i < map->count; i++)
@@ -124,17 +120,13 @@ static void advance(void *arg)
             (void)shards_why(broadcast->worker->master->shards, map->shards[i].name,
                              responses->why);
     }
-    finish(broadcast, responses);
+    finish(broadcast);
 }
 
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
                       unsigned timeout_ms, shards_broadcast_done *done, void *arg)
 {
-    struct broadcast *broadcast = malloc(sizeof *broadcast + strlen(path) + 1);
-    if (!broadcast) {
-        done(arg, NULL);
-        return;
-    }
+    struct broadcast *broadcast = xmalloc(sizeof *broadcast + strlen(path) + 1);
 
     const struct shard_map *map = shards_hold(worker->master->shards);
     *broadcast = (struct broadcast){
@@ -147,7 +139,7 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
         .done = done,
         .arg = arg,
         .responses = {.map = shard_map_copy(map, map->count),
-                      .list = calloc(map->count, sizeof(struct shard_response))}};
+                      .list = xcalloc(map->count, sizeof(struct shard_response))}};
     shards_release(worker->master->shards);
 
     memcpy(broadcast->path, path, strlen(path) + 1);
@@ -169,13 +161,11 @@ struct reply {
     struct buf text;
 };
 
-/* Responds once all shards that are up have the volume list, or when the time is up. Without a
- * timer, it responds at once. */
+/* Responds once all shards that are up have the volume list, or when the time is up. */
 static void poll_reply(void *arg)
 {
     struct reply *reply = arg;
-    if (reply->timer && loop_now_ms() < reply->until_ms &&
-        shards_with_old_volumes(reply->shards, false)) {
+    if (loop_now_ms() < reply->until_ms && shards_with_old_volumes(reply->shards, false)) {
         loop_timer_set(reply->timer, SPREAD_POLL_MS);
         return;
     }
@@ -195,14 +185,12 @@ static void poll_reply(void *arg)
 void shards_reply_when_known(struct worker *worker, struct http_request *req, const char *text)
 {
     struct shards *shards = worker->master->shards;
-    struct reply *reply = NULL;
-    if (shards_active(shards))
-        reply = malloc(sizeof *reply);
-    if (!reply) {
+    if (!shards_active(shards)) {
         http_reply_status(req, ST_OK, text);
         return;
     }
 
+    struct reply *reply = xmalloc(sizeof *reply);
     *reply = (struct reply){.shards = shards,
                             .req = req,
                             .timer = loop_timer_new(worker->loop, poll_reply, reply),

@@ -20,8 +20,7 @@ struct shard_responses {
     char why[SHARDS_WHY]; /* why a shard failed; "" if all succeeded */
 };
 
-/* Receives the result of a broadcast. `responses` is valid only during the call, and is NULL if
- * memory ran out. */
+/* Receives the result of a broadcast. `responses` is valid only during the call. */
 typedef void shards_broadcast_done(void *arg, const struct shard_responses *responses);
 
 /*
@@ -29,8 +28,7 @@ typedef void shards_broadcast_done(void *arg, const struct shard_responses *resp
  * `done` once. While keys are moving, the shards that receive keys are asked only after the others
  * have responded. A moving key may therefore be seen twice, but is never missed.
  *
- * The request must be harmless to repeat. `path` is copied, but `method` must remain valid. If the
- * broadcast cannot even be allocated, `done` is called at once.
+ * The request must be harmless to repeat. `path` is copied, but `method` must remain valid.
  */
 void shards_broadcast(struct worker *worker, const char *method, const char *path,
                       unsigned timeout_ms, shards_broadcast_done *done, void *arg);

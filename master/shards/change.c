@@ -69,16 +69,13 @@ static enum status decide(struct shards *shards, struct map_change *change)
         map = shard_map_copy(now, SHARDS_MAX);
     bool restored = shards->restored;
     shards_release(shards);
-    if (!map)
-        return st ? st : ST_NO_MEMORY;
+    if (st)
+        return st;
 
     shard_map_write(map, &before);
     refresh(shards, map, restored);
     st = change->decide(change->arg, map, &change->change);
     shard_map_write(map, &after);
-
-    if (!st && (!buf_ok(&before) || !buf_ok(&after) || !buf_ok(&change->change.ops)))
-        st = ST_NO_MEMORY;
 
     /* Write the map only if it has changed. A store that has never had a second shard stores
      * none. */
@@ -94,7 +91,7 @@ static bool start_change(struct shards *shards, struct map_change *change)
 {
     index_change_begin(&change->change, change->loop, committed, change);
     change->st = decide(shards, change);
-    if (!change->st && (change->change.ops.len || !buf_ok(&change->change.ops))) {
+    if (!change->st && change->change.ops.len) {
         index_commit(shards->master->index, &change->change);
         return true;
     }

@@ -19,6 +19,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
@@ -123,7 +124,7 @@ static void finish(struct exchange *exchange, bool down)
     free(exchange);
 }
 
-/* Sends the heartbeat to `address`, of which any path is ignored. If it cannot be sent, the
+/* Sends the heartbeat to `address`, of which any path is ignored. If the job has stopped, the
  * exchange ends without blaming the peer. */
 static void send_to(struct exchange *exchange, const char *address)
 {
@@ -144,14 +145,10 @@ static void send_to(struct exchange *exchange, const char *address)
                                         .arg = exchange,
                                         .timeout_ms = RESPONSE_MS};
 
-    if (heartbeat->timed.stopped || !buf_ok(&exchange->body)) {
+    if (heartbeat->timed.stopped)
         finish(exchange, false);
-        return;
-    }
-
-    exchange->call = http_call_start(heartbeat->timed.worker->client, &spec);
-    if (!exchange->call)
-        finish(exchange, false);
+    else
+        exchange->call = http_call_start(heartbeat->timed.worker->client, &spec);
 }
 
 /* Gets the next address to try: the shard's known masters, then the address that a third shard
@@ -234,13 +231,13 @@ static void on_report(void *arg, bool trusted)
         return;
     }
 
-    bool continues = false;
-    if (exchange->shard && master_may_write(worker->master)) {
-        if (volumes)
-            continues = volume_list_adopt(worker, volumes, volume_list_adopted, exchange);
-        else
-            continues = send_settings(exchange);
+    bool may_sync = exchange->shard && master_may_write(worker->master);
+    if (may_sync && volumes) {
+        volume_list_adopt(worker, volumes, volume_list_adopted, exchange);
+        return;
     }
+
+    bool continues = may_sync && send_settings(exchange);
     if (!continues)
         finish(exchange, false);
 }
@@ -348,7 +345,7 @@ static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
     const struct shard_map *map = shards->map;
     if (!map->number && !heartbeat->exchanges && now >= heartbeat->contact_ms) {
         heartbeat->contact_ms = now + PERIOD_MS / 2;
-        exchange = calloc(1, sizeof *exchange);
+        exchange = xcalloc(1, sizeof *exchange);
     }
 
     for (size_t i = 0; map->number && i < map->count && !exchange; i++) {
@@ -358,9 +355,7 @@ static struct exchange *next_due(struct heartbeat *heartbeat, uint64_t now)
         if (needs_none || peer->in_progress || now < peer->due_ms)
             continue;
 
-        exchange = calloc(1, sizeof *exchange);
-        if (!exchange)
-            continue;
+        exchange = xcalloc(1, sizeof *exchange);
         exchange->shard = map->shards[i].name;
         peer->in_progress = true;
         peer->due_ms = now + PERIOD_MS + PER_SHARD_MS * map->count;
@@ -406,7 +401,8 @@ static void announce_changes(struct heartbeat *heartbeat)
 static enum status decide(void *arg, struct shard_map *map, struct index_change *)
 {
     const struct heartbeat *heartbeat = arg;
-    return members_advance(heartbeat->shards, map);
+    members_advance(heartbeat->shards, map);
+    return ST_OK;
 }
 
 /* A later tick retries after a failure. */
@@ -473,8 +469,6 @@ static void tick(void *arg)
 struct heartbeat *heartbeat_new(struct worker *worker)
 {
     struct heartbeat *heartbeat = timed_job_new(sizeof *heartbeat, worker, tick, 0);
-    if (!heartbeat)
-        return NULL;
     heartbeat->shards = worker->master->shards;
     heartbeat->change = (struct map_change){
         .decide = decide, .done = decided, .arg = heartbeat, .loop = worker->loop};

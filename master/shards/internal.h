@@ -60,15 +60,15 @@ uint64_t volume_list_digest(struct volumes *volumes);
 /* Adds the member "volumes" to an open JSON object. */
 void volume_list_write(struct volumes *volumes, struct buf *out);
 /* Copies the volumes in `list` into this shard's registry, and then calls `done`. `list` must
- * remain valid until then. Returns false, and does not call `done`, if memory runs out. */
-bool volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
-                       void *arg) MUST_CHECK;
+ * remain valid until then. */
+void volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
+                       void *arg);
 
 /* --- shard_requests.c --- */
 
 /* Ends a completed move, or recovers the positions of a restored index, if the status of the peers
  * allows it. Call it from a `decide` callback. */
-enum status members_advance(struct shards *shards, struct shard_map *map) MUST_CHECK;
+void members_advance(struct shards *shards, struct shard_map *map);
 
 /*
  * --- heartbeat.c and send_keys.c ---

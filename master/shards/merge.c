@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/pool.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
@@ -132,7 +133,7 @@ static void begin_round(struct scan *scan)
 
     /* `responses` stays NULL while the shard map on this master is too old. */
     if (map->number >= scan->needed_map)
-        scan->responses = calloc(map->count, sizeof *scan->responses);
+        scan->responses = xcalloc(map->count, sizeof *scan->responses);
     scan->count = scan->responses ? map->count : 0;
     for (size_t i = 0; i < scan->count; i++) {
         unsigned name = map->shards[i].name;
@@ -146,8 +147,6 @@ static void begin_round(struct scan *scan)
 
     if (scan->count)
         send_requests(scan, false);
-    else if (scan->number >= scan->needed_map)
-        finish(scan, ST_NO_MEMORY, NULL);
     else if (loop_now_ms() < scan->deadline_ms)
         loop_timer_set(scan->timer, MAP_POLL_MS);
     else
@@ -214,8 +213,6 @@ static void merge_rows(void *arg)
             if (!compare(&scan->responses[i].row, &row))
                 next_row(&scan->responses[i]);
     }
-    if (!buf_ok(&scan->start))
-        scan->st = ST_NO_MEMORY;
 }
 
 static void merged(void *arg)
@@ -246,7 +243,7 @@ static bool received(void *arg, const char *data, size_t len)
 {
     struct response *response = arg;
     buf_add(&response->body, data, len);
-    return buf_ok(&response->body) && response->body.len <= RESPONSE_MAX;
+    return response->body.len <= RESPONSE_MAX;
 }
 
 static void request_done(void *arg, struct http_call *call, enum status st)
@@ -291,19 +288,17 @@ static uint64_t rows_per_shard(const struct scan *scan)
 static void send_requests(struct scan *scan, bool second)
 {
     SCOPED_BUF url = {};
-    unsigned shard = 0;
-
     buf_adds(&url, buf_text(&scan->merge->path));
     url_put_flag(&url, "own");
     url_put_flag(&url, "rows");
     if (scan->start.len || scan->merge->start)
         url_put_bytes(&url, "start", buf_text(&scan->start), scan->start.len);
     url_put_uint(&url, "limit", rows_per_shard(scan));
-    enum status st = buf_ok(&url) ? ST_OK : ST_NO_MEMORY;
 
     scan->second = second;
-    for (struct response *response = scan->responses;
-         response < scan->responses + scan->count && !st; response++) {
+    loop_timer_set(scan->timer, POLL_MS);
+    for (struct response *response = scan->responses; response < scan->responses + scan->count;
+         response++) {
         if (response->second != second)
             continue;
         const struct http_call_spec spec = {.method = "GET",
@@ -312,19 +307,15 @@ static void send_requests(struct scan *scan, bool second)
                                             .done = request_done,
                                             .arg = response,
                                             .timeout_ms = RESPONSE_MS};
-        shard = response->shard;
-        (void)!shards_address(scan->shards, shard, response->address);
-        response->call = shards_call(scan->merge->worker, shard, &spec, &st);
+        (void)!shards_address(scan->shards, response->shard, response->address);
+        response->call = shards_call(scan->merge->worker, response->shard, &spec);
+        if (!response->call) {
+            shard_failed(scan, response->shard);
+            return;
+        }
         scan->pending++;
     }
-
-    loop_timer_set(scan->timer, POLL_MS);
-    if (st == ST_SHARD_UNAVAILABLE)
-        shard_failed(scan, shard);
-    else if (st)
-        finish(scan, st, NULL);
-    else
-        continue_round(scan);
+    continue_round(scan);
 }
 
 /* Runs on the timer. During a round, checks that each shard with a pending request is still
@@ -352,12 +343,7 @@ static void begin_scan(void *arg)
 {
     struct merge *merge = arg;
     struct worker *worker = merge->worker;
-    struct scan *scan = malloc(sizeof *scan);
-    if (!scan) {
-        buf_free(&merge->path);
-        merge->done(merge->arg, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct scan *scan = xmalloc(sizeof *scan);
 
     /* A master whose shard list has version 0 has not joined yet, so the first round waits for
      * version 1. */
@@ -371,10 +357,7 @@ static void begin_scan(void *arg)
     if (merge->start)
         buf_add(&scan->start, buf_text(merge->start), significant_length(merge->start));
 
-    if (scan->timer && buf_ok(&merge->path) && buf_ok(&scan->start))
-        begin_round(scan);
-    else
-        finish(scan, ST_NO_MEMORY, NULL);
+    begin_round(scan);
 }
 
 void merge_start(struct merge *merge)

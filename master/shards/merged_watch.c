@@ -22,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json_writer.h"
 #include "common/base/pool.h"
 #include "common/format/network/url.h"
@@ -109,15 +110,6 @@ static void watch_free(struct merged_watch *watch)
     free(watch);
 }
 
-/* Fails the request with an error response, or breaks it off if the response has begun. */
-static void fail_request(struct http_request *req, bool begun, enum status st, const char *why)
-{
-    if (begun)
-        http_reply_end(req, false);
-    else
-        http_reply_status(req, st, why);
-}
-
 /* --- Sending to the client --- */
 
 /* Formats an ID. The result is valid until the next call. */
@@ -151,8 +143,7 @@ static void send_text(struct merged_watch *watch)
 {
     watch->sending = true;
     watch->heartbeat_ms = loop_now_ms() + WATCH_HEARTBEAT_MS;
-    if (buf_ok(&watch->text) && buf_ok(&watch->id_text) &&
-        watch->is_permitted(watch->worker, watch->req))
+    if (watch->is_permitted(watch->worker, watch->req))
         http_reply_piece(watch->req, watch->text.data, watch->text.len, sent, watch);
     else
         sent(watch, false);
@@ -197,11 +188,7 @@ static void range_ready(void *range)
 
 void merged_watch_range(struct worker *worker, struct http_request *req)
 {
-    struct range *range = malloc(sizeof *range);
-    if (!range) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct range *range = xmalloc(sizeof *range);
     *range = (struct range){
         .master = worker->master,
         .req = req,
@@ -261,7 +248,6 @@ static void add_range(struct merged_watch *watch)
     json_put_text(&watch->text, "sequence", id_text(watch, &watch->newest));
     json_close_object(&watch->text);
     json_break(&watch->text);
-    watch->text.failed |= !buf_ok(&watch->id_text);
 }
 
 static void ranges_received(void *arg, enum status st, const char *why)
@@ -275,7 +261,10 @@ static void ranges_received(void *arg, enum status st, const char *why)
     add_shards(&watch->id, watch->merge.last);
 
     if (st) {
-        fail_request(req, watch->begun, st, why);
+        if (watch->begun)
+            http_reply_end(req, false);
+        else
+            http_reply_status(req, st, why);
         watch_free(watch);
     } else if (watch->begun) {
         /* The watch has lost events while it ran, so end it with the range that is available. */
@@ -333,7 +322,7 @@ static bool feed_received(void *arg, const char *data, size_t len)
 
     feed->offline_ms = 0;
     buf_add(&feed->rows, data, len);
-    return buf_ok(&feed->rows) && feed->rows.len <= FEED_MAX;
+    return feed->rows.len <= FEED_MAX;
 }
 
 static void feed_ended(void *arg, struct http_call *, enum status)
@@ -355,7 +344,6 @@ static enum status feed_open(struct feed *feed, uint64_t since)
 {
     struct worker *worker = feed->watch->worker;
     SCOPED_BUF url = {};
-    enum status st = ST_NO_MEMORY;
 
     bool known = shard_map_find(shards_hold(worker->master->shards), feed->shard) != NULL;
     shards_release(worker->master->shards);
@@ -376,9 +364,9 @@ static enum status feed_open(struct feed *feed, uint64_t since)
                                         .arg = feed,
                                         .stall_ms = STALL_MS};
 
-    if (buf_ok(&url) && buf_ok(&feed->watch->path))
-        feed->call = shards_call(worker, feed->shard, &spec, &st);
-    return st == ST_SHARD_UNAVAILABLE ? ST_OK : st;
+    /* If the shard is down, the next tick tries again. */
+    feed->call = shards_call(worker, feed->shard, &spec);
+    return ST_OK;
 }
 
 static void open_feeds(void *arg)
@@ -392,15 +380,12 @@ static void open_feeds(void *arg)
     for (size_t i = 0; i < watch->id.count && !watch->st && !watch->last; i++) {
         struct feed *feed = watch->feeds[i];
         if (!feed) {
-            feed = malloc(sizeof *feed);
+            feed = xmalloc(sizeof *feed);
             watch->feeds[i] = feed;
-            if (feed)
-                *feed = (struct feed){.watch = watch, .shard = watch->id.positions[i].shard};
+            *feed = (struct feed){.watch = watch, .shard = watch->id.positions[i].shard};
         }
 
-        if (!feed)
-            watch->st = ST_NO_MEMORY;
-        else if (!feed->call && !feed_peek(feed, &row))
+        if (!feed->call && !feed_peek(feed, &row))
             watch->st = feed_open(feed, watch->id.positions[i].seen);
     }
 
@@ -517,23 +502,15 @@ static void pump(void *arg)
     watch->last = watch->st || changes_stopped(watch->worker->master->changes);
     if (watch->last || loop_now_ms() >= watch->heartbeat_ms)
         add_comment(watch, watch->st ? status_text(watch->st) : "heartbeat");
-    if (watch->text.len || !buf_ok(&watch->text))
+    if (watch->text.len)
         send_text(watch);
 }
 
 void merged_watch_start(struct worker *worker, struct http_request *req, const struct buf *prefix,
                         const struct watch_id *since, bool begun, watch_check *is_permitted)
 {
-    struct merged_watch *watch = calloc(1, sizeof *watch);
-    if (watch)
-        watch->timer = loop_timer_new(worker->loop, open_feeds, watch);
-    if (!watch || !watch->timer) {
-        fail_request(req, begun, ST_NO_MEMORY, NULL);
-        changes_leave(worker->master->changes);
-        free(watch);
-        return;
-    }
-
+    struct merged_watch *watch = xcalloc(1, sizeof *watch);
+    watch->timer = loop_timer_new(worker->loop, open_feeds, watch);
     watch->worker = worker;
     watch->req = req;
     watch->begun = begun;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/planted.h"
 #include "common/format/entry.h"
 #include "common/http/server/http_request.h"
@@ -73,7 +74,7 @@ static enum status parse(struct batch *batch, const struct buf *body)
             return ST_BAD_REQUEST;
 
     buf_add(&batch->ops, entry.ops, entry.ops_len);
-    return buf_ok(&batch->ops) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* Applies the batch only if it is the next one from its source. Applying a duplicate or late batch
@@ -141,12 +142,7 @@ static void respond(void *arg, enum status st)
 void shards_receive_batch(struct worker *worker, struct http_request *req, enum status st,
                           const struct buf *body, int)
 {
-    struct batch *batch = malloc(sizeof *batch);
-    if (!batch) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct batch *batch = xmalloc(sizeof *batch);
     *batch = (struct batch){
         .master = worker->master,
         .req = req,

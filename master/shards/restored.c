@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/pool.h"
 #include "common/format/entry.h"
 #include "master/index/index_cursor.h"
@@ -88,7 +89,7 @@ static enum status decide(void *arg, struct shard_map *map, struct index_change 
     if (!purge->progress.incarnation || placed_incarnation(map) != purge->progress.incarnation)
         return ST_SHARD_UNAVAILABLE;
     buf_add(&change->ops, buf_text(&purge->ops), purge->ops.len);
-    return buf_ok(&purge->ops) ? purge->st : ST_NO_MEMORY;
+    return purge->st;
 }
 
 static void collected(void *arg)
@@ -116,11 +117,7 @@ static void purged(void *arg, enum status st)
 void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st), void *arg)
 {
     struct shards *shards = worker->master->shards;
-    struct purge *purge = malloc(sizeof *purge);
-    if (!purge) {
-        done(arg, ST_NO_MEMORY);
-        return;
-    }
+    struct purge *purge = xmalloc(sizeof *purge);
 
     const struct shard_map *map = shards_hold(shards);
     *purge = (struct purge){
@@ -135,8 +132,5 @@ void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st)
         purge->progress = shards->purged;
     shards_release(shards);
 
-    if (purge->map)
-        pool_continue(worker->master->pool, &purge->job);
-    else
-        purged(purge, ST_NO_MEMORY);
+    pool_continue(worker->master->pool, &purge->job);
 }

@@ -13,6 +13,5 @@ bool shards_is_placed(struct shards *shards, const struct key *key) MUST_CHECK;
 
 /* Deletes a batch of the index entries that belong to other shards, without touching their files.
  * Calls `done` once: with ST_OK if no such entries remain, ST_BUSY if the caller must call again,
- * or ST_SHARD_UNAVAILABLE if the shard has not recovered its positions. If memory runs out, `done`
- * is called at once. */
+ * or ST_SHARD_UNAVAILABLE if the shard has not recovered its positions. */
 void shards_purge(struct worker *worker, void (*done)(void *arg, enum status st), void *arg);

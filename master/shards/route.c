@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/format/network/scheme.h"
 #include "common/format/network/url.h"
 #include "common/http/server/http_request.h"
@@ -28,7 +29,7 @@ static void name_sender(struct http_request *req, struct buf *url)
     secret_add_holder(url, http_request_trace(req)->user);
 }
 
-void route_url(struct worker *worker, struct http_request *req, const char *address,
+bool route_url(struct worker *worker, struct http_request *req, const char *address,
                struct buf *url)
 {
     size_t path_len, query_len;
@@ -37,12 +38,13 @@ void route_url(struct worker *worker, struct http_request *req, const char *addr
     buf_addf(url, "%s%s%.*s%s%.*s", url_scheme(), address, (int)path_len, path,
              query_len ? "?" : "", (int)query_len, query);
 
+    if (!worker->master->credentials)
+        return true;
+
     /* Clients drop their credentials on a redirect to another host. Add a ticket, a short-lived
      * signature in the URL, which authorizes the request instead. */
-    if (worker->master->credentials) {
-        name_sender(req, url);
-        secret_add_ticket(url, TICKET_FOR_MASTER, http_request_head(req));
-    }
+    name_sender(req, url);
+    return secret_add_ticket(url, TICKET_FOR_MASTER, http_request_head(req));
 }
 
 void route_to_master(struct worker *worker, struct http_request *req, const char *address)
@@ -56,14 +58,14 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     }
 
     SCOPED_BUF url = {};
-    route_url(worker, req, address, &url);
-    if (buf_ok(&url)) {
-        http_reply_header(req, "Location", buf_text(&url));
-        http_request_trace(req)->is_passed_on = true;
-        http_reply(req, 307, NULL, 0);
-    } else {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+    if (!route_url(worker, req, address, &url)) {
+        http_reply_status(req, ST_INTERNAL, NULL);
+        return;
     }
+
+    http_reply_header(req, "Location", buf_text(&url));
+    http_request_trace(req)->is_passed_on = true;
+    http_reply(req, 307, NULL, 0);
 }
 
 bool route_find_address(struct worker *worker, struct http_request *req, unsigned shard,
@@ -131,11 +133,7 @@ static void located(void *arg, enum status st, unsigned shard)
 static void wait_for_key(struct worker *worker, struct http_request *req, const struct key *key,
                          route_server *serve, route_sender *send)
 {
-    struct waiting_request *waiting = malloc(sizeof *waiting);
-    if (!waiting) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct waiting_request *waiting = xmalloc(sizeof *waiting);
     *waiting = (struct waiting_request){
         .worker = worker, .req = req, .key = *key, .serve = serve, .send = send};
     shards_locate_eager(worker, key, located, waiting);

@@ -9,9 +9,10 @@ struct http_request;
 /* This parameter precedes a ticket's holder, and ends with the request's era (http/key_era.h). */
 #define TICKET_ERA "larder-ticket=era."
 
-/* Writes the URL of the same request at `address`, with a ticket if the store has credentials. */
-void route_url(struct worker *worker, struct http_request *req, const char *address,
-               struct buf *url);
+/* Writes the URL of the same request at `address`, with a ticket if the store has credentials.
+ * Returns false if the ticket cannot be signed. The URL must not be used then. */
+bool route_url(struct worker *worker, struct http_request *req, const char *address,
+               struct buf *url) MUST_CHECK;
 
 /* Responds with a 307 to the same URI at `address`. A chunked request gets 411 instead, unless it
  * asks for a redirect. Pass a client's change of a key on with api/pass_on.h. */

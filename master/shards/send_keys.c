@@ -34,6 +34,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/log_repeat.h"
 #include "common/base/planted.h"
@@ -174,7 +175,7 @@ static void end_batch(void *arg, enum status st)
         warn(sender, sender->map->self, status_text(st));
     deny_locks_before(sender->shards, "");
 
-    for (size_t i = 0; sender->deliveries && i < sender->map->count; i++) {
+    for (size_t i = 0; i < sender->map->count; i++) {
         buf_free(&sender->deliveries[i].ops);
         buf_free(&sender->deliveries[i].body);
     }
@@ -201,7 +202,7 @@ struct reader {
 
 /* Moves to the next entry. The range OBJECTS leaves out the history keys, which are those whose
  * position differs from their key. */
-static void reader_next(struct key_sender *sender, struct reader *reader)
+static void reader_next(struct reader *reader)
 {
     struct index_cursor *cursor = &reader->cursor;
     size_t skip = strlen(reader->kind);
@@ -214,10 +215,6 @@ static void reader_next(struct key_sender *sender, struct reader *reader)
         /* The range OBJECTS has reached the history keys, so skip all of them. */
         SCOPED_BUF after = {};
         buf_addf(&after, "%s" KEY_HISTORY SHARD_END, reader->kind);
-        if (!buf_ok(&after)) {
-            sender->st = ST_NO_MEMORY;
-            break;
-        }
         found = index_cursor_seek(cursor, &after);
     }
     reader->position = NULL;
@@ -230,12 +227,10 @@ static void reader_begin(struct key_sender *sender, struct reader *reader, const
     char prefix[sizeof INDEX_WORK + sizeof KEY_HISTORY];
     int len = snprintf(prefix, sizeof prefix, "%s%s/", kind, range == HISTORIES ? KEY_HISTORY : "");
     buf_addf(&start, "%.*s%s", len - 1, prefix, sender->map->given);
-    if (!buf_ok(&start))
-        sender->st = ST_NO_MEMORY;
 
     *reader = (struct reader){.kind = kind, .range = range};
     index_cursor_begin(&reader->cursor, sender->worker->master->index, prefix, (size_t)len, &start);
-    reader_next(sender, reader);
+    reader_next(reader);
 }
 
 static void reader_end(struct key_sender *sender, struct reader *reader)
@@ -257,7 +252,7 @@ static void choose_end(void *arg)
     set_position(sender->end, SHARD_END, strlen(SHARD_END));
 
     reader_begin(sender, &at, "", OBJECTS);
-    for (size_t n = 0; at.position; n++, reader_next(sender, &at))
+    for (size_t n = 0; at.position; n++, reader_next(&at))
         if ((n >= keys || n >= SCAN_MAX) && is_position(at.position, at.len)) {
             set_position(sender->end, at.position, at.len);
             break;
@@ -399,7 +394,7 @@ static void collect_key(struct key_sender *sender, struct collection *found, enu
             entry_add_op(ops, "", entry->key, entry->key_len, entry->value, entry->value_len);
             found->bytes += ops->len - before;
         }
-        reader_next(sender, at);
+        reader_next(at);
     }
 }
 
@@ -412,7 +407,7 @@ static void collect_entries(struct key_sender *sender)
         for (size_t i = 0; i < MOVED_KINDS; i++)
             reader_begin(sender, &found.readers[range][i], moved_kinds[i], range);
 
-    while (!sender->st) {
+    for (;;) {
         const struct reader *next = least_reader(&found);
         if (!next || key_order(next->position, next->len, sender->end, strlen(sender->end)) >= 0)
             break;
@@ -427,9 +422,7 @@ static void collect_entries(struct key_sender *sender)
 
         buf_clear(&found.position);
         buf_add(&found.position, next->position, next->len);
-        if (!buf_ok(&found.position))
-            sender->st = ST_NO_MEMORY;
-        for (enum range range = OBJECTS; range < RANGES && !sender->st; range++)
+        for (enum range range = OBJECTS; range < RANGES; range++)
             collect_key(sender, &found, range);
     }
 
@@ -452,10 +445,7 @@ static void collect(void *arg)
                                     .count = 1,
                                     .ops = buf_text(&delivery->ops),
                                     .ops_len = delivery->already_stored ? 0 : delivery->ops.len};
-        if (buf_ok(&delivery->ops))
-            sender->st = entry_encode(&delivery->body, &entry);
-        else
-            sender->st = ST_NO_MEMORY;
+        sender->st = entry_encode(&delivery->body, &entry);
     }
 }
 
@@ -535,7 +525,6 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
 {
     const struct shard_map *map = sender->map;
     SCOPED_BUF url = {}, range = {};
-    enum status st = ST_NO_MEMORY;
 
     buf_addf(&url, ROUTE_TAKE "?list=%" PRIu64 "&from=%u.%" PRIu64 "&to=%u.%" PRIu64, map->number,
              map->self, shard_map_find(map, map->self)->incarnation, dest->name, dest->incarnation);
@@ -565,11 +554,11 @@ static enum status deliver(struct key_sender *sender, struct delivery *delivery,
 
     delivery->sender = sender;
     delivery->dest = dest->name;
-    if (buf_ok(&url) && buf_ok(&range))
-        delivery->call = shards_call(sender->worker, dest->name, &spec, &st);
-    if (!st)
-        sender->pending++;
-    return st;
+    delivery->call = shards_call(sender->worker, dest->name, &spec);
+    if (!delivery->call)
+        return ST_SHARD_UNAVAILABLE;
+    sender->pending++;
+    return ST_OK;
 }
 
 static void deliver_all(void *arg, enum status st)
@@ -658,14 +647,16 @@ static void begin_batch(void *arg)
     bool ready = report_is_ready(sender->shards);
     const struct shard_map *map = shards_hold(sender->shards);
     bool has_keys = shards_serves(sender->shards) && !shard_map_sent_all(map);
-    if (has_keys && (is_in_flight(map) ||
-                     (ready && !shards_laggard(sender->shards) && is_final(sender->shards))))
-        sender->map = shard_map_copy(map, map->count);
+    bool may_begin = has_keys && (is_in_flight(map) || (ready && !shards_laggard(sender->shards) &&
+                                                        is_final(sender->shards)));
+    if (!may_begin) {
+        shards_release(sender->shards);
+        return;
+    }
 
-    sender->deliveries = NULL;
-    if (sender->map)
-        sender->deliveries = calloc(map->count, sizeof *sender->deliveries);
-    for (size_t i = 0; sender->deliveries && is_in_flight(map) && i < map->count; i++) {
+    sender->map = shard_map_copy(map, map->count);
+    sender->deliveries = xcalloc(map->count, sizeof *sender->deliveries);
+    for (size_t i = 0; is_in_flight(map) && i < map->count; i++) {
         const struct peer_status *news = &sender->shards->peers[i].status;
         sender->deliveries[i].already_stored = news->number == map->number && !news->stale &&
                                                !strcmp(news->taken, map->sent) &&
@@ -673,15 +664,11 @@ static void begin_batch(void *arg)
     }
     shards_release(sender->shards);
 
-    if (!sender->map)
-        return;
     sender->st = ST_OK;
     sender->passed = sender->moved = 0;
     memcpy(sender->end, sender->map->sent, SHARD_POSITION);
 
-    if (!sender->deliveries)
-        end_batch(sender, ST_NO_MEMORY);
-    else if (is_in_flight(sender->map))
+    if (is_in_flight(sender->map))
         close_batch(sender);
     else
         on_pool(sender, choose_end, close_batch);
@@ -695,17 +682,12 @@ void key_sender_wake(struct key_sender *sender)
 
 struct key_sender *key_sender_new(struct worker *worker)
 {
-    struct key_sender *sender = calloc(1, sizeof *sender);
-    if (!sender)
-        return NULL;
+    struct key_sender *sender = xcalloc(1, sizeof *sender);
     sender->worker = worker;
     sender->shards = worker->master->shards;
     sender->pause = loop_timer_new(worker->loop, begin_batch, sender);
     sender->lock_timer = loop_timer_new(worker->loop, await_locks, sender);
-    if (sender->pause && sender->lock_timer)
-        return sender;
-    key_sender_free(sender);
-    return NULL;
+    return sender;
 }
 
 void key_sender_stop(struct key_sender *sender)

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/http/client/http_client.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
@@ -69,9 +70,8 @@ struct transfer {
 
 static struct transfer *transfer_new(struct worker *worker, settings_copied *done, void *arg)
 {
-    struct transfer *transfer = malloc(sizeof *transfer);
-    if (transfer)
-        *transfer = (struct transfer){.worker = worker, .done = done, .arg = arg};
+    struct transfer *transfer = xmalloc(sizeof *transfer);
+    *transfer = (struct transfer){.worker = worker, .done = done, .arg = arg};
     return transfer;
 }
 
@@ -96,7 +96,6 @@ static void transfer_end(void *arg, enum status st)
 static enum status send_lines(struct transfer *transfer, unsigned shard,
                               void (*done)(void *arg, struct http_call *call, enum status st))
 {
-    enum status st = ST_NO_MEMORY;
     const struct http_call_spec spec = {.method = "PUT",
                                         .url = ROUTE_SETTINGS_COPIES,
                                         .repeatable = true,
@@ -106,11 +105,8 @@ static enum status send_lines(struct transfer *transfer, unsigned shard,
                                         .done = done,
                                         .arg = transfer,
                                         .timeout_ms = RESPONSE_MS};
-    if (!buf_ok(&transfer->lines))
-        return st;
-
-    struct http_call *call = shards_call(transfer->worker, shard, &spec, &st);
-    return call ? ST_OK : st;
+    struct http_call *call = shards_call(transfer->worker, shard, &spec);
+    return call ? ST_OK : ST_SHARD_UNAVAILABLE;
 }
 
 static void step_ended(void *arg, enum status st)
@@ -156,14 +152,11 @@ static void send_to_others(struct transfer *transfer)
     }
 }
 
-enum status settings_spread(struct worker *worker, const char *bucket, settings_copied *done,
-                            void *arg)
+void settings_spread(struct worker *worker, const char *bucket, settings_copied *done, void *arg)
 {
     struct master *master = worker->master;
     const struct bucket_settings *settings = buckets_find(master->buckets, bucket, strlen(bucket));
     struct transfer *transfer = transfer_new(worker, done, arg);
-    if (!transfer)
-        return ST_NO_MEMORY;
 
     if (settings && settings->copy && shards_active(master->shards)) {
         settings_add_line(&transfer->lines, bucket, settings->copy);
@@ -174,7 +167,6 @@ enum status settings_spread(struct worker *worker, const char *bucket, settings_
      * settings. */
     transfer->pending++;
     flush_loops_start(&transfer->flush, master, worker->loop, step_ended, transfer);
-    return ST_OK;
 }
 
 static void page_sent(void *arg, struct http_call *call, enum status st);
@@ -215,8 +207,6 @@ enum status settings_send_all(struct worker *worker, unsigned shard, settings_co
                               void *arg)
 {
     struct transfer *transfer = transfer_new(worker, done, arg);
-    if (!transfer)
-        return ST_NO_MEMORY;
     transfer->shard = shard;
     enum status st = send_page(transfer);
     if (st)
@@ -288,27 +278,18 @@ static void adopt(void *arg)
             st = ST_BAD_REQUEST;
     }
 
-    if (st || (!transfer->change.ops.len && buf_ok(&transfer->change.ops)))
+    if (st || !transfer->change.ops.len)
         adopted(transfer, st);
     else
         index_commit(master->index, &transfer->change);
 }
 
-enum status settings_adopt(struct worker *worker, const char *lines, settings_copied *done,
-                           void *arg)
+void settings_adopt(struct worker *worker, const char *lines, settings_copied *done, void *arg)
 {
     struct transfer *transfer = transfer_new(worker, done, arg);
-    if (!transfer)
-        return ST_NO_MEMORY;
 
     buf_adds(&transfer->lines, lines);
     transfer->timer = loop_timer_new(worker->loop, adopt, transfer);
-    if (!transfer->timer || !buf_ok(&transfer->lines)) {
-        transfer_free(transfer);
-        return ST_NO_MEMORY;
-    }
-
     transfer->until_ms = loop_now_ms() + RESPONSE_MS;
     loop_timer_set(transfer->timer, 0);
-    return ST_OK;
 }

@@ -18,8 +18,7 @@ bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY]) MUST_CHECK
 
 /* Puts this index's copy of a bucket's settings in force: sends it to all other shards, and waits
  * until no change that was decided under older settings is still being committed anywhere. */
-enum status settings_spread(struct worker *worker, const char *bucket, settings_copied *done,
-                            void *arg) MUST_CHECK;
+void settings_spread(struct worker *worker, const char *bucket, settings_copied *done, void *arg);
 /* Sends the copies of all buckets to one shard. */
 enum status settings_send_all(struct worker *worker, unsigned shard, settings_copied *done,
                               void *arg) MUST_CHECK;
@@ -28,5 +27,4 @@ enum status settings_send_all(struct worker *worker, unsigned shard, settings_co
 void settings_add_line(struct buf *lines, const char *bucket, const char *copy);
 /* Commits those copies in `lines` that are newer than this index's, and puts them in force on this
  * shard. `lines` is copied. */
-enum status settings_adopt(struct worker *worker, const char *lines, settings_copied *done,
-                           void *arg) MUST_CHECK;
+void settings_adopt(struct worker *worker, const char *lines, settings_copied *done, void *arg);

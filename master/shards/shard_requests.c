@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "common/format/network/scheme.h"
@@ -218,14 +219,14 @@ static void on_probe(void *arg, struct http_call *call, enum status st)
 
 /* Checks that the joining master is reachable at the address in its report. An unreachable shard
  * would make every listing of the store fail. */
-static enum status probe_joiner(struct shards_request *request)
+static void probe_joiner(struct shards_request *request)
 {
     char url[SHARD_ADDRESS + 32];
     (void)snprintf(url, sizeof url, "%s%s" ROUTE_SHARDS, url_scheme(),
                    request->incoming.report.address);
     const struct http_call_spec spec = {
         .method = "GET", .url = url, .done = on_probe, .arg = request, .timeout_ms = PROBE_MS};
-    return http_call_start(request->worker->client, &spec) ? ST_OK : ST_NO_MEMORY;
+    (void)!http_call_start(request->worker->client, &spec);
 }
 
 /* Returns true if the join can still be cancelled, which requires that no shard has sent keys to
@@ -294,8 +295,9 @@ static enum status read_report(struct shards_request *request, const struct buf 
             "the body is not a master's report; to add a shard, run 'larder-master --join URL'");
 
     if (http_request_has(request->req, "join"))
-        return probe_joiner(request);
-    report_receive(request->worker, &request->incoming);
+        probe_joiner(request);
+    else
+        report_receive(request->worker, &request->incoming);
     return ST_OK;
 }
 
@@ -312,12 +314,7 @@ void shards_posted(struct worker *worker, struct http_request *req, enum status 
             return;
     }
 
-    struct shards_request *request = malloc(sizeof *request);
-    if (!request) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct shards_request *request = xmalloc(sizeof *request);
     *request =
         (struct shards_request){.worker = worker,
                                 .shards = worker->master->shards,
@@ -353,16 +350,14 @@ static bool is_move_complete(const struct shard_map *map, const struct peer_stat
     return shard_map_sent_all(map) && shard_map_received_all(map);
 }
 
-enum status members_advance(struct shards *shards, struct shard_map *map)
+void members_advance(struct shards *shards, struct shard_map *map)
 {
     bool ends =
         map->state == SHARD_NORMAL && shard_map_is_moving(map) && shard_map_first(map) == map->self;
     if (!ends && map->state != SHARD_SEEKING)
-        return ST_OK;
+        return;
 
-    struct peer_status *news = calloc(map->count, sizeof *news);
-    if (!news)
-        return ST_NO_MEMORY;
+    struct peer_status *news = xcalloc(map->count, sizeof *news);
     (void)shards_hold(shards);
     for (size_t i = 0; i < map->count; i++) {
         const struct peer *peer = shards_peer(shards, map->shards[i].name);
@@ -379,7 +374,6 @@ enum status members_advance(struct shards *shards, struct shard_map *map)
         map->state = SHARD_PLACED;
     }
     free(news);
-    return ST_OK;
 }
 
 /* --- recovering a restored index --- */
@@ -412,12 +406,7 @@ static void seek_committed(void *arg, enum status st)
 
 void shards_seek(struct worker *worker, void (*done)(void *arg, enum status st), void *arg)
 {
-    struct seeking *seeking = malloc(sizeof *seeking);
-    if (!seeking) {
-        done(arg, ST_NO_MEMORY);
-        return;
-    }
-
+    struct seeking *seeking = xmalloc(sizeof *seeking);
     *seeking = (struct seeking){
         {.decide = decide_seeking, .done = seek_committed, .arg = seeking, .loop = worker->loop},
         done,

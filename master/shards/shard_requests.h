@@ -36,8 +36,7 @@ unsigned shards_awaited(struct shards *shards);
  * a backup (see enum shard_state). It gives the shard a new incarnation number, so that the other
  * shards accept this index in place of the previous one.
  *
- * Calls `done` once, after the state SHARD_SEEKING has been committed. If memory runs out, `done`
- * is called at once.
+ * Calls `done` once, after the state SHARD_SEEKING has been committed.
  *
  * The shard then learns from the other shards' heartbeats how far any move of keys has got. The
  * caller does not need to start that step.

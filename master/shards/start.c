@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/format/network/scheme.h"
@@ -30,9 +31,7 @@ enum { CONTACT_MS = 10000, RESPONSE_MS = 2000, RETRY_US = 100000 };
 struct shards *shards_new(struct master *master)
 {
     pthread_rwlockattr_t attr;
-    struct shards *shards = calloc(1, sizeof *shards);
-    if (!shards)
-        return NULL;
+    struct shards *shards = xcalloc(1, sizeof *shards);
     shards->master = master;
 
     (void)pthread_rwlockattr_init(&attr);
@@ -90,7 +89,7 @@ static enum status contact_store(const struct shards *shards, struct shard_repor
     uint64_t until_ms = loop_now_ms() + CONTACT_MS;
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher)
-        return ST_NO_MEMORY;
+        return ST_BUSY;
 
     log_event(LOG_INFO, "shards", "event=asking store=%s", shards->contact);
     while (!st && !fetch_report(fetcher, shards->contact, report)) {
@@ -201,14 +200,13 @@ enum status shards_open(struct shards *shards, struct config *config)
     return st;
 }
 
-enum status shards_start(struct shards *shards)
+void shards_start(struct shards *shards)
 {
     struct worker *worker = shards->master->workers;
     config_address(shards->master->config, http_server_port(worker->server), shards->address,
                    SHARD_ADDRESS);
     shards->sender = key_sender_new(worker);
     shards->heartbeat = heartbeat_new(worker);
-    return shards->sender && shards->heartbeat ? ST_OK : ST_NO_MEMORY;
 }
 
 void shards_stop(void *job)

@@ -9,7 +9,7 @@
 struct config;
 struct master;
 
-/* Creates the shard state. Returns NULL if out of memory. */
+/* Creates the shard state. */
 struct shards *shards_new(struct master *master) MUST_CHECK;
 
 /* Handles --join, and adopts the store's settings for the options that were not given. Call it once
@@ -18,7 +18,7 @@ enum status shards_open(struct shards *shards, struct config *config) MUST_CHECK
 
 /* Starts the heartbeat and the key sender. Call it after the workers are listening, and before
  * their threads start. */
-enum status shards_start(struct shards *shards) MUST_CHECK;
+void shards_start(struct shards *shards);
 
 /* shards_stop() stops the heartbeat and the key sender, and shards_idle() returns true once their
  * work has ended. Call both on the first event loop. */

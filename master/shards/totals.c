@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/network/url.h"
 #include "common/protocol/routes.h"
 #include "master/context.h"
@@ -78,13 +79,10 @@ static void merge_rows(struct shard_rows *shards, size_t count, struct totals_pa
     }
 }
 
-bool totals_page_merge(const struct shard_responses *all, const struct totals_report *parts,
+void totals_page_merge(const struct shard_responses *all, const struct totals_report *parts,
                        struct totals_page *page)
 {
-    struct shard_rows *shards = calloc(all->map->count + 1, sizeof *shards);
-    if (!shards)
-        return false;
-
+    struct shard_rows *shards = xcalloc(all->map->count + 1, sizeof *shards);
     page->complete = all->agree && !shard_map_is_moving(all->map);
     page->current = page->listed = true;
     for (size_t i = 0; i < all->map->count; i++) {
@@ -102,29 +100,25 @@ bool totals_page_merge(const struct shard_responses *all, const struct totals_re
     if (page->complete && page->listed)
         merge_rows(shards, all->map->count, page);
     free(shards);
-    return true;
 }
 
-bool totals_page_read(struct master *master, const struct shard_responses *all,
+void totals_page_read(struct master *master, const struct shard_responses *all,
                       struct totals_page *page)
 {
     if (!all) {
         read_own(master, page);
-        return true;
+        return;
     }
 
     struct wire_memory memory = {};
     struct totals_report *parts = wire_allocate(&memory, all->map->count, sizeof *parts);
-    for (size_t i = 0; parts && i < all->map->count; i++) {
+    for (size_t i = 0; i < all->map->count; i++) {
         struct wire wire = wire_reader(all->list[i].json, &memory);
         wire_totals_report(&wire, &parts[i]);
     }
 
-    bool ok = false;
-    if (parts && !memory.failed)
-        ok = totals_page_merge(all, parts, page);
+    totals_page_merge(all, parts, page);
     wire_memory_free(&memory);
-    return ok;
 }
 
 void totals_page_ask_shards(struct worker *worker, const struct totals_page *page,
@@ -137,8 +131,5 @@ void totals_page_ask_shards(struct worker *worker, const struct totals_page *pag
     key_encode(&path, page->start, strlen(page->start));
     url_put_uint(&path, "figures", page->shown);
 
-    if (buf_ok(&path))
-        shards_broadcast(worker, "GET", path.data, SHARD_MS, done, arg);
-    else
-        done(arg, NULL);
+    shards_broadcast(worker, "GET", path.data, SHARD_MS, done, arg);
 }

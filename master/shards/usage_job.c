@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/base/json.h"
@@ -37,8 +38,7 @@ struct usage_job {
 
 /* --- This shard --- */
 
-/* Gives the ledger the buckets that have a quota, if the settings have changed. After a failure,
- * the next tick tries again. */
+/* Gives the ledger the buckets that have a quota, if the settings have changed. */
 static void choose_buckets(struct usage_job *job)
 {
     const struct master *master = job->timed.worker->master;
@@ -47,17 +47,15 @@ static void choose_buckets(struct usage_job *job)
         return;
 
     const struct bucket_list *list = master->buckets->list;
-    const char **names = (const char **)calloc(list->count + 1, sizeof *names);
-    if (!names)
-        return;
+    const char **names = (const char **)xcalloc(list->count + 1, sizeof *names);
 
     size_t count = 0;
     for (size_t i = 0; i < list->count; i++)
         if (quota_bytes(list->entries[i]))
             names[count++] = list->entries[i]->bucket;
 
-    if (ledger_set_buckets(master->ledger, names, count))
-        job->changes = changes;
+    ledger_set_buckets(master->ledger, names, count);
+    job->changes = changes;
     free((void *)names);
 }
 

@@ -14,7 +14,7 @@ struct worker;
 /* The parameter of GET /admin/totals with which a shard asks for usage_json(). */
 #define USAGE_PARAMETER "quotas"
 
-/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. */
 struct usage_job *usage_job_new(struct worker *worker) MUST_CHECK;
 bool usage_job_idle(const void *arg);
 

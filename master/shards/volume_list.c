@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -32,7 +33,6 @@ void volume_list_write(struct volumes *volumes, struct buf *out)
         json_close_array(out);
     }
     json_close_array(out);
-    out->failed |= !buf_ok(&text);
 }
 
 /* Adds a volume to the digest. XOR makes the result independent of the order of the volumes. The
@@ -140,13 +140,10 @@ static void start(void *adoption)
     adopt_next(adoption, ST_OK);
 }
 
-bool volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
+void volume_list_adopt(struct worker *worker, const struct json *list, void (*done)(void *arg),
                        void *arg)
 {
-    struct adoption *adoption = malloc(sizeof *adoption);
-    if (!adoption)
-        return false;
-
+    struct adoption *adoption = xmalloc(sizeof *adoption);
     *adoption = (struct adoption){
         .master = worker->master,
         .list = list,
@@ -156,5 +153,4 @@ bool volume_list_adopt(struct worker *worker, const struct json *list, void (*do
         .arg = arg,
         .change = {.decide = decide, .done = adopt_next, .arg = adoption, .loop = worker->loop}};
     loop_post(worker->loop, &adoption->start);
-    return true;
 }

@@ -41,9 +41,7 @@ static void save_all(void *arg)
         const char *name = volumes_name(master->volumes, i);
         buf_clear(&text);
         disks_describe_memory(master->volumes, name, &text);
-        if (!buf_ok(&text))
-            st = ST_NO_MEMORY;
-        else if (text.len)
+        if (text.len)
             st = index_save_local(master->index, INDEX_DISKS, name, buf_text(&text), true);
     }
     saver->busy = false;

@@ -49,8 +49,8 @@ static size_t lowest_fragment(const struct record *rec, uint64_t files)
 
 /* Lists the files of the manifest's form as the plan's sources, best first. Replicas are treated as
  * a code with one data fragment, so each of them has the number 1. */
-static enum status make_plan(struct volumes *volumes, const struct record *rec,
-                             const struct manifest *manifest, struct gather_plan *plan)
+static void make_plan(struct volumes *volumes, const struct record *rec,
+                      const struct manifest *manifest, struct gather_plan *plan)
 {
     struct code code = code_equal(manifest->code, REPLICAS_AS_CODE) ? NO_CODE : manifest->code;
     *plan = (struct gather_plan){.manifest = *manifest, .goal = GATHER_OBJECT};
@@ -59,7 +59,7 @@ static enum status make_plan(struct volumes *volumes, const struct record *rec,
 
     SCOPED_BUF address = {};
     for (uint64_t *set = sets; set < sets + PROSPECTS; set++)
-        while (*set && buf_ok(&address)) {
+        while (*set) {
             size_t i = lowest_fragment(rec, *set);
             *set &= ~(UINT64_C(1) << i);
             buf_clear(&address);
@@ -67,7 +67,6 @@ static enum status make_plan(struct volumes *volumes, const struct record *rec,
             unsigned number = label_is_fragment(rec->labels[i]) ? rec->labels[i].number : 1;
             gather_plan_add(plan, number, buf_text(&address), address.len);
         }
-    return buf_ok(&address) ? ST_OK : ST_NO_MEMORY;
 }
 
 enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
@@ -76,15 +75,14 @@ enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const s
     if (!manifest)
         return ST_UNAVAILABLE;
 
-    struct gather_plan plan;
-    enum status st = make_plan(volumes, rec, manifest, &plan);
-    if (!st)
-        st = name_path(url, key, rec->generation, rec->naming, REPLICA_LABEL);
+    enum status st = name_path(url, key, rec->generation, rec->naming, REPLICA_LABEL);
     if (st)
         return st;
 
+    struct gather_plan plan;
+    make_plan(volumes, rec, manifest, &plan);
     gather_plan_put(url, &plan);
-    return buf_ok(url) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 uint64_t gatherers_find(struct volumes *volumes, const struct record *rec, uint64_t failed)

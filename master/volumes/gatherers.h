@@ -19,7 +19,8 @@ struct worker;
 /* Appends the path and the query that make any volume server gather and return the object. The
  * plan's sources are the fragments of the manifest's code, or the replicas if the manifest is from
  * gather_describe_replicas(). Sources that are in doubt, lagging or down come last, and there may
- * be fewer than K sources. Returns ST_UNAVAILABLE if `manifest` is NULL, or ST_NO_MEMORY. */
+ * be fewer than K sources. Returns ST_UNAVAILABLE if `manifest` is NULL, or an error of
+ * name_path(). */
 enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
                                const struct record *rec,
                                const struct manifest *manifest) MUST_CHECK;

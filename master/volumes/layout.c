@@ -106,7 +106,7 @@ static void find_unused(const struct volume *volume, unsigned subvolumes, struct
 static void update(struct layout_warning *warning, const char *event, struct buf *text,
                    const char *advice)
 {
-    if (buf_ok(text) && strncmp(warning->text, buf_text(text), sizeof warning->text - 1) != 0) {
+    if (strncmp(warning->text, buf_text(text), sizeof warning->text - 1) != 0) {
         (void)snprintf(warning->text, sizeof warning->text, "%s", buf_text(text));
         warning->advice = advice;
         if (text->len)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
@@ -53,17 +54,13 @@ struct member_list {
 
 struct member_list *member_list_new(struct worker *worker)
 {
-    struct member_list *list = calloc(1, sizeof *list);
-    if (list)
-        list->worker = worker;
+    struct member_list *list = xcalloc(1, sizeof *list);
+    list->worker = worker;
     return list;
 }
 
 void member_list_free(struct member_list *list)
 {
-    if (!list)
-        return;
-
     for (size_t i = 0; i < list->count; i++) {
         struct delivery *delivery = list->deliveries[i];
         if (delivery && delivery->call)
@@ -140,9 +137,7 @@ void member_list_update(struct member_list *list)
         if (!known || facts.removed)
             continue;
 
-        struct delivery *delivery = delivery_at(list, i);
-        if (delivery)
-            resend_if_replaced(delivery, &facts);
+        resend_if_replaced(delivery_at(list, i), &facts);
 
         json_open_object(&now, NULL);
         json_put_text(&now, "name", name);
@@ -153,8 +148,7 @@ void member_list_update(struct member_list *list)
         json_close_object(&now);
     }
 
-    if (!buf_ok(&now) || !buf_ok(&given_up) ||
-        (buf_equal(&now, &list->volumes) && buf_equal(&given_up, &list->given_up))) {
+    if (buf_equal(&now, &list->volumes) && buf_equal(&given_up, &list->given_up)) {
         buf_free(&now);
         buf_free(&given_up);
         return;
@@ -188,21 +182,17 @@ static void delivered(void *arg, struct http_call *call, enum status st)
     delivery->failed = !stored;
 }
 
-/* Returns NULL if memory runs out. */
 static struct delivery *delivery_at(struct member_list *list, size_t volume)
 {
     if (volume >= list->count) {
-        struct delivery **more = (struct delivery **)realloc(
-            (void *)list->deliveries, (volume + 1) * sizeof(struct delivery *));
-        if (!more)
-            return NULL;
-        list->deliveries = more;
+        list->deliveries = (struct delivery **)xreallocarray((void *)list->deliveries, volume + 1,
+                                                             sizeof(struct delivery *));
         while (list->count <= volume)
-            more[list->count++] = NULL;
+            list->deliveries[list->count++] = NULL;
     }
 
     if (!list->deliveries[volume])
-        list->deliveries[volume] = calloc(1, sizeof(struct delivery));
+        list->deliveries[volume] = xcalloc(1, sizeof(struct delivery));
     return list->deliveries[volume];
 }
 
@@ -221,8 +211,7 @@ void member_list_send(struct member_list *list, size_t volume)
         return;
 
     struct delivery *delivery = delivery_at(list, volume);
-    if (!delivery || delivery->call || delivery->stored == list->version ||
-        loop_now_ms() < delivery->due_ms)
+    if (delivery->call || delivery->stored == list->version || loop_now_ms() < delivery->due_ms)
         return;
 
     delivery->name = volumes_name(master->volumes, volume);
@@ -253,7 +242,6 @@ void member_list_send(struct member_list *list, size_t volume)
                                         .arg = delivery,
                                         .timeout_ms = TIMEOUT_MS};
     bool is_larder = volumes_kind(master->volumes, delivery->name) == VOLUME_LARDER;
-    if (buf_ok(&delivery->body))
-        delivery->call = volume_request(list->worker, delivery->name,
-                                        is_larder ? ROUTE_MEMBERS : "/.larder/members", &spec);
+    delivery->call = volume_request(list->worker, delivery->name,
+                                    is_larder ? ROUTE_MEMBERS : "/.larder/members", &spec);
 }

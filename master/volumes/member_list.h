@@ -12,7 +12,6 @@
 struct member_list;
 struct worker;
 
-/* Returns NULL if memory runs out. */
 struct member_list *member_list_new(struct worker *worker) MUST_CHECK;
 /* Cancels the requests that are in progress. */
 void member_list_free(struct member_list *list);

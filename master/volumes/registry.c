@@ -15,6 +15,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 
@@ -33,17 +34,11 @@ static void registry_refused(void *arg);
 
 struct registry *registry_new(struct index *index, struct volumes *volumes)
 {
-    struct registry *registry = calloc(1, sizeof *registry);
-    if (!registry)
-        return NULL;
-
+    struct registry *registry = xcalloc(1, sizeof *registry);
     registry->index = index;
     registry->volumes = volumes;
     registry->end = &registry->first;
-    if (pthread_mutex_init(&registry->lock, NULL)) {
-        free(registry);
-        return NULL;
-    }
+    (void)pthread_mutex_init(&registry->lock, NULL);
     return registry;
 }
 
@@ -71,8 +66,6 @@ static enum status start_change(struct registry *registry, struct registry_chang
         return st;
 
     volumes_describe(&json, change->name, &change->facts);
-    if (!buf_ok(&json)) /* Truncated JSON must never reach the index. */
-        return ST_NO_MEMORY;
 
     index_change_begin(&change->change, change->loop, registry_committed, change);
     change->change.term = term;
@@ -133,8 +126,8 @@ static void registry_committed(void *arg, enum status st)
 {
     struct registry_change *change = arg;
     struct registry *registry = change->registry;
-    if (!st) /* If memory runs out here, the change takes effect when the master restarts. */
-        st = volumes_set(registry->volumes, change->name, &change->facts);
+    if (!st)
+        volumes_set(registry->volumes, change->name, &change->facts);
     run_queue(registry);
     change->done(change->arg, st);
 }

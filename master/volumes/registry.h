@@ -16,7 +16,7 @@
 
 struct registry;
 
-/* Returns NULL if memory runs out. `index` and `volumes` must outlive the registry. */
+/* `index` and `volumes` must outlive the registry. */
 struct registry *registry_new(struct index *index, struct volumes *volumes) MUST_CHECK;
 /* Frees the registry. Changes that are still waiting never complete. */
 void registry_free(struct registry *registry);

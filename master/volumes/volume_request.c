@@ -52,8 +52,8 @@ static void add_all(struct headers *headers, struct master *master, const char *
     }
 }
 
-/* Starts a request to a replica location. Returns NULL if memory runs out, or if the request is a
- * change that this master may not make now. */
+/* Starts a request to a replica location. Returns NULL if the request is a change that this master
+ * may not make now. */
 static struct http_call *call_location(struct worker *worker, const char *location,
                                        const char *path, enum request_sender sender,
                                        const struct http_call_spec *spec)
@@ -82,13 +82,11 @@ static struct http_call *call_location(struct worker *worker, const char *locati
     /* A PUT, DELETE or UNLINK may be repeated, because the master holds the key's lock until the
      * call ends, and a member list carries its version. */
     full.repeatable = spec->repeatable || strcmp(spec->method, "POST") != 0;
-    if (batch_base && buf_ok(&url)) {
+    if (batch_base) {
         (void)stpcpy(mempcpy(batch_url, url.data, batch_base), ROUTE_BATCH);
         full.batch_url = batch_url;
     }
 
-    if (!buf_ok(&url))
-        return NULL;
     bool may_send = reads || sender == SEND_ANONYMOUSLY ||
                     (master_may_write(master) && shards_self(master->shards));
     if (!may_send)
@@ -119,7 +117,5 @@ struct http_call *volume_request_at(struct worker *worker, const char *address, 
     add_all(&headers, worker->master, spec->headers, NULL, sender);
     full.url = buf_text(&url);
     full.headers = headers.lines;
-    if (!buf_ok(&url))
-        return NULL;
     return http_call_start(worker->client, &full);
 }

@@ -18,15 +18,15 @@ struct http_call_spec;
  * `batch_url`. `spec` provides the rest, with up to VOLUME_REQUEST_HEADERS headers. Its timeouts
  * are extended if the disk may be asleep.
  *
- * Returns NULL if memory runs out. For a write, it also returns NULL if this master is not the
- * leader, or if its shard has not joined the store or has left.
+ * A read is always started. For a write, it returns NULL if this master is not the leader, or if
+ * its shard has not joined the store or has left.
  */
 enum { VOLUME_REQUEST_HEADERS = 6 + STORED_LINES_MAX };
 struct http_call *volume_request(struct worker *worker, const char *location, const char *path,
                                  const struct http_call_spec *spec) MUST_CHECK;
 
 /* Like volume_request(), for a request that makes or discards a deposit. It changes no object, so
- * it has no epoch, and a follower may send it. */
+ * it has no epoch, and a follower may send it. It never returns NULL. */
 struct http_call *volume_request_deposit(struct worker *worker, const char *location,
                                          const char *path,
                                          const struct http_call_spec *spec) MUST_CHECK;
@@ -39,7 +39,7 @@ enum request_sender {
 };
 
 /* Like volume_request(), but sends the request to `address`, whichever server is there, and even if
- * this master is not the leader. Returns NULL if memory runs out. */
+ * this master is not the leader. It never returns NULL. */
 struct http_call *volume_request_at(struct worker *worker, const char *address, const char *path,
                                     enum request_sender sender,
                                     const struct http_call_spec *spec) MUST_CHECK;

@@ -127,8 +127,7 @@ struct volume_report {
     bool minio_auto_encryption, is_stopping;
 };
 
-/* Creates an empty table, or returns NULL if memory runs out. A volume that has been down for
- * `down_after_ms` counts as lost. */
+/* Creates an empty table. A volume that has been down for `down_after_ms` counts as lost. */
 struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms) MUST_CHECK;
 void volumes_free(struct volumes *volumes);
 /* Sets the number of replicas for which the weights are corrected (shares.h). Until then, they are
@@ -190,10 +189,8 @@ struct volume_facts {
  * returns false and sets `facts` to those of a new volume. */
 bool volumes_facts(struct volumes *volumes, const char *name, struct volume_facts *facts);
 /* Replaces a volume's facts, and adds the volume if it is not in the table. After a change of
- * address, the volume is treated as up until it has been checked. Returns ST_NO_MEMORY if it could
- * not be added. */
-enum status volumes_set(struct volumes *volumes, const char *name,
-                        const struct volume_facts *facts) MUST_CHECK;
+ * address, the volume is treated as up until it has been checked. */
+void volumes_set(struct volumes *volumes, const char *name, const struct volume_facts *facts);
 /* volumes_describe() appends the JSON that the index stores for a volume (larder-files(5),
  * 'Index'). volumes_read() parses that JSON, and leaves missing or invalid members zeroed. */
 void volumes_describe(struct buf *out, const char *name, const struct volume_facts *facts);

@@ -7,9 +7,9 @@
  * directly, with facts that the index has already. Other code gets copies of the facts, which it
  * may keep indefinitely but which may become outdated.
  */
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -102,32 +102,21 @@ bool volumes_facts(struct volumes *volumes, const char *name, struct volume_fact
     return false;
 }
 
-/* Adds a volume to the table, or returns NULL if memory runs out. The caller holds the write
- * lock. */
+/* Adds a volume to the table. The caller holds the write lock. */
 static struct volume *add_volume(struct volumes *volumes, const char *name)
 {
-    struct volume *volume = calloc(1, sizeof *volume);
+    size_t count = volumes->count + 1;
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): this is an array of pointers */
-    struct volume **more = realloc(volumes->list, (volumes->count + 1) * sizeof *more);
-    if (more)
-        volumes->list = more;
-    struct share *shares = realloc(volumes->shares, (volumes->count + 1) * sizeof *shares);
-    if (shares)
-        volumes->shares = shares;
-    struct zoned_volume *zonings =
-        realloc(volumes->zonings, (volumes->count + 1) * sizeof *zonings);
-    if (zonings)
-        volumes->zonings = zonings;
-    if (!volume || !more || !shares || !zonings) {
-        free(volume);
-        return NULL;
-    }
+    volumes->list = xreallocarray(volumes->list, count, sizeof *volumes->list);
+    volumes->shares = xreallocarray(volumes->shares, count, sizeof *volumes->shares);
+    volumes->zonings = xreallocarray(volumes->zonings, count, sizeof *volumes->zonings);
 
+    struct volume *volume = xcalloc(1, sizeof *volume);
     volume->name_len = strlen(name);
     memcpy(volume->name, name, volume->name_len + 1);
     memcpy(volume->facts.address, name, volume->name_len + 1);
 
-    more[volumes->count++] = volume;
+    volumes->list[volumes->count++] = volume;
     volumes_add_name(volumes, volume);
     volumes_apply_zoning(volumes);
     return volume;
@@ -179,16 +168,13 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         volumes->loss_count++;
 }
 
-enum status volumes_set(struct volumes *volumes, const char *name, const struct volume_facts *facts)
+void volumes_set(struct volumes *volumes, const char *name, const struct volume_facts *facts)
 {
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     struct volume *volume = volumes_by_name(volumes, name);
     if (!volume)
         volume = add_volume(volumes, name);
-    if (volume)
-        apply_facts(volumes, volume, facts);
-    (void)pthread_rwlock_unlock(&volumes->lock);
-    return volume ? ST_OK : ST_NO_MEMORY;
+    apply_facts(volumes, volume, facts);
 }
 
 /* --- Finding a volume --- */

@@ -85,8 +85,7 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
                                         struct wire_memory *memory)
 {
     struct listed_disk *disks = wire_allocate(memory, volume->subvolume_count, sizeof *disks);
-    size_t disk_count = disks ? volume->subvolume_count : 0;
-    for (size_t i = 0; i < disk_count; i++)
+    for (size_t i = 0; i < volume->subvolume_count; i++)
         disks[i] = list_disk(volume, subvolumes, &volume->subvolumes[i]);
 
     return (struct listed_volume){
@@ -103,7 +102,7 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
         .kind = volume->kind,
         .id = volume->facts.id,
         .disks = disks,
-        .disk_count = disk_count,
+        .disk_count = volume->subvolume_count,
         .added_ms = volume->facts.added_ms,
         .zoning = volume->facts.zoning,
         .default_zone = volume->facts.zoning.zone[0] ? "" : volume->zoning.zone,
@@ -125,7 +124,7 @@ void volumes_json(struct volumes *volumes, bool needs_encryption, struct buf *ou
     SCOPED_VOLUME_LIST list = {.needs_encryption = needs_encryption};
     SCOPED_READ_LOCK(&volumes->lock);
     list.items = wire_allocate(&list.memory, volumes->count, sizeof *list.items);
-    for (size_t i = 0; list.items && i < volumes->count; i++)
+    for (size_t i = 0; i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed)
             list.items[list.count++] =
                 list_volume(volumes->list[i], volumes->subvolumes, &list.memory);

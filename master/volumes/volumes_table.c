@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -33,17 +34,11 @@ enum {
 
 struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms)
 {
-    struct volumes *volumes = calloc(1, sizeof *volumes);
-    if (!volumes)
-        return NULL;
-
+    struct volumes *volumes = xcalloc(1, sizeof *volumes);
     volumes->subvolumes = subvolumes;
     volumes->down_after_ms = down_after_ms;
     volumes->loss_count = VOLUMES_FIRST_LOSS_COUNT;
-    if (pthread_rwlock_init(&volumes->lock, NULL)) {
-        free(volumes);
-        return NULL;
-    }
+    (void)pthread_rwlock_init(&volumes->lock, NULL);
     return volumes;
 }
 
@@ -341,22 +336,20 @@ bool volumes_settled(struct volumes *volumes, const char *location)
 static enum status rank(const struct volumes *volumes, const struct key *key, struct ranked *list,
                         size_t *count)
 {
-    struct location *locations = malloc(volumes->count * sizeof *locations);
+    struct location *locations = xmalloc(volumes->count * sizeof *locations);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): this is an array of pointers */
-    const struct volume **members = malloc(volumes->count * sizeof *members);
-    const char **names = malloc(volumes->count * sizeof *names);
-    uint64_t *weights = malloc(volumes->count * sizeof *weights);
-    enum status st = list && locations && members && names && weights ? ST_OK : ST_NO_MEMORY;
+    const struct volume **members = xmalloc(volumes->count * sizeof *members);
+    const char **names = xmalloc(volumes->count * sizeof *names);
+    uint64_t *weights = xmalloc(volumes->count * sizeof *weights);
 
-    for (size_t i = 0; !st && i < volumes->count; i++)
+    for (size_t i = 0; i < volumes->count; i++)
         if (!volumes->list[i]->facts.removed) {
             members[*count] = volumes->list[i];
             weights[*count] = volumes->list[i]->effective_weight;
             names[(*count)++] = volumes->list[i]->name;
         }
-    if (!st)
-        st = placement_rank_weighted(key, names, volumes->weighted ? weights : NULL, *count,
-                                     volumes->subvolumes, locations);
+    enum status st = placement_rank_weighted(key, names, volumes->weighted ? weights : NULL, *count,
+                                             volumes->subvolumes, locations);
 
     for (size_t i = 0; !st && i < *count; i++) {
         const struct volume *volume = members[locations[i].volume];
@@ -386,7 +379,7 @@ static enum status list_ranked(const struct volumes *volumes, const struct key *
     if (!volumes->count)
         return ST_OK;
 
-    *list = malloc(volumes->count * sizeof **list);
+    *list = xmalloc(volumes->count * sizeof **list);
     enum status st = rank(volumes, key, *list, count);
     if (st) {
         free(*list);

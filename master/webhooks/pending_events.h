@@ -67,7 +67,7 @@ struct pending_events {
 void pending_events_init(struct pending_events *pending);
 /* Returns how many events should be added now. */
 size_t pending_events_room(const struct pending_events *pending);
-/* Appends an event that was allocated with calloc(), and takes ownership of it. */
+/* Appends an event that was allocated with xcalloc(), and takes ownership of it. */
 void pending_events_add(struct pending_events *pending, struct pending_event *event);
 /* Removes and frees an event, in any state. */
 void pending_events_remove(struct pending_events *pending, struct pending_event *event);

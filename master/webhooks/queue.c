@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
 #include "master/config.h"
@@ -197,14 +198,8 @@ static void send_due(struct queue *queue)
             break;
 
         notification_entry_json(&event->body, &event->what, event->number);
-        if (buf_ok(&event->body))
-            event->call = post_start(queue->client, &queue->target, &event->body,
-                                     now < queue->closes_until_ms, posted, event);
-        if (event->call)
-            continue;
-
-        (void)snprintf(queue->error, sizeof queue->error, "%s", status_text(ST_NO_MEMORY));
-        (void)!pending_events_failed(&queue->pending, event, false, now);
+        event->call = post_start(queue->client, &queue->target, &event->body,
+                                 now < queue->closes_until_ms, posted, event);
     }
 }
 
@@ -367,9 +362,7 @@ static void advance(struct queue *queue, size_t batch)
 
 struct queue *queue_new(struct worker *worker, struct http_client *client, const char *name)
 {
-    struct queue *queue = calloc(1, sizeof *queue);
-    if (!queue)
-        return NULL;
+    struct queue *queue = xcalloc(1, sizeof *queue);
     queue->worker = worker;
     queue->client = client;
     (void)snprintf(queue->name, sizeof queue->name, "%s", name);

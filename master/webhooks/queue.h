@@ -6,7 +6,7 @@
 struct queue;
 struct worker;
 
-/* Creates the queue of a target that is not configured yet. Returns NULL if memory runs out. */
+/* Creates the queue of a target that is not configured yet. */
 struct queue *queue_new(struct worker *worker, struct http_client *client,
                         const char *name) MUST_CHECK;
 /* The queue must be idle, or the thread pool and the index must have stopped. */

@@ -2,9 +2,9 @@
  * of every queue. */
 #include "master/webhooks/scan.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "common/format/notification_entry.h"
 #include "master/index/index_cursor.h"
@@ -18,9 +18,8 @@ static void begin_at(struct index_cursor *cursor, struct index *index, const cha
 {
     SCOPED_BUF start = {};
     index_notification_name(&start, target, number);
-    size_t prefix_len = buf_ok(&start) ? strlen(INDEX_NOTIFICATION "/") + strlen(target) : 0;
+    size_t prefix_len = strlen(INDEX_NOTIFICATION "/") + strlen(target);
     index_cursor_begin(cursor, index, buf_text(&start), prefix_len, &start);
-    cursor->prefix.failed |= !buf_ok(&start);
 }
 
 /* Advances to the next event, and sets its number. Returns false at the end, and also at an error,
@@ -57,14 +56,10 @@ static enum status count(struct index *index, const char *target, struct scan_po
     return st;
 }
 
-/* Returns NULL if memory runs out. */
 static struct pending_event *decode_event(const char *text, uint64_t number)
 {
     size_t size = strlen(text) + 1;
-    struct pending_event *event = calloc(1, sizeof *event + size);
-    if (!event)
-        return NULL;
-
+    struct pending_event *event = xcalloc(1, sizeof *event + size);
     event->number = number;
     event->bytes = sizeof *event + size;
     memcpy(event->stored, text, size);
@@ -80,27 +75,23 @@ static enum status load(struct index *index, const char *target, struct scan_pos
 {
     uint64_t wanted = room < position->unloaded ? room : position->unloaded, number;
     struct index_cursor cursor;
-    bool has_memory = true;
     if (!wanted)
         return ST_OK;
 
     begin_at(&cursor, index, target, position->load_from);
     index_cursor_expect(&cursor, wanted);
-    while (wanted && has_memory && next_entry(&cursor, &number)) {
+    while (wanted && next_entry(&cursor, &number)) {
         struct pending_event *event = decode_event(cursor.value, number);
-        has_memory = event != NULL;
-        if (event) {
-            TAILQ_INSERT_TAIL(loaded, event, entry);
-            position->load_from = number + 1;
-            position->unloaded--;
-            wanted--;
-        }
+        TAILQ_INSERT_TAIL(loaded, event, entry);
+        position->load_from = number + 1;
+        position->unloaded--;
+        wanted--;
     }
 
     enum status st = index_cursor_end(&cursor);
     /* A counted event is missing only if the term has ended, and another leader has removed it. */
     if (!st && wanted)
-        st = has_memory ? ST_GONE : ST_NO_MEMORY;
+        st = ST_GONE;
     return st;
 }
 
@@ -118,7 +109,7 @@ enum status scan_heads(struct index *index, struct buf *heads)
     SCOPED_BUF end = {};
     index_cursor_begin(&cursor, index, INDEX_NOTIFICATION, strlen(INDEX_NOTIFICATION), NULL);
 
-    for (bool found = index_cursor_next(&cursor); found && buf_ok(&end);) {
+    for (bool found = index_cursor_next(&cursor); found;) {
         struct scan_head head = {};
         struct notification_entry entry;
         uint64_t number;
@@ -137,9 +128,5 @@ enum status scan_heads(struct index *index, struct buf *heads)
         found = index_cursor_next(&cursor) && index_cursor_seek(&cursor, &end);
     }
 
-    bool has_memory = buf_ok(&end) && buf_ok(heads);
-    enum status st = index_cursor_end(&cursor);
-    if (st)
-        return st;
-    return has_memory ? ST_OK : ST_NO_MEMORY;
+    return index_cursor_end(&cursor);
 }

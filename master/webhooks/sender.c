@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/idle.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
@@ -48,7 +49,7 @@ struct sender {
     } survey;
 };
 
-/* Returns NULL if memory runs out. */
+/* Returns NULL if the HTTP client cannot be created. */
 static struct named_queue *find_or_add(struct sender *sender, const char *name)
 {
     struct named_queue **link = &sender->queues;
@@ -63,33 +64,24 @@ static struct named_queue *find_or_add(struct sender *sender, const char *name)
     if (!sender->client)
         return NULL;
 
-    struct named_queue *named = calloc(1, sizeof *named);
-    if (!named)
-        return NULL;
+    struct named_queue *named = xcalloc(1, sizeof *named);
     named->queue = queue_new(worker, sender->client, name);
-    if (!named->queue) {
-        free(named);
-        return NULL;
-    }
-
     (void)snprintf(named->name, sizeof named->name, "%s", name);
     named->next = *link;
     *link = named;
     return named;
 }
 
-/* Passes the targets to the queues if they have been loaded again. If memory runs out, the old
- * version is kept, so that the next tick tries again. */
+/* Passes the targets to the queues if they have been loaded again. If a queue cannot be created,
+ * the old version is kept, so that the next tick tries again. */
 static void update_targets(struct sender *sender)
 {
     struct webhooks *webhooks = sender->timed.worker->master->webhooks;
     uint64_t version = webhooks_version(webhooks);
     if (version == sender->version)
         return;
-    struct webhook_targets *targets = malloc(sizeof *targets);
-    if (!targets)
-        return;
 
+    struct webhook_targets *targets = xmalloc(sizeof *targets);
     webhooks_copy_targets(webhooks, targets);
     for (size_t i = 0; i < targets->count; i++)
         if (!find_or_add(sender, targets->list[i].name))

@@ -7,8 +7,7 @@
 struct sender;
 struct worker;
 
-/* Returns NULL if memory runs out. The other functions are those of a background job in
- * master/server.c. */
+/* These are the functions of a background job in master/server.c. */
 struct sender *webhook_sender_new(struct worker *worker) MUST_CHECK;
 void webhook_sender_stop(void *arg);
 bool webhook_sender_idle(const void *arg) MUST_CHECK;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/http/http_tls.h"
@@ -24,9 +25,8 @@ struct webhooks {
 
 struct webhooks *webhooks_new(void)
 {
-    struct webhooks *webhooks = calloc(1, sizeof *webhooks);
-    if (webhooks)
-        (void)pthread_mutex_init(&webhooks->lock, NULL);
+    struct webhooks *webhooks = xcalloc(1, sizeof *webhooks);
+    (void)pthread_mutex_init(&webhooks->lock, NULL);
     return webhooks;
 }
 
@@ -49,17 +49,10 @@ static bool uses_tls(const struct webhook_targets *targets)
 
 bool webhooks_load(struct webhooks *webhooks, const char *path, struct buf *why)
 {
-    struct webhook_targets *targets = calloc(1, sizeof *targets);
-    bool has_memory = targets != NULL;
-    bool loaded = false;
-    if (targets)
-        loaded = webhook_targets_read(targets, path, why);
+    struct webhook_targets *targets = xcalloc(1, sizeof *targets);
+    bool loaded = webhook_targets_read(targets, path, why);
     if (loaded && uses_tls(targets))
-        has_memory = http_tls_load_system_cas();
-    if (!has_memory) {
-        buf_adds(why, "out of memory");
-        loaded = false;
-    }
+        http_tls_load_system_cas();
 
     if (loaded) {
         (void)pthread_mutex_lock(&webhooks->lock);

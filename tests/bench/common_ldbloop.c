@@ -72,12 +72,10 @@ static void *work(void *arg)
     struct ldb_batch *batch = ldb_batch_new();
     struct buf found = {};
     char key[64];
-    looper->failed = batch == NULL;
     while (!looper->failed && now() - job.start < job.seconds) {
         size_t len = key_of(next_random(&looper->random) % job.keys, key);
         buf_clear(&found);
-        bool good = job.put ? put_one(batch, key, len)
-                            : ldb_get(job.db, key, len, &found) == ST_OK && buf_ok(&found);
+        bool good = job.put ? put_one(batch, key, len) : ldb_get(job.db, key, len, &found) == ST_OK;
         looper->failed = !good;
         looper->operations++;
     }

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_client.h"
@@ -66,13 +67,11 @@ static void start(const char *dir, char *etcd)
     struct index_options options = {.path = dir, .sync = true};
     bench.config.listen = "127.0.0.1";
     bench.master.volumes = volumes_new(1, 60000); /* The log may name some volumes. */
-    if (!bench.master.volumes)
-        exit(EXIT_FAILURE);
     bench.config.cluster_prefix = "/bench";
     bench.config.session_ttl_ms = 3000;
     bench.config.log_retain_bytes = 256ULL << 20;
     if (etcd) {
-        bench.config.cluster.items = calloc(16, sizeof(char *));
+        bench.config.cluster.items = xcalloc(16, sizeof(char *));
         for (char *at = strtok(etcd, ","); at; at = strtok(NULL, ","))
             bench.config.cluster.items[bench.config.cluster.count++] = at;
         if (cluster_new(&bench.master.cluster, &bench.config, &bench.master))
@@ -97,7 +96,7 @@ int main(int argc, char **argv)
         buf_addf(&bench.text, "%s127.0.0.1:%zu/sv00", bench.text.len ? "," : "",
                  3000 + bench.text.len);
     bench.loop = loop_new();
-    bench.slots = calloc(bench.in_flight, sizeof *bench.slots);
+    bench.slots = xcalloc(bench.in_flight, sizeof *bench.slots);
     start(argv[1], argc > 5 ? argv[5] : NULL);
     uint64_t began = loop_now_ms();
     for (unsigned i = 0; i < bench.in_flight && bench.begun < bench.total; i++)

@@ -95,8 +95,7 @@ static enum status add_metadata(struct plan *plan)
     struct ldb_batch *batch = ldb_batch_new();
     struct buf name = {}, text = {};
     char *error = NULL;
-    enum status st =
-        batch ? ldb_open(&db, plan->dir, &(struct ldb_options){}, &error) : ST_NO_MEMORY;
+    enum status st = ldb_open(&db, plan->dir, &(struct ldb_options){}, &error);
     for (uint64_t i = 0; !st && i < plan->keys; i++) {
         struct key key;
         char md5[MD5_HEX + 1];

@@ -115,7 +115,7 @@ static enum status add_entries(struct ldb *db, const struct filling *filling, co
 {
     struct ldb_batch *batch = ldb_batch_new();
     struct buf entry = {}, value = {};
-    enum status st = batch ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
     for (uint64_t i = 0; !st && i < all_keys; i++) {
         struct key key;
         buf_truncate(&entry, 0);
@@ -126,9 +126,7 @@ static enum status add_entries(struct ldb *db, const struct filling *filling, co
         buf_adds(&entry, prefix);
         buf_add(&entry, key.bytes, key.len);
         ldb_batch_put(batch, entry.data, entry.len, value.data, value.len);
-        if (!buf_ok(&entry) || !buf_ok(&value)) {
-            st = ST_NO_MEMORY;
-        } else if (i % BATCH_KEYS == 0 || i + 1 == all_keys) {
+        if (i % BATCH_KEYS == 0 || i + 1 == all_keys) {
             st = ldb_write(db, batch, false, NULL);
             ldb_batch_clear(batch);
         }

@@ -97,9 +97,9 @@ static void try_link(const struct buf *input, struct buf *why)
 
     bool accepted = !link_change_parse(&change, input, &memory) &&
                     !links_add(&accounts, &change, NULL, &added, why);
-    links_list(&table, &listed);
-    check(!accepted || (listed.count == 1 && !listed.memory.failed &&
-                        !strcmp(listed.links[0].key, added.links[0].key)),
+    bool is_listed = links_list(&table, &listed);
+    check(!accepted ||
+              (is_listed && listed.count == 1 && !strcmp(listed.links[0].key, added.links[0].key)),
           "a new link is listed with its key");
 
     finish(&table, accepted);

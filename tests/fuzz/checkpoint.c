@@ -52,8 +52,6 @@ static const struct checkpoint_sink sink = {see_head, see_entry, see_block};
 static enum status read_all(const char *data, size_t len, size_t piece, struct seen *seen)
 {
     struct checkpoint_reader *reader = checkpoint_reader_new(&sink, seen);
-    if (!reader)
-        return ST_NO_MEMORY;
     enum status st = ST_OK;
     for (size_t at = 0; at < len && !st; at += piece)
         st = checkpoint_reader_feed(reader, data + at, len - at < piece ? len - at : piece);
@@ -79,8 +77,7 @@ static void frame(struct buf *out, const uint8_t *bytes, size_t len)
         buf_addc(out, types[bytes[0] % 8]);
         buf_add(out, number, sizeof number);
         buf_add(out, bytes + 3, size);
-        if (!buf_ok(out) ||
-            md5_pair(chain, sizeof chain, out->data + start, out->len - start, chain))
+        if (md5_pair(chain, sizeof chain, out->data + start, out->len - start, chain))
             return;
         buf_add(out, chain, sizeof chain);
         bytes += 3 + size;

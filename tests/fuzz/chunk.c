@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "tests/fuzz/fuzz.h"
 
 struct outcome {
@@ -87,9 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     size_t piece = bytes[0] % 40u + 1;
     size_t take = bytes[1] % 40u + 1;
     len -= 2;
-    char *copy = malloc(len ? len : 1);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     if (len)
         memcpy(copy, bytes + 2, len);
     struct outcome whole = decode(copy, len, SIZE_MAX, SIZE_MAX);

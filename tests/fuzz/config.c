@@ -4,6 +4,7 @@
 #include <stdcountof.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerInitialize(int *argc, char ***argv);
@@ -40,9 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         {"sync", 0, OPTION_CHOICE, &choice, 0, 0, "full|none", "WHAT", "a choice"},
     };
     const struct option_program program = {"fuzz", "", "", specs, countof(specs)};
-    char *copy = malloc(len ? len : 1);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     if (len)
         memcpy(copy, bytes, len);
     bool good = options_config(&program, copy, len, "input");

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool is_clean(const char *text, size_t len)
@@ -64,9 +65,7 @@ static size_t find_in_pieces(const char *bytes, size_t len, enum status *refusal
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     /* Allocate exactly this size, so that the sanitizer catches a read past the end. */
-    char *copy = malloc(len ? len : 1);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     if (len)
         memcpy(copy, bytes, len);
     enum status whole_refusal;

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -42,9 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct key key;
     char value[64];
-    char *copy = malloc(len ? len : 1);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     if (len)
         memcpy(copy, bytes, len);
     if (key_from_path(&key, copy, len) == ST_OK || key_from_bytes(&key, copy, len) == ST_OK) {

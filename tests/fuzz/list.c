@@ -2,6 +2,7 @@
  * on every part of it. */
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "tests/fuzz/fuzz.h"
@@ -45,9 +46,7 @@ static void visit(const struct json *value, int depth)
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     char error[200];
-    char *copy = malloc(len ? len : 1);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     if (len)
         memcpy(copy, bytes, len);
     struct json *json = json_parse(copy, len, error);

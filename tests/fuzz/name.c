@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/download_name.h"
 #include "common/format/objects/version.h"
@@ -81,9 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
             check_path(&key, generation, naming, REPLICA_LABEL);
         check_version(&key);
     }
-    char *copy = malloc(len);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     memcpy(copy, bytes, len);
     if (name_parse(copy, len, &key, &generation, &naming, &label) == ST_OK)
         check_path(&key, generation, naming, label);

@@ -182,7 +182,8 @@ static inline bool check_extra_issuers(const char *text)
     struct oidc_options options = oidc;
     SCOPED_BUF why = {};
     size_t count = 0;
-    bool ok = options_list_add(&options.extra_issuers, text) && oidc_extra_parse(&options, &why);
+    options_list_add(&options.extra_issuers, text);
+    bool ok = oidc_extra_parse(&options, &why);
     check(ok == !why.len, "a refusal of the issuers has a cause");
     for (const struct oidc_options *extra = options.next; ok && extra; extra = extra->next) {
         check(++count <= OIDC_EXTRA_MAX && *extra->id, "the issuers are few, and have IDs");

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -56,9 +57,7 @@ static void check_list(const char *text)
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    char *text = malloc(len + 1);
-    if (!text)
-        return 0;
+    char *text = xmalloc(len + 1);
     memcpy(text, bytes, len);
     text[len] = '\0';
     check_owner(text);

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -19,13 +20,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     uint64_t numbers[READ_SLOTS_ASKED];
     check(read_slot_of_change((const char *)bytes, len) <= READ_SLOT_NONE, "a change has a slot");
-    char *text = strndup((const char *)bytes, len);
-    size_t count = text ? read_slots_parse_request(text, numbers) : 0;
+    char *text = xstrndup((const char *)bytes, len);
+    size_t count = read_slots_parse_request(text, numbers);
     for (size_t i = 0; i < count; i++)
         check(numbers[i] < READ_SLOTS, "a request names only slots that exist");
     if (count)
         check_round_trip(numbers, count);
-    if (text && read_slots_parse_response(text, 3, numbers))
+    if (read_slots_parse_response(text, 3, numbers))
         check_round_trip(numbers, 3);
     free(text);
     return 0;

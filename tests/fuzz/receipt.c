@@ -3,13 +3,14 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    char *text = strndup((const char *)bytes, len);
-    struct receipt *receipt = text ? receipt_parse(text) : NULL;
+    char *text = xstrndup((const char *)bytes, len);
+    struct receipt *receipt = receipt_parse(text);
     free(text);
     if (!receipt)
         return 0;

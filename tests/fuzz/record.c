@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -67,9 +68,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct key key;
     const char *name = keys[bytes[0] & 1];
     check(key_from_bytes(&key, name, strlen(name)) == ST_OK, "a good key");
-    char *copy = malloc(len);
-    if (!copy)
-        return 0;
+    char *copy = xmalloc(len);
     memcpy(copy, bytes, len);
     char *end = copy + len;
     char *nul = memchr(copy + 1, 0, len - 1);

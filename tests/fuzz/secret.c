@@ -29,8 +29,7 @@ static void follow_redirect(struct http_head *head)
     struct buf url = {};
     buf_addf(&url, "http://h%.*s?%.*s", (int)head->path_len, head->path, (int)head->query_len,
              head->query);
-    secret_add_ticket(&url, TICKET_FOR_MASTER, &asked);
-    if (buf_ok(&url)) {
+    if (secret_add_ticket(&url, TICKET_FOR_MASTER, &asked)) {
         head->query = strchr(url.data, '?') + 1;
         head->query_len = strlen(head->query);
         head->header_count = 0;

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -10,8 +11,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct watch_id id, again;
     struct buf out = {};
-    char *text = strndup((const char *)bytes, len);
-    if (text && watch_id_parse(&id, text)) {
+    char *text = xstrndup((const char *)bytes, len);
+    if (watch_id_parse(&id, text)) {
         watch_id_write(&id, &out);
         check(watch_id_parse(&again, buf_text(&out)), "an id is read again");
         check(id.last == again.last && id.count == again.count, "and has the same shards");

@@ -45,7 +45,7 @@ static inline struct credentials *web_credentials(void)
     account_table_add_lines(&table, false, &lines);
     account_table_free(&table);
     credentials = credentials_new(&reader);
-    check(credentials && credentials_replace(credentials, &lines, NULL), "its entry is valid");
+    check(credentials_replace(credentials, &lines, NULL), "its entry is valid");
     return credentials;
 }
 

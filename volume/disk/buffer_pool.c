@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "volume/disk/huge_pages.h"
 
@@ -30,14 +31,13 @@ struct buffer_pool {
 struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
                                     size_t limit)
 {
-    struct buffer_pool *pool = malloc(sizeof *pool);
-    if (pool)
-        *pool = (struct buffer_pool){
-            .buffer_size = buffer_size,
-            .alignment = alignment,
-            .max_cached = max_cached < BUFFER_POOL_CACHE_MAX ? max_cached : BUFFER_POOL_CACHE_MAX,
-            .lock = PTHREAD_MUTEX_INITIALIZER,
-            .available = limit};
+    struct buffer_pool *pool = xmalloc(sizeof *pool);
+    *pool = (struct buffer_pool){
+        .buffer_size = buffer_size,
+        .alignment = alignment,
+        .max_cached = max_cached < BUFFER_POOL_CACHE_MAX ? max_cached : BUFFER_POOL_CACHE_MAX,
+        .lock = PTHREAD_MUTEX_INITIALIZER,
+        .available = limit};
     return pool;
 }
 

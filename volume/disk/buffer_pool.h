@@ -16,7 +16,7 @@
 struct buffer_pool;
 
 /*
- * Creates a pool that hands out at most `limit` bytes at a time. Returns NULL if memory runs out.
+ * Creates a pool that hands out at most `limit` bytes at a time.
  *
  * Only buffers of `buffer_size` bytes are aligned and cached. That size must be a multiple of
  * `alignment`, which must be a power of two. With an alignment of HUGE_PAGE, they are huge pages.

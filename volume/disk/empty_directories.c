@@ -29,8 +29,6 @@ enum {
 static void remove_below(struct subvolume *sub, int root, struct buf *path, unsigned depth)
 {
     size_t len = path->len;
-    if (!buf_ok(path))
-        return;
     DIR *dir = disk_list(root, buf_text(path), O_NOFOLLOW);
     if (!dir)
         return;
@@ -44,8 +42,7 @@ static void remove_below(struct subvolume *sub, int root, struct buf *path, unsi
     }
     (void)closedir(dir);
 
-    if (buf_ok(path))
-        (void)parents_remove(sub, root, buf_text(path));
+    (void)parents_remove(sub, root, buf_text(path));
 }
 
 /* Sweeps the aa/bb at `position`, and returns the next position. */
@@ -62,7 +59,7 @@ static unsigned sweep_one(struct subvolume *sub, int root, unsigned position)
 
     /* Trying aa after the first bb skips the other 255 if aa does not exist. */
     bool tries_aa = position % FANOUT == 0 || position % FANOUT == FANOUT - 1;
-    if (tries_aa && buf_ok(&path)) {
+    if (tries_aa) {
         bool is_gone = parents_remove(sub, root, buf_text(&path));
         if (is_gone)
             return (position / FANOUT + 1) * FANOUT;

@@ -22,6 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/lock.h"
@@ -111,7 +112,7 @@ static bool is_active(const struct shard_owner *entry)
 
 /* Sets the shard's owner in the list at *link, or removes it if `owner` has no store. The new owner
  * counts as just seen, because one that was read from the disk may well be active. */
-static enum status set_owner(struct shard_owner **link, unsigned shard, const struct owner *owner)
+static void set_owner(struct shard_owner **link, unsigned shard, const struct owner *owner)
 {
     while (*link && (*link)->shard < shard)
         link = &(*link)->next;
@@ -121,7 +122,7 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
     if (!owner->store[0]) {
         free(entry);
         *link = next;
-        return ST_OK;
+        return;
     }
 
     /* An epoch can claim a disk that it has just inherited and changed. The number that commits
@@ -130,9 +131,7 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
     uint64_t changed_ms = is_same_epoch ? entry->changed_ms : 0;
 
     if (!entry)
-        entry = malloc(sizeof *entry);
-    if (!entry)
-        return ST_NO_MEMORY;
+        entry = xmalloc(sizeof *entry);
 
     uint64_t now = loop_now_ms();
     *entry = (struct shard_owner){.next = next,
@@ -143,7 +142,6 @@ static enum status set_owner(struct shard_owner **link, unsigned shard, const st
                                   .seen_ms = now,
                                   .changed_ms = changed_ms};
     *link = entry;
-    return ST_OK;
 }
 
 /* --- The owner files --- */
@@ -156,7 +154,7 @@ static enum status read_file(int meta, const char *name, const char *subvolume,
     struct owner owner;
     enum status st = durable_read(meta, name, &text);
     if (!st && owner_parse(&owner, buf_text(&text)))
-        st = set_owner(first, owner_shard_of_file(name), &owner);
+        set_owner(first, owner_shard_of_file(name), &owner);
     else if (!st)
         log_event(LOG_ERROR, "owner",
                   "subvolume=\"%s\" error=\".larder/%s is malformed and is ignored\"", subvolume,
@@ -188,7 +186,7 @@ static enum status read_files(int root, const char *subvolume, struct shard_owne
         if (strcmp(entry->owner.store, entry->next->owner.store) == 0)
             entry = entry->next;
         else
-            st = set_owner(&entry->next, entry->next->shard, &nobody);
+            set_owner(&entry->next, entry->next->shard, &nobody);
     return st;
 }
 
@@ -209,7 +207,7 @@ static enum status write_file(int root, unsigned shard, const struct owner *owne
     if (owner->store[0]) {
         owner_write(owner, &text);
         buf_addc(&text, '\n');
-        st = buf_ok(&text) ? durable_write(meta, name, text.data, text.len) : ST_NO_MEMORY;
+        st = durable_write(meta, name, text.data, text.len);
     } else {
         bool is_gone = unlinkat(meta, name, 0) == 0 || errno == ENOENT;
         if (!is_gone || fsync(meta))
@@ -236,8 +234,8 @@ static enum status change_owner(struct disk_owner *owners, int root, unsigned sh
         return st;
 
     SCOPED_LOCK(&owners->lock);
-    st = set_owner(&owners->first, shard, owner);
-    return st;
+    set_owner(&owners->first, shard, owner);
+    return ST_OK;
 }
 
 void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root, bool is_new)

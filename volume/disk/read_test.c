@@ -84,8 +84,6 @@ static enum read_result try_entry(struct search *search, unsigned depth)
 {
     const char *path = buf_text(&search->path);
     struct stat info;
-    if (!buf_ok(&search->path))
-        return READ_UNKNOWN;
     if (strcmp(path, search->bad_file) == 0 || strstr(path, "/lost+found"))
         return READ_EMPTY;
     if (fstatat(search->dir_fd, path, &info, AT_SYMLINK_NOFOLLOW))

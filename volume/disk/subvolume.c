@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -29,10 +30,7 @@ enum {
 struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,
                                 const char *recorded)
 {
-    struct subvolume *sub = calloc(1, sizeof *sub);
-    if (!sub)
-        return NULL;
-
+    struct subvolume *sub = xcalloc(1, sizeof *sub);
     sub->home = home;
     sub->index = index;
     sub->exact_calls = letter_case_exact_calls(home->disk);
@@ -112,7 +110,6 @@ int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEM
     return disk->open(root, name, flags, 0644);
 }
 
-/* If memory runs out, the file stays until the next start. */
 void subvolume_remove_temp_later(struct subvolume *sub, const char *name)
 {
     SCOPED_LOCK(&sub->lock);

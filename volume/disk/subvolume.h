@@ -76,7 +76,7 @@ struct subvolume_home {
 
 /* Creates a subvolume in memory. It counts as missing until its first check. `recorded` is its
  * identity according to DIR/.larder/subvolumes, or "", and is copied. `home` must outlive the
- * subvolume. Returns NULL if memory runs out. */
+ * subvolume. */
 struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,
                                 const char *recorded) MUST_CHECK;
 /* Frees a subvolume that is no longer in use. NULL is allowed. */

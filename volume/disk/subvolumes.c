@@ -10,6 +10,7 @@
  */
 #include "volume/disk/subvolumes.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -23,6 +24,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/files/file_advice.h"
@@ -58,7 +60,7 @@ static enum status refuse(char **error, enum status st, const char *format, ...)
     va_list args;
     va_start(args, format);
     if (vasprintf(error, format, args) < 0)
-        *error = NULL;
+        out_of_memory();
     va_end(args);
     return st;
 }
@@ -183,7 +185,7 @@ unsigned subvolumes_end(const struct subvolumes *disks)
     return disks->end;
 }
 
-/* Adds a subvolume to the table. Returns NULL if memory runs out. */
+/* Adds a subvolume to the table. */
 static struct subvolume *add(struct subvolumes *disks, unsigned index, const char *id)
 {
     struct subvolume *sub = subvolume_new(&disks->home, index, id);
@@ -232,8 +234,7 @@ static enum status read_records(struct subvolumes *disks, char **error)
             return refuse(error, st, "cannot read %s/.larder/subvolumes/%s: %s", disks->dir, name,
                           status_text(st));
 
-        if (!add(disks, i, id))
-            return ST_NO_MEMORY;
+        add(disks, i, id);
     }
     return ST_OK;
 }
@@ -251,8 +252,8 @@ static enum status open_all(struct subvolumes *disks, char **error)
         st = check_writable(disks, error);
     if (!st)
         st = read_records(disks, error);
-    if (!st && !add(disks, 0, disks->id))
-        st = ST_NO_MEMORY;
+    if (!st)
+        add(disks, 0, disks->id);
     return st;
 }
 
@@ -275,10 +276,7 @@ enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_o
 {
     char unique[IDENTITY_SIZE + 1];
     *error = NULL;
-    struct subvolumes *new = calloc(1, sizeof *new);
-    if (!new)
-        return ST_NO_MEMORY;
-
+    struct subvolumes *new = xcalloc(1, sizeof *new);
     new->home = (struct subvolume_home){
         .dir_fd = -1,
         .records_fd = -1,
@@ -291,8 +289,8 @@ enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_o
     new->meta_fd = new->lock_fd = -1;
     (void)pthread_mutex_init(&new->lock, NULL);
 
-    new->home.dir = new->dir = strdup(options->dir);
-    enum status st = new->dir ? durable_new_identity(unique) : ST_NO_MEMORY;
+    new->home.dir = new->dir = xstrdup(options->dir);
+    enum status st = durable_new_identity(unique);
     if (!st) {
         (void)snprintf(new->home.temp_prefix, sizeof new->home.temp_prefix, "%.16s", unique);
         st = open_all(new, error);
@@ -343,8 +341,9 @@ struct subvolume *subvolumes_find(struct subvolumes *disks, unsigned index)
 /* The lookup is repeated under the lock, because another thread may have added the subvolume. */
 struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index)
 {
+    assert(index < PATH_SUBVOLUMES);
     struct subvolume *sub = subvolumes_find(disks, index);
-    if (sub || index >= PATH_SUBVOLUMES)
+    if (sub)
         return sub;
 
     SCOPED_LOCK(&disks->lock);
@@ -370,8 +369,7 @@ static bool may_have_changed(struct subvolumes *disks)
     return !subvolume_is_resting(top);
 }
 
-/* Adds subvolume directories that have appeared in DIR. If memory runs out, the next check tries
- * again. */
+/* Adds subvolume directories that have appeared in DIR. */
 static void discover(struct subvolumes *disks)
 {
     DIR *dir = disk_list(disks->home.dir_fd, ".", 0);
@@ -387,9 +385,8 @@ static void discover(struct subvolumes *disks)
     const struct dirent *entry;
     while ((entry = readdir(dir))) {
         unsigned index = path_subvolume(entry->d_name, strlen(entry->d_name));
-        if (index != 0 && !subvolumes_get(disks, index))
-            log_event(LOG_ERROR, "subvolume", "subvolume=\"%s\" error=\"out of memory\"",
-                      entry->d_name);
+        if (index != 0)
+            subvolumes_get(disks, index);
     }
     (void)closedir(dir);
 }

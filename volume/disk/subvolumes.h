@@ -35,7 +35,7 @@ struct subvolumes_options {
  * - The status of a failed system call.
  *
  * After a failure, nothing is left open, and *error is a message that the caller frees, or NULL if
- * memory ran out.
+ * the status is the only explanation.
  */
 enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_options *options,
                             char **error) MUST_CHECK;
@@ -54,9 +54,8 @@ int subvolumes_meta_fd(const struct subvolumes *disks);
 struct subvolume *subvolumes_find(struct subvolumes *disks, unsigned index);
 
 /* Like subvolumes_find(), but adds an unknown subvolume to the table, without creating its
- * directory. It may wait for a lock. Returns NULL if memory runs out or the index is out of
- * range. */
-struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index) MUST_CHECK;
+ * directory. It may wait for a lock. The index must be less than PATH_SUBVOLUMES. */
+struct subvolume *subvolumes_get(struct subvolumes *disks, unsigned index);
 
 /* Discovers new subvolume directories, and checks all subvolumes one after another. Blocks. A
  * subvolume is skipped if another thread is checking it or its disk hangs, so a hung disk blocks

@@ -88,5 +88,5 @@ struct drives sysfs_drives_of(int fd)
 
     if (!name_btrfs_devices(fd, &pattern))
         buf_addf(&pattern, "/sys/dev/block/%u:%u", major(info.st_dev), minor(info.st_dev));
-    return buf_ok(&pattern) ? sysfs_drives_below(buf_text(&pattern)) : (struct drives){};
+    return sysfs_drives_below(buf_text(&pattern));
 }

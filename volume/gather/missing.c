@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/format/network/url.h"
@@ -27,9 +28,8 @@ struct missing {
 
 struct missing *missing_new(struct http_client *client, struct access_list *masters)
 {
-    struct missing *missing = malloc(sizeof *missing);
-    if (missing)
-        *missing = (struct missing){.client = client, .masters = masters};
+    struct missing *missing = xmalloc(sizeof *missing);
+    *missing = (struct missing){.client = client, .masters = masters};
     return missing;
 }
 
@@ -90,6 +90,5 @@ void missing_report(struct missing *missing, const char *path)
     json_close_object(&missing->body);
 
     url_begin(&url, master, ROUTE_DAMAGED);
-    if (buf_ok(&url) && buf_ok(&missing->body))
-        post(missing, buf_text(&url));
+    post(missing, buf_text(&url));
 }

@@ -15,7 +15,6 @@ struct access_list;
 struct http_client;
 struct missing;
 
-/* Returns NULL if there is no memory. */
 struct missing *missing_new(struct http_client *client, struct access_list *masters) MUST_CHECK;
 void missing_free(struct missing *missing); /* Must precede http_client_free(). Accepts NULL. */
 

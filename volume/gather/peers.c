@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -19,16 +20,11 @@ struct peers {
 struct peers *peers_new(int meta_fd)
 {
     SCOPED_BUF list = {};
-    struct peers *peers = malloc(sizeof *peers);
-    if (!peers)
-        return NULL;
+    struct peers *peers = xmalloc(sizeof *peers);
     *peers = (struct peers){.lock = PTHREAD_MUTEX_INITIALIZER};
 
-    bool has_list = durable_read(meta_fd, PEERS_FILE, &list) == ST_OK;
-    if (has_list && peers_set(peers, &list)) {
-        peers_free(peers);
-        return NULL;
-    }
+    if (durable_read(meta_fd, PEERS_FILE, &list) == ST_OK)
+        peers_set(peers, &list);
     return peers;
 }
 
@@ -41,7 +37,7 @@ void peers_free(struct peers *peers)
     free(peers);
 }
 
-enum status peers_set(struct peers *peers, const struct buf *list)
+void peers_set(struct peers *peers, const struct buf *list)
 {
     struct buf addresses = {};
     SCOPED_JSON *json = json_parse(buf_text(list), list->len, NULL);
@@ -50,15 +46,10 @@ enum status peers_set(struct peers *peers, const struct buf *list)
         const char *address = string_member(json_item(volumes, i), "address");
         buf_add(&addresses, address, strlen(address) + 1);
     }
-    if (!buf_ok(&addresses)) {
-        buf_free(&addresses);
-        return ST_NO_MEMORY;
-    }
 
     SCOPED_LOCK(&peers->lock);
     buf_free(&peers->addresses);
     peers->addresses = addresses;
-    return ST_OK;
 }
 
 /* Returns true if `location` is the volume at `address`, or one of its subvolumes. */

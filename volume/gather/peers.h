@@ -13,12 +13,12 @@
 struct buf;
 struct peers;
 
-/* Reads the saved list, which blocks. Returns NULL if there is no memory. */
+/* Reads the saved list, which blocks. */
 struct peers *peers_new(int meta_fd) MUST_CHECK;
 void peers_free(struct peers *peers); /* Accepts NULL. */
 
 /* Replaces the peers with those in a member list. A malformed list has none. */
-enum status peers_set(struct peers *peers, const struct buf *list) MUST_CHECK;
+void peers_set(struct peers *peers, const struct buf *list);
 
 /* Returns true if `location` is the address of a peer, optionally followed by a disk. */
 bool peers_include(struct peers *peers, const char *location) MUST_CHECK;

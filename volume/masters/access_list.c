@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/lock.h"
@@ -410,14 +411,12 @@ void access_list_trust_first(struct access_list *masters, const char *peer)
 
 /* Replaces the shard masters with those in the comma-separated `text`. Masters that remain keep
  * their resolved addresses. */
-static enum status parse_shards(struct access_list *masters, const char *text)
+static void parse_shards(struct access_list *masters, const char *text)
 {
     size_t max = 1, count = 0;
     for (const char *at = text; *at && max < SHARD_MASTERS; at++)
         max += *at == ',';
-    struct shard_master *shards = calloc(max, sizeof *shards);
-    if (!shards)
-        return ST_NO_MEMORY;
+    struct shard_master *shards = xcalloc(max, sizeof *shards);
 
     SCOPED_LOCK(&masters->lock);
     for (size_t len; *text && count < max; text += len + (text[len] == ',')) {
@@ -435,7 +434,6 @@ static enum status parse_shards(struct access_list *masters, const char *text)
     masters->shards = shards;
     masters->shard_count = count;
     masters->resolved_ms = 0;
-    return ST_OK;
 }
 
 static void read_shards(struct access_list *masters)
@@ -443,17 +441,16 @@ static void read_shards(struct access_list *masters)
     SCOPED_BUF text = {};
     enum status st = durable_read(masters->dir_fd, SHARDS_FILE, &text);
     if (!st)
-        st = parse_shards(masters, buf_text(&text));
-    if (st && st != ST_NOT_FOUND)
+        parse_shards(masters, buf_text(&text));
+    else if (st != ST_NOT_FOUND)
         log_event(LOG_WARN, "pull", "doing=\"read .larder/%s\" error=\"%s\"", SHARDS_FILE,
                   status_text(st));
 }
 
 void access_list_set_shards(struct access_list *masters, const char *text)
 {
-    enum status st = parse_shards(masters, text);
-    if (!st)
-        st = durable_write(masters->dir_fd, SHARDS_FILE, text, strlen(text));
+    parse_shards(masters, text);
+    enum status st = durable_write(masters->dir_fd, SHARDS_FILE, text, strlen(text));
     if (st)
         log_event(LOG_WARN, "pull", "doing=\"write .larder/%s\" error=\"%s\"", SHARDS_FILE,
                   status_text(st));
@@ -465,10 +462,7 @@ void access_list_set_shards(struct access_list *masters, const char *text)
 struct access_list *access_list_new(const struct option_list *list, int dir_fd)
 {
     struct access_list *masters =
-        calloc(1, sizeof *masters + list->count * sizeof masters->seen_ms[0]);
-    if (!masters)
-        return NULL;
-
+        xcalloc(1, sizeof *masters + list->count * sizeof masters->seen_ms[0]);
     (void)pthread_mutex_init(&masters->lock, NULL);
     (void)pthread_mutex_init(&masters->save_lock, NULL);
     masters->list = list;

@@ -28,7 +28,7 @@ enum { ACCESS_LIST_ADVICE = 512, ACCESS_LIST_ADDRESS = 280 };
 
 /* Creates the access list. `list` holds the "host:port" entries of --master, and must outlive the
  * result. Host names are resolved now, which blocks. `dir_fd` is DIR/.larder, and the caller keeps
- * ownership of it. Returns NULL if memory runs out. */
+ * ownership of it. */
 struct access_list *access_list_new(const struct option_list *list, int dir_fd) MUST_CHECK;
 /* NULL is allowed. */
 void access_list_free(struct access_list *masters);

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/lock.h"
@@ -58,10 +59,7 @@ struct lookups {
 
 struct lookups *lookups_new(struct access_list *masters)
 {
-    struct lookups *lookups = calloc(1, sizeof *lookups);
-    if (!lookups)
-        return NULL;
-
+    struct lookups *lookups = xcalloc(1, sizeof *lookups);
     (void)pthread_mutex_init(&lookups->lock, NULL);
     lookups->masters = masters;
     lookups->pool = pool_new(THREADS, THREADS);
@@ -206,14 +204,14 @@ static int send_request(struct lookups *lookups, struct http_fetcher *fetcher,
     return master_request_send(&request, master);
 }
 
-/* Sets the object's content type and stored headers from `text`, unless the file still has its own.
- * Returns false if memory runs out. */
-static bool restore_headers(struct store_object *object, const char *text)
+/* Sets the object's content type and stored headers from `text`, unless the file still has its
+ * own. */
+static void restore_headers(struct store_object *object, const char *text)
 {
     SCOPED_BUF copy = {}, kept = {};
     buf_adds(&copy, text);
 
-    char *at = buf_ok(&copy) ? copy.data : NULL;
+    char *at = copy.data;
     for (const char *name, *line; at && stored_headers_next(&at, &name, &line);) {
         if (strcmp(name, "Content-Type") != 0)
             (void)stored_headers_add(&kept, name, line);
@@ -224,7 +222,6 @@ static bool restore_headers(struct store_object *object, const char *text)
     if (!object->headers[0])
         (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&kept));
     object->attributes.has_headers = object->headers[0];
-    return buf_ok(&copy) && buf_ok(&kept);
 }
 
 /* Fills in the lookup from a master's response, and sets `found` if that is valid. The response has
@@ -240,8 +237,7 @@ static void parse_response(struct lookup *lookup, const char *text, uint64_t gen
         return;
 
     if (meta_decode(&meta, text + MD5_HEX + 1, generation, md5)) {
-        if (!restore_headers(lookup->object, meta.headers))
-            return;
+        restore_headers(lookup->object, meta.headers);
         lookup->object->index_time_ms = meta.time_ms;
         lookup->has_size = true;
         lookup->other_size = meta.stored_size != lookup->object->size;
@@ -286,7 +282,7 @@ void lookup_run(struct lookups *lookups, struct lookup *lookup)
 
     struct http_fetcher *fetcher = take_fetcher(lookups);
     int status = 0;
-    if (fetcher && buf_ok(&body))
+    if (fetcher)
         status = send_request(lookups, fetcher, &body);
 
     if (status == 200) {

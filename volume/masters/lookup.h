@@ -32,7 +32,7 @@ struct lookup {
     void *arg;
 };
 
-/* `masters` must outlive the result. Returns NULL if memory or threads run out. */
+/* `masters` must outlive the result. Returns NULL if no thread can be started. */
 struct lookups *lookups_new(struct access_list *masters) MUST_CHECK;
 /* Waits for the lookups that were started. NULL is allowed. */
 void lookups_free(struct lookups *lookups);

@@ -37,8 +37,6 @@ static int send_to(const struct master_request *request, const struct buf *url)
         .timeout_ms = request->timeout_ms,
     };
 
-    if (!buf_ok(url))
-        return 0;
     return request->send(request, &spec);
 }
 

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
@@ -141,15 +142,9 @@ static void registration_due(void *arg)
         .timeout_ms = TIMEOUT_MS,
     };
 
-    reg->call = NULL;
-    if (buf_ok(&url))
-        reg->call = http_call_start(reg->registrar->client, &spec);
+    reg->call = http_call_start(reg->registrar->client, &spec);
     free(reg->redirect);
     reg->redirect = NULL;
-    if (!reg->call) {
-        log_event(LOG_ERROR, "register", "master=%s error=\"out of memory\"", reg->master);
-        try_later(reg);
-    }
 }
 
 /* Writes a one-line reason for a failed registration to `text`. status_text() is not used because
@@ -207,12 +202,10 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     reg->call = NULL;
 
     if (location) {
-        reg->redirect = strdup(location);
-        if (reg->redirect) {
-            reg->redirects++;
-            loop_timer_set(reg->timer, 0);
-            return;
-        }
+        reg->redirect = xstrdup(location);
+        reg->redirects++;
+        loop_timer_set(reg->timer, 0);
+        return;
     }
     reg->redirects = 0;
 
@@ -258,44 +251,35 @@ static void registration_done(void *arg, struct http_call *call, enum status st)
     }
 }
 
-/* Adds a registration, and returns false if memory runs out. The entry is counted first, so that
- * registrar_free() can clean up after a failure. */
-static bool add_master(struct registrar *registrar, struct loop *loop, const char *master)
+static void add_master(struct registrar *registrar, struct loop *loop, const char *master)
 {
     struct registration *reg = &registrar->list[registrar->count++];
     reg->registrar = registrar;
     (void)snprintf(reg->master, sizeof reg->master, "%s", master);
     reg->wait_ms = RETRY_MIN_MS;
     reg->timer = loop_timer_new(loop, registration_due, reg);
-    if (reg->timer)
-        loop_timer_set(reg->timer, master[0] ? 0 : RETRY_MIN_MS);
-    return reg->timer != NULL;
+    loop_timer_set(reg->timer, master[0] ? 0 : RETRY_MIN_MS);
 }
 
 struct registrar *registrar_new(struct loop *loop, const struct config *config,
                                 struct access_list *masters, const char *id, uint16_t port)
 {
-    size_t count = config->masters.count;
-    struct registrar *new = calloc(1, sizeof *new + (count + 1) * sizeof new->list[0]);
-    if (!new)
+    struct http_client *client = http_client_new(loop, 1);
+    if (!client)
         return NULL;
 
+    size_t count = config->masters.count;
+    struct registrar *new = xcalloc(1, sizeof *new + (count + 1) * sizeof new->list[0]);
     (void)snprintf(new->header, sizeof new->header, HEADER_IDENTITY ": %s", id);
     new->masters = masters;
     new->spin_up_ms = wake_hours_spin_up_ms(config->wake_hours);
     new->started_ms = loop_now_ms();
     new->base = config_base(config, port);
-    new->client = http_client_new(loop, 1);
-
-    bool ok = new->base != NULL && new->client != NULL;
+    new->client = client;
 
     /* The last registration has no fixed master. It is the one for the shards. */
-    for (size_t i = 0; i <= count && ok; i++)
-        ok = add_master(new, loop, i < count ? config->masters.items[i] : "");
-    if (!ok) {
-        registrar_free(new);
-        return NULL;
-    }
+    for (size_t i = 0; i <= count; i++)
+        add_master(new, loop, i < count ? config->masters.items[i] : "");
     return new;
 }
 

@@ -17,7 +17,7 @@ struct registrar;
  * volume, the masters of the shards are tried one after another.
  *
  * Everything runs on `loop`. `masters` must outlive the result. `port` is the port that the server
- * is listening on. Returns NULL if memory runs out.
+ * is listening on. Returns NULL if file descriptors run out.
  */
 struct registrar *registrar_new(struct loop *loop, const struct config *config,
                                 struct access_list *masters, const char *id,

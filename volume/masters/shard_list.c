@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -40,10 +41,7 @@ struct shard_list {
 
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters)
 {
-    struct shard_list *shards = calloc(1, sizeof *shards);
-    if (!shards)
-        return NULL;
-
+    struct shard_list *shards = xcalloc(1, sizeof *shards);
     shards->disks = disks;
     shards->masters = masters;
     (void)pthread_mutex_init(&shards->writing, NULL);
@@ -137,9 +135,7 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
         if (list->shards[i].masters_len)
             buf_addf(&masters, "%.*s,", (int)list->shards[i].masters_len, list->shards[i].masters);
 
-    if (!buf_ok(&text) || !buf_ok(&masters)) {
-        st = ST_NO_MEMORY;
-    } else if (!list->count) {
+    if (!list->count) {
         if (unlinkat(meta, OWNER_LIST_FILE, 0) && errno != ENOENT)
             st = status_of_errno(errno);
     } else if (strcmp(buf_text(&text), buf_text(&shards->text)) != 0) {

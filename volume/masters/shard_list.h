@@ -12,8 +12,7 @@
 struct access_list;
 struct shard_list;
 
-/* Loads the list. Both arguments must outlive the result. Returns NULL if memory runs out.
- * Blocks. */
+/* Loads the list. Both arguments must outlive the result. Blocks. */
 struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
 void shard_list_free(struct shard_list *shards);
 

@@ -31,7 +31,7 @@ static bool probe_master(struct http_fetcher *fetcher, const char *master)
     url_put_flag(&url, VOLUME_STOPPING);
 
     const struct http_call_spec spec = {.method = "HEAD", .url = url.data, .timeout_ms = PROBE_MS};
-    if (!buf_ok(&url) || !http_fetch(fetcher, &spec))
+    if (!http_fetch(fetcher, &spec))
         return true;
     return http_fetch_fault(fetcher) != HTTP_FAULT_PORT_CLOSED;
 }

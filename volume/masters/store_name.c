@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/lock.h"
@@ -43,9 +44,7 @@ static void read_name(struct store_name *stored)
 
 struct store_name *store_name_new(int dir_fd)
 {
-    struct store_name *stored = malloc(sizeof *stored);
-    if (!stored)
-        return NULL;
+    struct store_name *stored = xmalloc(sizeof *stored);
     *stored = (struct store_name){
         .dir_fd = dir_fd, .writing = PTHREAD_MUTEX_INITIALIZER, .lock = PTHREAD_MUTEX_INITIALIZER};
     read_name(stored);

@@ -12,7 +12,7 @@
 struct store_name;
 
 /* Loads the name. `dir_fd` is DIR/.larder, which the caller must keep open until store_name_free().
- * An invalid file is logged and ignored. Returns NULL if memory runs out. Blocks. */
+ * An invalid file is logged and ignored. Blocks. */
 struct store_name *store_name_new(int dir_fd) MUST_CHECK;
 void store_name_free(struct store_name *stored);
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -55,27 +56,20 @@ static void backfill_free(struct backfill *backfill)
 
 static struct backfill *backfill_new(struct backfills *all, const struct verified_file *file)
 {
-    struct backfill *backfill = malloc(sizeof *backfill);
-    if (!backfill)
+    struct md5 *md5 = md5_new();
+    if (!md5)
         return NULL;
 
-    *backfill = (struct backfill){.all = all,
-                                  .file = *file,
-                                  .result = CHECK_AGAIN,
-                                  .md5 = md5_new(),
-                                  .sums = checksums_new()};
-    if (!backfill->md5 || !backfill->sums) {
-        backfill_free(backfill);
-        return NULL;
-    }
+    struct backfill *backfill = xmalloc(sizeof *backfill);
+    *backfill = (struct backfill){
+        .all = all, .file = *file, .result = CHECK_AGAIN, .md5 = md5, .sums = checksums_new()};
     return backfill;
 }
 
 struct backfills *backfills_new(void)
 {
-    struct backfills *all = calloc(1, sizeof *all);
-    if (all)
-        (void)pthread_mutex_init(&all->lock, NULL);
+    struct backfills *all = xcalloc(1, sizeof *all);
+    (void)pthread_mutex_init(&all->lock, NULL);
     return all;
 }
 
@@ -180,8 +174,6 @@ static enum check_result finish(struct backfill *backfill, const struct store_op
         memcpy(backfill->late_md5, object->attributes.md5, sizeof backfill->late_md5);
         checksums_finish(backfill->sums, object->attributes.md5);
     }
-    if (!buf_ok(backfill_checksums(backfill)))
-        return CHECK_FAILED;
 
     backfill->saved = checksum_file_commit(&draft, op, backfill_checksums(backfill));
     log_event(LOG_INFO, "checksums",

@@ -20,11 +20,11 @@ struct backfill;
 struct backfills;
 struct buf;
 
-/* Creates the set of backfills for a volume server. Returns NULL if there is no memory. */
+/* Creates the set of backfills for a volume server. */
 struct backfills *backfills_new(void) MUST_CHECK;
 void backfills_free(struct backfills *all);
 
-/* Finds or starts the backfill of an open object. Returns NULL if there is no memory. */
+/* Finds or starts the backfill of an open object. Returns NULL if OpenSSL lacks MD5. */
 struct backfill *backfill_join(struct backfills *all, const struct store_object *object) MUST_CHECK;
 /* Releases the reference that backfill_join() returned. Accepts NULL. */
 void backfill_leave(struct backfill *backfill);

@@ -16,7 +16,7 @@ enum check_result {
     /* A checksum does not match, or the file has become shorter. This has been logged. */
     CHECK_CORRUPT,
     CHECK_UNREADABLE, /* A read failed. This has been logged. */
-    CHECK_FAILED      /* Memory ran out, or the digest could not be computed. */
+    CHECK_FAILED      /* A read got no memory, or the digest could not be computed. */
 };
 
 /* Reads all of a small object into `to`, and compares it with its MD5. */

@@ -139,7 +139,7 @@ static void write_draft(struct checksum_draft *draft, const struct store_op *op,
     struct subvolume *sub = subvolumes_find(op->disks, op->subvolume);
     enum status st;
     int root = -1;
-    if (!draft->failed && buf_ok(output))
+    if (!draft->failed)
         root = draft->root ? *draft->root : store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     draft->failed = root < 0;
     if (draft->failed)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 
 #define TRAILER_START "larder-checksums 1 "
@@ -51,15 +52,8 @@ static void end_block(void *arg, const char sum[SUM])
 
 struct checksums *checksums_new(void)
 {
-    struct checksums *sums = calloc(1, sizeof *sums);
-    if (!sums)
-        return NULL;
+    struct checksums *sums = xcalloc(1, sizeof *sums);
     sums->digest = block_digest_new();
-    if (!sums->digest) {
-        free(sums);
-        return NULL;
-    }
-
     block_digest_observe(sums->digest, end_block, sums);
     return sums;
 }

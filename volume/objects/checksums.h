@@ -42,7 +42,7 @@ enum {
 
 struct checksums;
 
-/* Starts computing the checksums of an object. Returns NULL if there is no memory. */
+/* Starts computing the checksums of an object. */
 struct checksums *checksums_new(void) MUST_CHECK;
 void checksums_free(struct checksums *sums);
 

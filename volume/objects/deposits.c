@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/pool.h"
@@ -71,9 +72,8 @@ static struct entry *unlist_by_id(struct deposits *deposits, const char *id, uns
 
 struct deposits *deposits_new(void)
 {
-    struct deposits *deposits = calloc(1, sizeof *deposits);
-    if (deposits)
-        (void)pthread_mutex_init(&deposits->lock, NULL);
+    struct deposits *deposits = xcalloc(1, sizeof *deposits);
+    (void)pthread_mutex_init(&deposits->lock, NULL);
     return deposits;
 }
 
@@ -90,12 +90,7 @@ void deposits_free(struct deposits *deposits)
 enum status deposits_add(struct deposits *deposits, const char *id, const struct store_op *op,
                          const struct deposited *upload)
 {
-    struct entry *entry = malloc(sizeof *entry);
-    if (!entry) {
-        writing_abort(upload->writing);
-        return ST_NO_MEMORY;
-    }
-
+    struct entry *entry = xmalloc(sizeof *entry);
     *entry = (struct entry){
         .upload = *upload,
         .op = {.disks = op->disks, .subvolume = op->subvolume, .file = "a deposit", .request = "-"},

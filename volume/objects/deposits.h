@@ -29,7 +29,6 @@ struct deposit_counts {
     uint64_t waiting, adopted, discarded, expired;
 };
 
-/* Returns NULL if there is no memory. */
 struct deposits *deposits_new(void) MUST_CHECK;
 /* Removes the remaining deposits. Accepts NULL. */
 void deposits_free(struct deposits *deposits);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
@@ -154,7 +155,7 @@ static bool append(struct early_join *join, const char *file)
     buf_add(&join->held, &identity, sizeof identity);
     (void)pthread_mutex_unlock(&join->joins->lock);
 
-    bool ok = buf_ok(&join->held) && identity.md5[0];
+    bool ok = identity.md5[0];
     /* The size of the first part guarantees that the MD5 of the result may be deferred. */
     if (ok && !join->copy.writing)
         ok = part.size > CHECKSUMS_ABOVE && begin(join);
@@ -244,10 +245,7 @@ static void *run(void *arg)
 struct early_joins *early_joins_new(struct backfills *backfills)
 {
     pthread_condattr_t monotonic;
-    struct early_joins *joins = calloc(1, sizeof *joins);
-    if (!joins)
-        return NULL;
-
+    struct early_joins *joins = xcalloc(1, sizeof *joins);
     joins->backfills = backfills;
     (void)pthread_mutex_init(&joins->lock, NULL);
     (void)pthread_condattr_init(&monotonic);
@@ -326,7 +324,7 @@ static struct early_join *find(const struct early_joins *joins, unsigned subvolu
     return NULL;
 }
 
-/* Returns NULL if there is no free slot, memory or thread. */
+/* Returns NULL if there is no free slot or thread. */
 static struct early_join *start(struct early_joins *joins, struct subvolumes *disks,
                                 unsigned subvolume, const struct key *upload)
 {
@@ -335,11 +333,9 @@ static struct early_join *start(struct early_joins *joins, struct subvolumes *di
         slot++;
     if (slot == JOINS)
         return NULL;
-    struct early_join *join = calloc(1, sizeof *join);
-    if (!join)
-        return NULL;
 
     clear_slot(joins, slot);
+    struct early_join *join = xcalloc(1, sizeof *join);
     join->joins = joins;
     join->upload = *upload;
     join->next = 1;
@@ -394,7 +390,7 @@ void early_joins_note_put(struct early_joins *joins, struct subvolumes *disks,
         if (number < join->next)
             join->dropped = true;
         else if (number < join->next + WINDOW && !*file)
-            *file = strdup(path->file);
+            *file = xstrdup(path->file);
         (void)pthread_cond_broadcast(&joins->changed);
     }
 }

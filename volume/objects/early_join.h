@@ -31,7 +31,7 @@ struct early_part {
 };
 struct early_part early_part_of(const struct store_object *part);
 
-/* Returns NULL if there is no memory. `backfills` must outlive the result. */
+/* `backfills` must outlive the result. */
 struct early_joins *early_joins_new(struct backfills *backfills) MUST_CHECK;
 /* Drops all early joins, and starts no new ones. */
 void early_joins_stop(struct early_joins *joins);

@@ -105,9 +105,6 @@ enum status join_measure(struct join *join)
 struct writing *join_adopt(struct join *join, struct early_joins *early)
 {
     const struct early_part *parts = (const void *)join->identities.data;
-    if (!buf_ok(&join->identities))
-        return NULL;
-
     struct writing *writing = early_joins_take(early, join->op, parts, join->parts, &join->adopted);
     for (size_t i = 0; i < join->adopted; i++)
         join->adopted_size += parts[i].file.size;

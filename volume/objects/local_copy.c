@@ -124,7 +124,7 @@ static enum status copy_by_md5(struct range *range)
 {
     struct md5 *md5 = md5_new();
     if (!md5)
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
 
     enum status st = copy_chunks(range, md5);
     if (!st)
@@ -173,7 +173,7 @@ static enum status copy_by_blocks(struct range *range)
     struct block_reader *reader =
         block_reader_new(range->copy->backfills, range->op, range->source);
     char *buffer = huge_pages_new(HUGE_PAGE);
-    enum status st = reader && buffer ? ST_OK : ST_NO_MEMORY;
+    enum status st = buffer ? ST_OK : ST_NO_MEMORY;
     while (!st && range->next < range->end)
         st = copy_blocks_step(range, reader, buffer);
     free(buffer);

@@ -8,6 +8,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
+
 struct memory_budget {
     size_t total;
     atomic_size_t left;
@@ -15,9 +17,7 @@ struct memory_budget {
 
 struct memory_budget *memory_budget_new(size_t bytes)
 {
-    struct memory_budget *budget = malloc(sizeof *budget);
-    if (!budget)
-        return NULL;
+    struct memory_budget *budget = xmalloc(sizeof *budget);
     budget->total = bytes;
     atomic_init(&budget->left, bytes);
     return budget;

@@ -1,7 +1,7 @@
 /*
  * A memory budget limits the memory that all responses of a volume server hold together. A response
  * holds its buffer until the client has received it, so without a limit, slow clients could use up
- * all memory.
+ * all memory. A second budget does the same for the request bodies that are read into memory.
  *
  * The budget only counts bytes, and callers allocate the memory themselves. It may be used on any
  * thread.
@@ -14,7 +14,7 @@
 
 struct memory_budget;
 
-/* Creates a budget of `bytes`. Returns NULL if there is no memory. */
+/* Creates a budget of `bytes`. */
 struct memory_budget *memory_budget_new(size_t bytes) MUST_CHECK;
 void memory_budget_free(struct memory_budget *budget);
 

@@ -40,8 +40,6 @@ enum status set_aside_file(const struct store_op *op, uint64_t number)
 {
     SCOPED_BUF path = {};
     buf_addf(&path, ".larder/" SET_ASIDE_DIRECTORY "/%" PRIu64 "/%s", number, op->file);
-    if (!buf_ok(&path))
-        return ST_NO_MEMORY;
 
     struct subvolume *sub;
     enum status st;

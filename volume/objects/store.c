@@ -53,11 +53,6 @@ enum subvolume_use store_use_of_reserve(const struct store_op *op)
 int store_enter(const struct store_op *op, int use, struct subvolume **sub, enum status *st)
 {
     *sub = subvolumes_get(op->disks, op->subvolume);
-    if (!*sub) {
-        *st = ST_NO_MEMORY;
-        return -1;
-    }
-
     int root = subvolume_enter(*sub, (enum subvolume_use)use, op->request, st);
     if (root >= 0 || *st != ST_NO_SPACE || use != SUBVOLUME_WRITE)
         return root;

@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
@@ -165,8 +166,6 @@ static enum status update_tombstone(const struct store_op *op, const struct key 
     struct tombstone tomb = {.op = op, .root = -1, .generation = generation};
     buf_adds(&path, TOMBSTONES);
     enum status st = name_path(&path, key, 0, NAMING_LARDER, REPLICA_LABEL);
-    if (!st && !buf_ok(&path))
-        st = ST_NO_MEMORY;
     tomb.path = buf_text(&path);
 
     if (!st)
@@ -250,16 +249,13 @@ static enum status descend(struct tombstone_walk *walk)
 enum status tombstone_walk_begin(struct tombstone_walk **walk, const struct store_op *op)
 {
     enum status st;
-    struct tombstone_walk *w = calloc(1, sizeof *w);
-    if (!w)
-        return ST_NO_MEMORY;
-
+    struct tombstone_walk *w = xcalloc(1, sizeof *w);
     w->op = op;
     w->prefix = "{\"tombstones\":[\n";
     w->root = store_enter(op, SUBVOLUME_READ, &w->sub, &st);
     if (w->root >= 0) {
         buf_adds(&w->path, TOMBSTONES);
-        st = buf_ok(&w->path) ? descend(w) : ST_NO_MEMORY;
+        st = descend(w);
     }
 
     if (st && st != ST_NOT_FOUND) {
@@ -278,8 +274,6 @@ static enum status visit(struct tombstone_walk *walk, struct buf *out, const cha
     uint64_t generation = 0;
 
     buf_addf(&walk->path, "/%s", name);
-    if (!buf_ok(&walk->path))
-        return ST_NO_MEMORY;
     if (fstatat(walk->root, buf_text(&walk->path), &info, AT_SYMLINK_NOFOLLOW))
         return list_error(walk, errno);
     if (S_ISDIR(info.st_mode))
@@ -330,7 +324,7 @@ enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out, bo
      * opened. */
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"tombstones\":[]}\n");
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 void tombstone_walk_free(struct tombstone_walk *walk)

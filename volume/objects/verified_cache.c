@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 
 /* An object is cached without its attributes if its Content-Type and other stored headers do not
@@ -31,8 +32,8 @@ struct verified_cache {
 
 struct verified_cache *verified_cache_new(void)
 {
-    struct verified_cache *cache = calloc(1, sizeof *cache);
-    for (unsigned i = 0; cache && i < LOCKS; i++)
+    struct verified_cache *cache = xcalloc(1, sizeof *cache);
+    for (unsigned i = 0; i < LOCKS; i++)
         (void)pthread_mutex_init(&cache->locks[i], NULL);
     return cache;
 }

@@ -27,7 +27,7 @@ enum { VERIFIED_CACHE_ENTRIES = 64 * 1024, VERIFIED_CACHE_MS = 60 * 1000 };
 
 struct verified_cache;
 
-/* Creates a cache, which takes about 10 MiB. Returns NULL if there is no memory. */
+/* Creates a cache, which takes about 10 MiB. */
 struct verified_cache *verified_cache_new(void) MUST_CHECK;
 void verified_cache_free(struct verified_cache *cache);
 

@@ -43,6 +43,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/planted.h"
@@ -107,15 +108,13 @@ static enum status failed(struct writing *w, const char *action, int err)
 
 enum status writing_begin(struct writing **writing, const struct store_op *op)
 {
-    enum status st = ST_NO_MEMORY;
-    struct writing *w = malloc(sizeof *w);
-    if (!w)
-        return ST_NO_MEMORY;
+    enum status st = ST_INTERNAL; /* This is the result if OpenSSL lacks MD5. */
+    struct writing *w = xmalloc(sizeof *w);
     *w = (struct writing){
         .op = op, .fd = -1, .place.fd = -1, .md5 = md5_new(), .sums = checksums_new()};
 
     w->root = -1;
-    if (w->md5 && w->sums)
+    if (w->md5)
         w->root = store_enter(op, SUBVOLUME_WRITE, &w->sub, &st);
     if (w->root >= 0) {
         w->disk = subvolume_disk(w->sub);
@@ -418,9 +417,8 @@ static bool needs_headers(const struct writing *w, const char *headers)
 {
     SCOPED_BUF properties = {};
     properties_select(&properties, headers);
-    bool has_properties = properties.len || !buf_ok(&properties);
-    if (!strcmp(buf_text(&properties), PROPERTY_TAGS ": " TAGS_LOST "\n") && buf_ok(&properties))
-        has_properties = false;
+    bool has_properties =
+        properties.len && strcmp(buf_text(&properties), PROPERTY_TAGS ": " TAGS_LOST "\n") != 0;
 
     return strstr(headers, "Content-Encoding: ") || (has_properties && !is_sidecar(w->op->file));
 }

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
@@ -125,9 +126,6 @@ static const char *printable(struct wire_memory *memory, const char *text)
 {
     size_t len = strlen(text);
     char *copy = wire_allocate(memory, len + 1, 1);
-    if (!copy)
-        return "";
-
     memcpy(copy, text, len + 1);
     for (size_t i = 0, step; i < len; i += step ? step : 1) {
         step = text_utf8(copy + i, len - i);
@@ -153,7 +151,6 @@ static const char *owner_line(struct wire_memory *memory, const struct owner *ow
     SCOPED_BUF line = {};
     if (owner->store[0])
         owner_write(owner, &line);
-    memory->failed |= !buf_ok(&line);
     return wire_copy(memory, buf_text(&line));
 }
 
@@ -169,7 +166,6 @@ struct seen_epoch {
 struct epoch_set {
     struct seen_epoch *list; /* Sorted by shard. */
     size_t count;
-    bool failed;
 };
 
 /* Adds a disk's owner to the set, or merges it with the entry that has its shard and epoch. */
@@ -187,12 +183,7 @@ static void collect_epoch(void *arg, const struct shard_owner *entry, bool heard
         return;
     }
 
-    struct seen_epoch *grown = realloc(epochs->list, (epochs->count + 1) * sizeof *grown);
-    if (!grown) {
-        epochs->failed = true;
-        return;
-    }
-
+    struct seen_epoch *grown = xreallocarray(epochs->list, epochs->count + 1, sizeof *grown);
     memmove(grown + i + 1, grown + i, (epochs->count - i) * sizeof *grown);
     epochs->count++;
     grown[i] = (struct seen_epoch){.shard = entry->shard, .heard = heard, .owner = entry->owner};
@@ -213,7 +204,7 @@ static void add_shards(struct volume_health *report, struct service *service,
 
     report->shards = wire_allocate(memory, epochs.count, sizeof *report->shards);
     report->others = wire_allocate(memory, epochs.count, sizeof *report->others);
-    for (size_t i = 0; i < epochs.count && !memory->failed; i++) {
+    for (size_t i = 0; i < epochs.count; i++) {
         const struct seen_epoch *epoch = &epochs.list[i];
         if (i == 0 || epoch->shard != epochs.list[i - 1].shard)
             report->shards[report->shard_count++] = epoch->shard;
@@ -228,7 +219,6 @@ static void add_shards(struct volume_health *report, struct service *service,
         is_untrusted &&
         (secret_is_set() || access_list_contains(service->masters, http_request_peer(req)));
     report->shard_list = wire_copy(memory, buf_text(&list));
-    memory->failed |= epochs.failed || !buf_ok(&list);
     free(epochs.list);
 }
 
@@ -302,7 +292,7 @@ static void add_disks(struct volume_health *report, struct subvolumes *disks)
     struct health_check health = {.report = report, .disks = disks};
     unsigned end = subvolumes_end(disks); /* Another thread may add a disk meanwhile. */
     report->disks = wire_allocate(&report->memory, end, sizeof *report->disks);
-    for (unsigned i = 0; report->disks && i < end; i++) {
+    for (unsigned i = 0; i < end; i++) {
         struct subvolume *sub = subvolumes_find(disks, i);
         if (sub)
             add_disk(&health, sub);
@@ -380,7 +370,6 @@ void admin_health_start(struct service *service, struct http_request *req)
     }
 
     volume_health_write(&text, &report);
-    text.failed |= report.memory.failed || !buf_ok(&base);
     reply(req, HTTP_TEXT_JSON, &text);
 }
 
@@ -442,8 +431,6 @@ void admin_name_start(struct service *service, struct http_request *req)
     }
 
     struct name_request *request = flow_new(sizeof *request, service, req, NULL);
-    if (!request)
-        return;
     memcpy(request->name, name, sizeof name);
     flow_run(&request->flow, ST_OK, save_name, name_saved);
 }
@@ -543,8 +530,6 @@ void admin_owner_start(struct service *service, struct http_request *req)
     }
 
     struct claim_request *request = flow_new(sizeof *request, service, req, NULL);
-    if (!request)
-        return;
     request->flow.op.subvolume = subvolume;
     enum status st = read_claim(req, request) ? ST_OK : ST_BAD_REQUEST;
     flow_run(&request->flow, st, apply_claim, claim_applied);
@@ -597,6 +582,5 @@ void admin_shards_start(struct service *service, struct http_request *req)
     }
 
     struct shards_request *request = flow_new(sizeof *request, service, req, NULL);
-    if (request)
-        flow_read_body(&request->flow, OWNER_LIST_MAX, shards_read);
+    flow_read_body(&request->flow, OWNER_LIST_MAX, shards_read);
 }

@@ -84,8 +84,7 @@ static void respond(void *arg)
 void adopt_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct adoption *adoption = flow_new(sizeof *adoption, service, req, path);
-    if (adoption)
-        flow_run(&adoption->flow, check_headers(adoption), adopt, respond);
+    flow_run(&adoption->flow, check_headers(adoption), adopt, respond);
 }
 
 void discard_start(struct service *service, struct http_request *req, struct path *path)

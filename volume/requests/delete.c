@@ -122,8 +122,6 @@ void delete_start(struct service *service, struct http_request *req, struct path
     enum status st = ST_OK;
     size_t prefix;
     struct delete_request *del = flow_new(sizeof *del, service, req, path);
-    if (!del)
-        return;
     atomic_fetch_add(&service->counters.deletes, 1);
 
     bool drops_tombstone = tombstone && strcmp(tombstone, "drop") == 0;
@@ -178,9 +176,6 @@ static void undo_unlink(void *arg)
 void unlink_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct delete_request *del = flow_new(sizeof *del, service, req, path);
-    if (!del)
-        return;
-
     atomic_fetch_add(&service->counters.unlinks, 1);
     enum status st = path->directory ? ST_NOT_FOUND : flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
     const char *mark = http_request_header(req, HEADER_UNLINKED);

@@ -118,7 +118,7 @@ static void fail(struct gather *gather, enum status st)
     if (!is_redirected) {
         if (unreachable)
             http_reply_header(req, HEADER_UNREACHABLE, unreachable);
-        http_reply_status(req, st, buf_ok(&why) ? buf_text(&why) : NULL);
+        http_reply_status(req, st, buf_text(&why));
     }
     gather_free(gather);
 }
@@ -181,7 +181,7 @@ static void send_rest(void *arg, bool alive)
 {
     struct gather *gather = arg;
     const struct buf *unsent = &gather->unsent;
-    if (!alive || !buf_ok(unsent)) {
+    if (!alive) {
         finish(gather, false);
         return;
     }
@@ -229,7 +229,7 @@ static void proof_continue(void *arg, bool alive)
 {
     struct gather *gather = arg;
     gather->is_sending = false;
-    if (!alive || gather->lane->is_stopping || !buf_ok(&gather->unsent))
+    if (!alive || gather->lane->is_stopping)
         finish(gather, false);
     else if (gather->gatherer)
         loop_timer_set(gather->heartbeat, HEARTBEAT_MS);
@@ -292,10 +292,10 @@ static void proof_start(struct gather *gather)
     static const struct gatherer_sink sink = {proof_opened, proof_data, proof_ended};
     gather->md5 = md5_new();
     gather->heartbeat = loop_timer_new(gather->lane->loop, proof_heartbeat, gather);
-    if (gather->md5 && gather->heartbeat)
+    if (gather->md5)
         gatherer_read(gather->gatherer, 0, gather->object.size, &sink, gather);
     else
-        fail(gather, ST_NO_MEMORY);
+        fail(gather, ST_INTERNAL);
 }
 
 /* --- The gatherer's host (common/gather/host.h) --- */
@@ -331,8 +331,6 @@ static struct http_call *call_source(void *arg, const char *address, const char 
         full.stall_ms += full.stall_ms ? SPIN_UP_MS : 0;
     }
 
-    if (!buf_ok(&url))
-        return NULL;
     return http_call_start(gather->lane->client, &full);
 }
 
@@ -346,7 +344,7 @@ static const char *refuse_source(void *arg, const char *address)
     return "its server is not in this volume's member list";
 }
 
-static bool take_metadata(void *arg, const struct http_call *call)
+static void take_metadata(void *arg, const struct http_call *call)
 {
     struct store_object *object = &((struct gather *)arg)->object;
     SCOPED_BUF headers = {};
@@ -356,7 +354,6 @@ static bool take_metadata(void *arg, const struct http_call *call)
     (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&headers));
     (void)snprintf(object->attributes.type, sizeof object->attributes.type, "%s", type ? type : "");
     object->modified = (time_t)(last_modified_ms(call) / 1000);
-    return buf_ok(&headers);
 }
 
 static bool take_memory(void *arg, size_t bytes)
@@ -413,7 +410,7 @@ static enum status create_gatherer(struct gather *gather, const struct gather_pl
                                      .release_memory = release_memory,
                                      .arg = gather};
     gather->gatherer = gatherer_new(&host, plan, &key, generation, naming);
-    return gather->gatherer ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* --- The request --- */
@@ -434,9 +431,6 @@ void gather_start(struct service *service, struct http_request *req, struct path
     size_t len;
     const char *query = http_request_query(req, &len);
     struct gather *gather = flow_new(sizeof *gather, service, req, path);
-    if (!gather)
-        return;
-
     gather->lane = flow_lane(service, req);
     enum status st = ST_BAD_REQUEST;
     if (gather_plan_parse(query, len, &plan) && suits_request(&plan, req))

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/queue.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/http/server/http_request.h"
@@ -37,9 +38,9 @@ struct holds {
 
 struct holds *holds_new(void)
 {
-    struct holds *holds = malloc(sizeof *holds);
-    if (holds) /* Start at random, so that a release from before a restart matches no hold. */
-        *holds = (struct holds){.lock = PTHREAD_MUTEX_INITIALIZER, .last_number = hash_seed() / 4};
+    struct holds *holds = xmalloc(sizeof *holds);
+    /* Start at random, so that a release from before a restart matches no hold. */
+    *holds = (struct holds){.lock = PTHREAD_MUTEX_INITIALIZER, .last_number = hash_seed() / 4};
     return holds;
 }
 
@@ -90,14 +91,11 @@ static void check(void *arg)
         loop_timer_set(hold->timer, CHECK_MS);
 }
 
-bool hold_begin(struct service *service, struct http_request *req,
+void hold_begin(struct service *service, struct http_request *req,
                 void (*ended)(void *arg, bool alive), void *arg)
 {
     struct holds *holds = service->holds;
-    struct hold *hold = malloc(sizeof *hold);
-    if (!hold)
-        return false;
-
+    struct hold *hold = xmalloc(sizeof *hold);
     *hold = (struct hold){.service = service,
                           .lane = flow_lane(service, req),
                           .req = req,
@@ -105,10 +103,6 @@ bool hold_begin(struct service *service, struct http_request *req,
                           .message = {.fn = end, .arg = hold},
                           .ended = ended,
                           .arg = arg};
-    if (!hold->timer) {
-        free(hold);
-        return false;
-    }
 
     (void)pthread_mutex_lock(&holds->lock);
     hold->number = ++holds->last_number;
@@ -117,7 +111,6 @@ bool hold_begin(struct service *service, struct http_request *req,
 
     http_reply_headerf(req, HEADER_HOLD, "%" PRIu64, hold->number);
     loop_timer_set(hold->timer, CHECK_MS);
-    return true;
 }
 
 void release_start(struct service *service, struct http_request *req, struct path *path)

@@ -15,14 +15,14 @@ struct http_request;
 struct path;
 struct service;
 
-/* Creates the list of a server's holds. Returns NULL if there is no memory. */
+/* Creates the list of a server's holds. */
 struct holds *holds_new(void) MUST_CHECK;
 void holds_free(struct holds *holds); /* Accepts NULL. */
 
 /* Begins a hold, and adds its header to the response. `ended` runs once on the request's loop, and
- * `alive` is false if the gatherer has gone. Returns false if there is no memory. */
-bool hold_begin(struct service *service, struct http_request *req,
-                void (*ended)(void *arg, bool alive), void *arg) MUST_CHECK;
+ * `alive` is false if the gatherer has gone. */
+void hold_begin(struct service *service, struct http_request *req,
+                void (*ended)(void *arg, bool alive), void *arg);
 
 /* Handles a GET with `?release`. Takes ownership of `req` and `path`. */
 void release_start(struct service *service, struct http_request *req, struct path *path);

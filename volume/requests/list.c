@@ -15,6 +15,7 @@
  */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/http/server/http_server.h"
 #include "volume/objects/tombstone.h"
@@ -52,9 +53,6 @@ static void begin(struct service *service, struct http_request *req, struct path
                   enum list_kind kind)
 {
     struct list *list = flow_new(sizeof *list, service, req, path);
-    if (!list)
-        return;
-
     list->kind = kind;
     /* Without `meta`, the output has nginx's format, and `below` is ignored. */
     if (!http_request_has(req, "meta"))
@@ -81,12 +79,10 @@ static void begin_for_disk(struct service *service, struct http_request *req, en
 {
     char location[PATH_LIMIT] = "";
     long location_len = flow_query(req, "place", location, sizeof location);
-    struct path *path = malloc(sizeof *path);
+    struct path *path = xmalloc(sizeof *path);
 
     enum status st;
-    if (!path)
-        st = ST_NO_MEMORY;
-    else if (location_len < -1)
+    if (location_len < -1)
         st = ST_BAD_REQUEST;
     else if (location_len > 0)
         st = path_parse(path, location, (size_t)location_len);

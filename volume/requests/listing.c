@@ -27,6 +27,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
@@ -95,11 +96,12 @@ struct details {
 static enum status level_open(struct level *level, int fd)
 {
     level->dir = fdopendir(fd);
-    if (!level->dir)
+    enum status st = level->dir ? ST_OK : status_of_errno(errno);
+    if (st)
         (void)close(fd);
     level->count = level->next = 0;
     level->last_run = level->has_output = false;
-    return level->dir ? ST_OK : ST_NO_MEMORY;
+    return st;
 }
 
 static void level_close(struct level *level)
@@ -141,10 +143,7 @@ static enum status open_outer(struct listing *l)
 enum status listing_begin(struct listing **listing, const struct store_op *op,
                           enum listing_form form)
 {
-    struct listing *l = calloc(1, sizeof *l);
-    if (!l)
-        return ST_NO_MEMORY;
-
+    struct listing *l = xcalloc(1, sizeof *l);
     l->op = op;
     l->form = form;
     l->started_ms = loop_now_ms();
@@ -245,13 +244,10 @@ static enum status add_entry(struct listing *l, struct level *level, const struc
         kind = kind_of(&info);
     }
 
-    struct entry *run = grow_list(level->run, level->count, &level->capacity, sizeof level->run[0]);
-    if (!run)
-        return ST_NO_MEMORY;
-    level->run = run;
-    run[level->count++] = (struct entry){level->names.len, kind, found->d_ino};
+    level->run = grow_list(level->run, level->count, &level->capacity, sizeof level->run[0]);
+    level->run[level->count++] = (struct entry){level->names.len, kind, found->d_ino};
     buf_add(&level->names, found->d_name, strlen(found->d_name) + 1);
-    return buf_ok(&level->names) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* Sorts as nginx does: directories first, then bytewise by name. */
@@ -407,7 +403,6 @@ static void add_headers(const struct details *details, char *headers, struct buf
 
     if (lines.len != len)
         buf_adds(out, ", \"bad_headers\":true");
-    out->failed |= !buf_ok(&type) || !buf_ok(&lines);
 }
 
 /* Returns true if a nested listing may be added. A disk's root never gets nested listings, because
@@ -560,5 +555,5 @@ enum status listing_next(struct listing *l, struct buf *out, bool *more)
         return st;
     if (!*more)
         buf_adds(out, l->outer.has_output ? "\r\n]" : "]");
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }

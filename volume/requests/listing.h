@@ -18,7 +18,7 @@ enum listing_form { LISTING_BASIC, LISTING_META, LISTING_BELOW };
 
 /* Opens the directory that `op` names, which stays open until listing_free(). `op` must outlive the
  * listing. Returns ST_NOT_FOUND if the path does not exist or is not a directory. Other errors
- * include ST_UNAVAILABLE, ST_IO and ST_NO_MEMORY. */
+ * include ST_UNAVAILABLE and ST_IO. */
 enum status listing_begin(struct listing **listing, const struct store_op *op,
                           enum listing_form form) MUST_CHECK;
 

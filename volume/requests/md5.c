@@ -94,7 +94,7 @@ static enum status begin(struct md5_request *request)
         return ST_CONFLICT;
     request->backfill = backfill_join(flow->service->backfills, &request->object);
     request->check = CHECK_AGAIN;
-    return request->backfill ? ST_OK : ST_NO_MEMORY;
+    return request->backfill ? ST_OK : ST_INTERNAL;
 }
 
 /* If there is a cluster secret, routes.c has already authenticated the request. */
@@ -199,12 +199,9 @@ static enum status parse_request(struct md5_request *request)
 void md5_request_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct md5_request *request = flow_new(sizeof *request, service, req, path);
-    if (!request)
-        return;
-
     request->object.fd = -1;
     request->retry = loop_timer_new(http_request_loop(req), step_again, request);
-    enum status st = request->retry ? parse_request(request) : ST_NO_MEMORY;
+    enum status st = parse_request(request);
     if (!st)
         st = flow_admit(&request->flow, SUBVOLUME_READ, 0);
     flow_run(&request->flow, st, md5_open, md5_next);

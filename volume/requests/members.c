@@ -32,10 +32,9 @@ static void write_file(void *arg)
 
     SCOPED_LOCK(&writing);
     /* The peers come first, so that a full or read-only disk can still gather. */
-    flow->result = peers_set(flow->service->peers, &flow->body);
-    if (!flow->result)
-        flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), PEERS_FILE,
-                                     buf_text(&flow->body), flow->body.len);
+    peers_set(flow->service->peers, &flow->body);
+    flow->result = durable_write(subvolumes_meta_fd(flow->service->disks), PEERS_FILE,
+                                 buf_text(&flow->body), flow->body.len);
 }
 
 static void respond(void *arg)
@@ -65,9 +64,6 @@ static void body_ended(void *arg, enum status st)
 void admin_members_start(struct service *service, struct http_request *req)
 {
     struct flow *flow = flow_new(sizeof *flow, service, req, NULL);
-    if (!flow)
-        return;
-
     if (http_request_method(req) == HTTP_PUT)
         flow_read_body(flow, LIST_MAX, body_ended);
     else

@@ -61,6 +61,7 @@
 #include <strings.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -178,10 +179,7 @@ static void fetcher_free(struct fetcher *fetcher)
 
 struct pulls *pulls_new(void)
 {
-    struct pulls *pulls = calloc(1, sizeof *pulls);
-    if (!pulls)
-        return NULL;
-
+    struct pulls *pulls = xcalloc(1, sizeof *pulls);
     (void)pthread_mutex_init(&pulls->lock, NULL);
     pulls->queues = disk_queues_new(THREADS, WAITING, NULL);
     if (!pulls->queues) {
@@ -321,9 +319,6 @@ void pull_start(struct service *service, struct http_request *req, struct path *
 {
     struct pulls *pulls = service->pulls;
     struct pull *pull = flow_new(sizeof *pull, service, req, path);
-    if (!pull)
-        return;
-
     pull->flow.queues = pulls->queues;
     atomic_fetch_add(&service->counters.puts, 1);
 
@@ -398,9 +393,7 @@ static enum status parse_copy_from(struct pull *pull)
         return ST_BAD_REQUEST;
 
     /* Check the source's path. */
-    struct path *source = malloc(sizeof *source);
-    if (!source)
-        return ST_NO_MEMORY;
+    struct path *source = xmalloc(sizeof *source);
     enum status st = path_parse(source, target, gathers ? strcspn(target, "?") : strlen(target));
     if (!st && !local && path_key(source, &key, &source_prefix))
         st = ST_BAD_REQUEST;
@@ -441,7 +434,7 @@ static enum status parse_timeout(struct pull *pull)
     return ST_OK;
 }
 
-static enum status parse_erasure_headers(struct pull *pull)
+static void parse_erasure_headers(struct pull *pull)
 {
     pull->end.manifest = http_request_header(pull->flow.req, HEADER_MANIFEST);
     pull->end.unlinked = header_is(pull, HEADER_UNLINKED, "1");
@@ -450,16 +443,13 @@ static enum status parse_erasure_headers(struct pull *pull)
         /* A fragment that has to be computed is missing. One that is copied is only being moved. */
         if (pull->end.manifest && source_gathers(pull))
             pull->flow.fragment_use = SUBVOLUME_REPAIR;
-        return ST_OK;
+        return;
     }
 
     if (label_is_fragment(path_label(pull->flow.op.file)))
         pull->flow.fragment_use = SUBVOLUME_REPAIR; /* reserve_space() may allow less. */
     pull->watch = loop_timer_new(http_request_loop(pull->flow.req), watch_master, pull);
-    if (!pull->watch)
-        return ST_NO_MEMORY;
     watch_master(pull);
-    return ST_OK;
 }
 
 static enum status pull_check_headers(struct pull *pull)
@@ -483,7 +473,7 @@ static enum status pull_check_headers(struct pull *pull)
     if (!st)
         st = parse_timeout(pull);
     if (!st)
-        st = parse_erasure_headers(pull);
+        parse_erasure_headers(pull);
     if (!st)
         st = take_time(pull);
     if (!st && pull->own_headers)
@@ -634,8 +624,6 @@ static enum status begin_object(struct pull *pull, const struct http_call *sourc
         pull->end.expected = expected;
 
     set_deadline(pull);
-    if (!buf_ok(&pull->headers))
-        return ST_NO_MEMORY;
     return begin_writing(pull, pull->length);
 }
 
@@ -708,7 +696,7 @@ static void check_fetch(void *arg)
     loop_quit(fetcher->loop);
 }
 
-/* Returns an idle fetcher or a new one. Returns NULL if there is no memory. */
+/* Returns an idle fetcher or a new one. Returns NULL if file descriptors run out. */
 static struct fetcher *take_fetcher(struct pulls *pulls)
 {
     (void)pthread_mutex_lock(&pulls->lock);
@@ -719,19 +707,16 @@ static struct fetcher *take_fetcher(struct pulls *pulls)
     if (fetcher)
         return fetcher;
 
-    fetcher = calloc(1, sizeof *fetcher);
-    if (!fetcher)
-        return NULL;
-
+    fetcher = xcalloc(1, sizeof *fetcher);
     fetcher->loop = loop_new();
-    if (fetcher->loop) {
+    if (fetcher->loop)
         fetcher->client = http_client_new(fetcher->loop, IDLE_CONNECTIONS);
-        fetcher->timer = loop_timer_new(fetcher->loop, check_fetch, fetcher);
-    }
-    if (!fetcher->client || !fetcher->timer) {
+    if (!fetcher->client) {
         fetcher_free(fetcher);
         return NULL;
     }
+
+    fetcher->timer = loop_timer_new(fetcher->loop, check_fetch, fetcher);
     return fetcher;
 }
 
@@ -759,21 +744,18 @@ static void fetch(struct pull *pull)
     struct pulls *pulls = pull->flow.service->pulls;
     struct fetcher *fetcher = take_fetcher(pulls);
     if (!fetcher) {
-        pull->flow.result = ST_NO_MEMORY;
+        pull->flow.result = ST_BUSY;
         return;
     }
 
     pull->fetcher = fetcher;
     fetcher->pull = pull;
     fetcher->call = http_call_start(fetcher->client, &spec);
-    if (fetcher->call) {
-        set_deadline(pull);
-        loop_timer_set(fetcher->timer, CHECK_MS);
-        loop_run(fetcher->loop);
-        loop_timer_clear(fetcher->timer);
-    } else {
-        pull->flow.result = ST_NO_MEMORY;
-    }
+    set_deadline(pull);
+    loop_timer_set(fetcher->timer, CHECK_MS);
+    loop_run(fetcher->loop);
+    loop_timer_clear(fetcher->timer);
+
     if (fetcher->call)
         http_call_cancel(fetcher->call);
 

@@ -139,9 +139,6 @@ void put_start(struct service *service, struct http_request *req, struct path *p
 {
     static const struct http_body_sink sink = {put_received, put_body_ended};
     struct put *put = flow_new(sizeof *put, service, req, path);
-    if (!put)
-        return;
-
     atomic_fetch_add(&service->counters.puts, 1);
     enum status st = put_check_headers(put);
     if (st) {
@@ -368,7 +365,7 @@ static enum status put_read_trailer(struct put *put)
         if (!st)
             put->end.headers = buf_text(&put->headers);
     }
-    return buf_ok(&put->headers) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 static void put_body_ended(void *arg, enum status st)

@@ -14,8 +14,7 @@ struct pulls;
 /* Routes a request to its handler. This is an http_handler, and `arg` is the struct service. */
 void routes_handle(struct http_request *req, void *arg);
 
-/* These create the buffer pools for uploads, service->chunks and service->huge_chunks. They return
- * NULL if there is no memory. */
+/* These create the buffer pools for uploads, service->chunks and service->huge_chunks. */
 struct buffer_pool *put_chunks_new(void) MUST_CHECK;
 struct buffer_pool *put_huge_chunks_new(void) MUST_CHECK;
 /* Writes several small objects together. `puts` are the flows that flow_join() queued. */
@@ -23,7 +22,7 @@ void put_write_many(void *const *puts, unsigned count, struct disk_queue *queue)
 /* Runs a batch of PUTs or a batch of DELETEs. This is the disk_queue_run function of all disks. */
 void flow_run_batch(void *const *flows, unsigned count, struct disk_queue *queue);
 
-/* Creates the threads and state for pulls (pull.c). Returns NULL if memory or threads run out. */
+/* Creates the threads and state for pulls (pull.c). Returns NULL if no thread can be started. */
 struct pulls *pulls_new(void) MUST_CHECK;
 /* Cancels all current and future pulls, without waiting for them. */
 void pulls_stop(struct pulls *pulls);

@@ -102,6 +102,5 @@ void admin_roster_start(struct service *service, struct http_request *req)
     }
 
     struct roster_request *request = flow_new(sizeof *request, service, req, NULL);
-    if (request)
-        flow_read_body(&request->flow, ROSTER_TEXT_MAX, body_ended);
+    flow_read_body(&request->flow, ROSTER_TEXT_MAX, body_ended);
 }

@@ -196,6 +196,5 @@ static enum status prepare(struct salvage *salvage)
 void salvage_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct salvage *salvage = flow_new(sizeof *salvage, service, req, path);
-    if (salvage)
-        flow_run(&salvage->flow, prepare(salvage), salvage_work, salvage_finish);
+    flow_run(&salvage->flow, prepare(salvage), salvage_work, salvage_finish);
 }

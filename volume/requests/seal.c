@@ -51,9 +51,6 @@ void seal_start(struct service *service, struct http_request *req, struct path *
 {
     struct manifest manifest;
     struct seal_request *seal = flow_new(sizeof *seal, service, req, path);
-    if (!seal)
-        return;
-
     seal->manifest = http_request_header(req, HEADER_MANIFEST);
     bool is_valid = !path->directory && label_is_fragment(path_label(path->file)) &&
                     manifest_parse(seal->manifest, strlen(seal->manifest), &manifest);

@@ -273,7 +273,7 @@ enum examine_result examine_object(struct examine *examine)
 
     for (int reading = 1; reading <= 2 && result == EXAMINE_CORRUPT; reading++) {
         struct pass pass = {.md5 = md5_new(), .sums = checksums_new()};
-        if (pass.md5 && pass.sums)
+        if (pass.md5)
             result = read_all(examine, sub, &pass, &description, reading == 1);
         else
             result = EXAMINE_LATER;

@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -134,8 +135,6 @@ static enum status write_note(const struct store_op *op, struct subvolume *sub, 
     json_close_object(&text);
     json_break(&text);
 
-    if (!buf_ok(&text))
-        return ST_NO_MEMORY;
     enum status st = parents_open(&p, sub, root, note, true, op->request);
     if (st)
         return st;
@@ -336,11 +335,10 @@ int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64
  * ST_NOT_FOUND instead, without any I/O. */
 static int enter_if_used(const struct store_op *op, struct subvolume **sub, enum status *st)
 {
-    struct subvolume_report report = {};
+    struct subvolume_report report;
     *st = ST_NOT_FOUND;
     *sub = subvolumes_get(op->disks, op->subvolume);
-    if (*sub)
-        subvolume_report(*sub, &report);
+    subvolume_report(*sub, &report);
     if (!report.quarantined)
         return -1;
     return store_enter(op, SUBVOLUME_DELETE, sub, st);
@@ -493,7 +491,7 @@ static bool read_note(const struct subvolume *sub, DIR *dir, const char *note, s
 
     object_name(note, note_id(note), buf_text(path), name);
     *present = fstatat(dirfd(dir), name, &info, AT_SYMLINK_NOFOLLOW) == 0;
-    return found && buf_ok(path);
+    return found != NULL;
 }
 
 void quarantine_scan(const struct store_op *op,
@@ -640,11 +638,8 @@ static void add_details(struct quarantine_walk *walk, const char *note, const ch
 enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op,
                                   quarantine_describer *describe)
 {
-    enum status st = ST_NO_MEMORY;
-    struct quarantine_walk *w = calloc(1, sizeof *w);
-    if (!w)
-        return st;
-
+    enum status st;
+    struct quarantine_walk *w = xcalloc(1, sizeof *w);
     w->op = op;
     w->describe = describe;
     w->prefix = "{\"quarantine\":[\n";
@@ -688,9 +683,7 @@ enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out, 
      * opened. */
     if (!*more)
         buf_adds(out, walk->prefix[0] == ',' ? "]}\n" : "{\"quarantine\":[]}\n");
-    if (st)
-        return st;
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return st;
 }
 
 void quarantine_walk_free(struct quarantine_walk *walk)

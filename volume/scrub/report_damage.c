@@ -79,7 +79,7 @@ bool report_damage(struct report_damage *reporter, unsigned subvolume, const cha
     char master[ACCESS_LIST_ADDRESS];
     size_t first = reporter->current, listed = access_list_count(reporter->masters);
     size_t count = listed ? listed : access_list_live_master(reporter->masters, master);
-    for (size_t i = 0; i < count && i < MASTERS && !done && buf_ok(&body); i++) {
+    for (size_t i = 0; i < count && i < MASTERS && !done; i++) {
         reporter->current = (first + i) % count;
         if (listed)
             access_list_master(reporter->masters, reporter->current, master);

@@ -41,6 +41,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
@@ -227,9 +228,8 @@ static void update_disk(void *arg, struct subvolume *sub)
     struct scrub_disk *disk = scrub->disks[subvolume];
 
     if (!disk && present) {
-        disk = scrub->disks[subvolume] = calloc(1, sizeof *disk);
-        if (disk)
-            disk->subvolume = subvolume;
+        disk = scrub->disks[subvolume] = xcalloc(1, sizeof *disk);
+        disk->subvolume = subvolume;
     }
     if (!disk)
         return;
@@ -313,10 +313,8 @@ static void add_finding(struct scrub *scrub, struct scrub_disk *disk, const char
         free(unlink_finding(replaceable));
 
     size_t size = strlen(path) + 1;
-    struct finding *finding = NULL;
-    if (count < FINDINGS || replaceable)
-        finding = malloc(sizeof *finding + size);
-    if (finding) {
+    if (count < FINDINGS || replaceable) {
+        struct finding *finding = xmalloc(sizeof *finding + size);
         *finding = (struct finding){.disk = disk, .state = state};
         (void)snprintf(finding->id, sizeof finding->id, "%s", id);
         memcpy(finding->path, path, size);
@@ -757,7 +755,7 @@ static void preload_inodes(int dir, struct dirent *const *names, size_t count)
     uint64_t deadline = loop_now_ms() + PRELOAD_MS;
     struct dirent **order = calloc(count, sizeof(struct dirent *));
     struct stat info;
-    if (!order)
+    if (!order) /* A directory may have any number of entries. */
         return;
 
     memcpy(order, names, count * sizeof(struct dirent *));
@@ -830,9 +828,9 @@ static bool read_directory(struct lane *lane, struct scrub_disk *disk, struct bu
         buf_adds(path, name);
         if (visits && names[i]->d_type == DT_DIR && depth < DEPTH) {
             buf_addc(path, '/');
-            good = buf_ok(path) && read_directory(lane, disk, path, rest_of, depth + 1);
+            good = read_directory(lane, disk, path, rest_of, depth + 1);
         } else if (visits && names[i]->d_type == DT_REG && path->len < PATH_LIMIT) {
-            good = buf_ok(path) && read_object(lane, disk, buf_text(path));
+            good = read_object(lane, disk, buf_text(path));
         }
 
         buf_truncate(path, len);
@@ -1143,10 +1141,7 @@ uint64_t scrub_corrupt_total(struct scrub *scrub)
 
 struct scrub *scrub_new(const struct scrub_options *options)
 {
-    struct scrub *scrub = calloc(1, sizeof *scrub);
-    if (!scrub)
-        goto no_scrub;
-
+    struct scrub *scrub = xcalloc(1, sizeof *scrub);
     scrub->options = *options;
     scrub->report = (struct report_damage){
         .fetcher = http_fetcher_new(), .masters = options->masters, .base = options->base};
@@ -1169,7 +1164,6 @@ no_condition:
 no_lock:
     http_fetcher_free(scrub->report.fetcher);
     free(scrub);
-no_scrub:
     free(options->base);
     return NULL;
 }

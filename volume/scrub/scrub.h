@@ -45,7 +45,7 @@ struct scrub_options {
 };
 
 /* Starts the scrub. A disk that subvolumes_check() has not seen yet is picked up by a later
- * scrub_update_disks(). Returns NULL if memory or threads run out. */
+ * scrub_update_disks(). Returns NULL if file descriptors or threads run out. */
 struct scrub *scrub_new(const struct scrub_options *options) MUST_CHECK;
 
 /* Stops all threads, and waits about `timeout_ms` in total for them. Each thread saves the progress

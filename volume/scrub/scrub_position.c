@@ -116,7 +116,7 @@ void scrub_position_save(const struct scrub_position *position, const struct sto
         return;
 
     scrub_position_format(position, &text);
-    st = buf_ok(&text) ? durable_mkdir(root, ".larder") : ST_NO_MEMORY;
+    st = durable_mkdir(root, ".larder");
     if (!st)
         st = durable_write(root, ".larder/scrub", text.data, text.len);
 

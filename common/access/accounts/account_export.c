@@ -42,10 +42,14 @@ static bool is_same_text(const char *a, const char *b)
     return a && b ? strcmp(a, b) == 0 : a == b;
 }
 
-void account_export(const struct account_table *table, const char *guards, struct buf *out)
+bool account_export(const struct account_table *table, const char *guards, struct buf *out)
 {
     struct account_table used = {};
-    account_links_list(table, &used);
+    if (!account_links_list(table, &used)) {
+        account_table_free(&used);
+        return false;
+    }
+
     buf_addf(out, EXPORT_HEADING "\n%s", guards);
 
     /*
@@ -60,8 +64,8 @@ void account_export(const struct account_table *table, const char *guards, struc
     }
 
     buf_adds(out, EXPORT_END "\n");
-    out->failed |= table->failed || used.failed;
     account_table_free(&used);
+    return true;
 }
 
 /* --- Whether a name still means the same --- */
@@ -113,7 +117,6 @@ static void list_comments(const char *text, struct account_table *set)
 
         buf_clear(&line);
         buf_add(&line, text, len);
-        set->failed |= !buf_ok(&line);
         (void)account_table_find_or_add(set, buf_text(&line));
     }
 }
@@ -124,7 +127,7 @@ static bool has_same_details(const struct importing *importing, const char *entr
 {
     SCOPED_ACCOUNT_TEXT before = {}, now = {};
     enum status st = account_request_find(&importing->saved, entry, &before);
-    if (st == ST_NO_MEMORY || st != account_request_find(importing->table, entry, &now))
+    if (st == ST_CORRUPT || st != account_request_find(importing->table, entry, &now))
         return false;
 
     for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
@@ -187,7 +190,7 @@ static bool was_root(const struct importing *importing, const char *name)
     SCOPED_BUF note = {};
     buf_addf(&note, EXPORT_ROOT "%s", name);
     return account_line_is_root(account_table_line(&importing->saved, name)) ||
-           (buf_ok(&note) && account_table_find(&importing->comments, note.data));
+           account_table_find(&importing->comments, note.data);
 }
 
 static const char *after_secret(const char *line)
@@ -300,7 +303,6 @@ bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *
     }
     buf_adds(out, EXPORT_END "\n");
 
-    ok &= !importing.comments.failed && !kept->failed && buf_ok(out);
     importing_free(&importing);
     return ok;
 }
@@ -368,7 +370,7 @@ static enum status import_kind(struct importing *importing, enum kind kind)
             continue;
 
         if (account_request_find(&importing->saved, entry->name, &account))
-            return ST_NO_MEMORY;
+            return ST_CORRUPT;
         if (kind_of(entry->name, &account) == kind)
             import_entry(importing, entry, kind, &account);
     }
@@ -414,9 +416,8 @@ static enum status import_text(struct importing *importing, const char *text, st
     const struct account_import *import = importing->import;
     list_comments(text, &importing->comments);
     list_comments(import->guards ? import->guards : "", &importing->guards);
-    account_links_list(importing->table, &importing->used);
-    if (importing->comments.failed || importing->guards.failed || importing->used.failed)
-        return ST_NO_MEMORY;
+    if (!account_links_list(importing->table, &importing->used))
+        return ST_CORRUPT;
     if (!check_file(importing, why))
         return ST_CONDITION;
 
@@ -440,7 +441,7 @@ enum status account_import(struct account_import *import, struct account_table *
     importing_free(&importing);
 
     import->report.notes = buf_text(&import->notes);
-    return table->failed || import->added.failed || !buf_ok(&import->notes) ? ST_NO_MEMORY : st;
+    return st;
 }
 
 void account_import_clear(struct account_import *import)

@@ -17,12 +17,13 @@ struct wire;
 #define EXPORT_MEMBER  "export"   /* This member of the master's response has the text. */
 
 /* Appends the export. It omits the root access key, the sign-in secret, and the access keys of
- * `larder offsite token`. */
-void account_export(const struct account_table *table, const char *guards, struct buf *out);
+ * `larder offsite token`. Returns false, and appends nothing, if account_links_list() fails. */
+bool account_export(const struct account_table *table, const char *guards,
+                    struct buf *out) MUST_CHECK;
 
 /* Appends an export without the access keys and groups that have expired at `now_ms`, and without
  * the service accounts of omitted access keys other than the root's. `kept` is an empty table, and
- * receives the other entries. Returns false if the text is invalid, or if memory runs out. */
+ * receives the other entries. Returns false if the text is invalid. */
 bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *out,
                                struct account_table *kept) MUST_CHECK;
 

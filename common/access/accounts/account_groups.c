@@ -17,8 +17,6 @@ static void append(struct group_names *list, const char *name, struct wire_memor
 {
     if (!(list->count & (list->count - 1))) {
         void *names = wire_allocate(memory, 2 * list->count + 1, sizeof *list->names);
-        if (!names)
-            return;
         if (list->count)
             memcpy(names, (const void *)list->names, list->count * sizeof *list->names);
         list->names = (const char **)names;
@@ -27,30 +25,36 @@ static void append(struct group_names *list, const char *name, struct wire_memor
     list->names[list->count++] = wire_copy(memory, name);
 }
 
-static void list_group(const struct account_table *table, const char *entry,
+/* These two functions return false if the line is invalid. */
+
+static bool list_group(const struct account_table *table, const char *entry,
                        struct group_list *list)
 {
     SCOPED_ACCOUNT_TEXT text = {};
-    struct group *group = &list->groups[list->count++];
-    list->memory.failed |= account_request_find(table, entry, &text) != ST_OK;
+    if (account_request_find(table, entry, &text))
+        return false;
 
+    struct group *group = &list->groups[list->count++];
     group->name = wire_copy(&list->memory, group_entry_name(entry));
     group->is_disabled = text.details[DETAIL_STATUS];
     for (char *rest = text.details[DETAIL_POLICIES]; rest && *rest;)
         append(&group->policies, strsep(&rest, ","), &list->memory);
+    return true;
 }
 
-static void list_member(const struct account_table *table, const char *name,
+static bool list_member(const struct account_table *table, const char *name,
                         struct group_list *list)
 {
     SCOPED_ACCOUNT_TEXT user = {};
-    list->memory.failed |= account_request_find(table, name, &user) != ST_OK;
+    if (account_request_find(table, name, &user))
+        return false;
 
     for (char *rest = user.details[DETAIL_GROUPS]; rest;) {
         struct group *group = group_list_find(list, strsep(&rest, ","));
         if (group)
             append(&group->members, name, &list->memory);
     }
+    return true;
 }
 
 static int by_name(const void *a, const void *b)
@@ -70,18 +74,16 @@ bool account_groups_list(const struct account_table *table, struct group_list *l
         return true;
 
     list->groups = wire_allocate(&list->memory, count, sizeof *list->groups);
-    if (!list->groups)
-        return false;
-
     for (entry = table->first; entry; entry = entry->next)
-        if (entry->line && group_entry_name(entry->name))
-            list_group(table, entry->name, list);
+        if (entry->line && group_entry_name(entry->name) && !list_group(table, entry->name, list))
+            return false;
     qsort(list->groups, count, sizeof *list->groups, by_name);
 
     for (entry = table->first; entry; entry = entry->next)
-        if (entry->line && strstr(entry->line, GROUPS_MARK))
-            list_member(table, entry->name, list);
-    return !list->memory.failed;
+        if (entry->line && strstr(entry->line, GROUPS_MARK) &&
+            !list_member(table, entry->name, list))
+            return false;
+    return true;
 }
 
 /* --- Changing --- */
@@ -109,7 +111,6 @@ static void set_listed(struct account_text *text, enum account_detail detail, co
     if (is_listed)
         buf_addf(&list, "%s%s", list.len ? "," : "", name);
 
-    text->failed |= !buf_ok(&list);
     account_text_set(text, detail, buf_text(&list));
 }
 
@@ -126,8 +127,6 @@ static enum status save(const struct editing *editing, const char *entry,
     }
 
     account_text_compose(&line, entry, text, text);
-    if (!buf_ok(&line))
-        return ST_NO_MEMORY;
     account_table_set(editing->table, entry, line.data);
     return ST_OK;
 }
@@ -145,7 +144,7 @@ static enum status set_member(const struct editing *editing, const char *name, b
     }
 
     if (account_request_find(editing->table, name, &user))
-        return ST_NO_MEMORY;
+        return ST_CORRUPT;
     if (!user.details[DETAIL_POLICIES]) {
         buf_addf(editing->why, "cannot change '%s': " MEMBER_RULE, name);
         return ST_CONDITION;

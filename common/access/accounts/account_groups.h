@@ -14,8 +14,8 @@
     "the master's credentials file defines '%s', so its groups must be in that file too; see "     \
     "larder-access-keys(7), 'Groups'"
 
-/* Lists all groups. Returns false if memory runs out. In any case, the caller frees `list->memory`
- * with wire_memory_free(). */
+/* Lists all groups. Returns false if the line of a group or member is invalid. In any case, the
+ * caller frees `list->memory` with wire_memory_free(). */
 bool account_groups_list(const struct account_table *table, struct group_list *list) MUST_CHECK;
 
 /* Applies a change. `others` are the entries of a credentials file, which cannot be changed. On

@@ -45,14 +45,15 @@ bool account_links_check_unused(const char *used, const struct account_table *ta
     return true;
 }
 
-void account_links_list(const struct account_table *table, struct account_table *used)
+bool account_links_list(const struct account_table *table, struct account_table *used)
 {
     char name[GROUP_ENTRY_SIZE];
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT user = {};
         if (!entry->line || !strstr(entry->line, DETAILS_MARK))
             continue;
-        used->failed |= account_request_find(table, entry->name, &user) != ST_OK;
+        if (account_request_find(table, entry->name, &user))
+            return false;
 
         for (const char *list = user.details[DETAIL_POLICIES]; policy_list_next(&list, name);)
             (void)account_table_find_or_add(used, name);
@@ -61,6 +62,7 @@ void account_links_list(const struct account_table *table, struct account_table 
         if (user.details[DETAIL_PARENT])
             (void)account_table_find_or_add(used, user.details[DETAIL_PARENT]);
     }
+    return true;
 }
 
 bool account_links_rely_on(const struct account_table *table, const char *entry)
@@ -100,16 +102,18 @@ static bool may_have_parent(const char *line)
     return false;
 }
 
-void account_links_remove_children(struct account_table *table, const char *parent)
+bool account_links_remove_children(struct account_table *table, const char *parent)
 {
     for (const struct account_entry *entry = table->first; entry; entry = entry->next) {
         SCOPED_ACCOUNT_TEXT child = {};
         if (!entry->line || !may_have_parent(entry->line))
             continue;
+        if (account_request_find(table, entry->name, &child))
+            return false;
 
-        table->failed |= account_request_find(table, entry->name, &child) != ST_OK;
         const char *own = child.details[DETAIL_PARENT]; /* This entry's own parent. */
         if (own && (parent ? strcmp(own, parent) == 0 : is_removed(table, own)))
             account_table_set(table, entry->name, NULL);
     }
+    return true;
 }

@@ -11,8 +11,10 @@ bool account_links_check_unused(const char *used, const struct account_table *ta
 /* Returns whether removing the entry would give a user or group the built-in policy of the same
  * name. */
 bool account_links_rely_on(const struct account_table *table, const char *entry) MUST_CHECK;
-/* Gives `used` an entry without a line for each policy, group and parent that `table` refers to. */
-void account_links_list(const struct account_table *table, struct account_table *used);
+/* Gives `used` an entry without a line for each policy, group and parent that `table` refers to.
+ * Returns false if one of the referring lines is invalid. */
+bool account_links_list(const struct account_table *table, struct account_table *used) MUST_CHECK;
 /* Removes the service accounts of `parent`. If `parent` is NULL, removes every service account
- * whose parent is marked as removed in the table. */
-void account_links_remove_children(struct account_table *table, const char *parent);
+ * whose parent is marked as removed in the table. Returns false if a line that may have a parent is
+ * invalid. The table must not be stored then. */
+bool account_links_remove_children(struct account_table *table, const char *parent) MUST_CHECK;

@@ -46,6 +46,7 @@ struct merge {
     bool is_of_lost_table;
     bool has_revoked_root; /* The mirror's root key is ignored, so the stored one stays. */
     size_t accounts;       /* The number of accounts in the file so far. */
+    enum status error;     /* A line could not be merged, so the table must not be used. */
 };
 
 bool account_line_is_root(const char *line)
@@ -113,7 +114,7 @@ static bool revives_secret(const struct merge *merge, const char *name, const ch
 /* Records the digest of a line in its entry, and returns whether the line is to be applied. That is
  * so if it differs from the last import, and revives no revoked secret key. The names of a store's
  * first mirror count as listed, so that an imported file can take that mirror's place. */
-static bool import_line(const struct merge *merge, const char *name, const char *line)
+static bool import_line(struct merge *merge, const char *name, const char *line)
 {
     struct account_table *table = merge->table;
     struct account_entry *entry = account_table_find(table, name);
@@ -121,15 +122,17 @@ static bool import_line(const struct merge *merge, const char *name, const char 
     /* A mirror without a revision line does not bring back a removed account. */
     if (merge->source == SOURCE_MIRROR && entry && !entry->line)
         return false;
-    entry = account_table_find_or_add(table, name);
-    if (!entry)
-        return false;
 
     uint64_t digest = account_line_digest(line, ACCOUNT_LINE);
+    if (!digest) {
+        merge->error = ST_INTERNAL;
+        return false;
+    }
+
+    entry = account_table_find_or_add(table, name);
     bool is_new = digest != entry->imported;
     bool is_listed = entry->was_listed || merge->source == SOURCE_IMPORT || !table->revision;
 
-    table->failed |= !digest;
     table->changed |= is_new || is_listed != entry->was_listed;
     entry->imported = digest;
     entry->was_listed = is_listed;
@@ -154,7 +157,6 @@ static void update_guessed_digest(struct account_table *table, const char *name,
     SCOPED_BUF guessed = {};
     buf_adds(&marked.comment, ACCOUNT_ROOT_MARK);
     account_text_compose(&guessed, name, account, &marked);
-    table->failed |= !buf_ok(&guessed);
 
     if (entry->imported == account_line_digest(buf_text(&guessed), ACCOUNT_LINE))
         entry->imported = account_line_digest(line, ACCOUNT_LINE);
@@ -212,10 +214,7 @@ static void replace_secret(const struct merge *merge, const char *name, const ch
     SCOPED_BUF rotated = {};
     buf_add(&rotated, line, account_line_length(line, ACCOUNT_SECRET));
     buf_adds(&rotated, stored + account_line_length(stored, ACCOUNT_SECRET));
-
-    merge->table->failed |= !buf_ok(&rotated);
-    if (buf_ok(&rotated))
-        account_table_set(merge->table, name, rotated.data);
+    account_table_set(merge->table, name, rotated.data);
 }
 
 /* Applies an edited line if the account is still as the editor saw it. Otherwise only the line's
@@ -410,14 +409,14 @@ static void merge_line(struct merge *merge, const struct account *given,
     } else if (import_line(merge, name, line)) {
         SCOPED_BUF imported = {};
         account->permissions |= is_first_admin(merge, given) ? RIGHT_KEYS : 0;
-        account_overrides_keep(merge->table, name, account);
+        if (!account_overrides_keep(merge->table, name, account))
+            merge->error = ST_CORRUPT;
         account_text_compose(&imported, name, account, account);
 
         if (may_be_root)
             account_table_set(merge->table, name, buf_text(&imported));
         else
             account_table_import(merge->table, name, buf_text(&imported));
-        merge->table->failed |= !buf_ok(&imported);
     }
 }
 
@@ -439,7 +438,7 @@ static void normalize_stored(struct account_table *table, const char *name, cons
         return;
     account_text_compose(&line, name, &account, &account);
 
-    if (line.len && buf_ok(&line) && has_space_for(table, name, line.data))
+    if (has_space_for(table, name, line.data))
         account_table_import(table, name, line.data);
 }
 
@@ -460,7 +459,7 @@ static void merge_account(void *arg, const struct account_line *given)
     account_text_compose(&line, name, &account, &account);
     normalize_stored(table, name, buf_text(&line));
 
-    bool is_admitted = buf_ok(&line) && has_space_for(table, name, line.data);
+    bool is_admitted = has_space_for(table, name, line.data);
     if (is_admitted && given->is_misleading)
         is_admitted = admit_misleading(merge, name, line.data);
     if (is_admitted)
@@ -475,8 +474,6 @@ static void merge_account(void *arg, const struct account_line *given)
         entry->has_file_secret =
             entry->line && account_lines_match(entry->line, buf_text(&line), ACCOUNT_SECRET);
     }
-
-    table->failed |= !buf_ok(&line);
 }
 
 /*
@@ -507,11 +504,13 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
         credentials_scan_eager(content, "the credentials file", merge_account, merge, why);
     if (st || !merge->accounts)
         return st;
+    if (merge->error)
+        return merge->error;
 
     merge_absences(merge, false);
     merge_absences(merge, true); /* An override may have lost its last user just now. */
-    if (merge->source != SOURCE_SEPARATE)
-        account_links_remove_children(table, NULL);
+    if (merge->source != SOURCE_SEPARATE && !account_links_remove_children(table, NULL))
+        return ST_CORRUPT;
 
     if (replaces_table(merge)) {
         if (account_table_line(table, WEB_SECRET_ENTRY))
@@ -520,26 +519,26 @@ static enum status merge_accounts(struct merge *merge, const struct buf *content
         table->revision = table->horizon = merge->revision_line.revision;
         table->changed = table->follows_mirror = true;
     }
-
-    return table->failed ? ST_NO_MEMORY : ST_OK;
+    return ST_OK;
 }
 
 enum status account_merge(struct account_table *table, const struct buf *content,
                           enum account_source source, struct buf *why)
 {
     struct merge merge = {.table = table, .source = source};
-    SCOPED_BUF text = {};
-    bool ok = true;
-    if (source == SOURCE_MIRROR)
-        ok = text_decode(&text, buf_text(content), content->len) &&
-             revision_line_parse(&merge.revision_line, buf_text(&text));
+    if (source == SOURCE_MIRROR) {
+        SCOPED_BUF text = {};
+        if (!text_decode(&text, buf_text(content), content->len)) {
+            buf_adds(why, "cannot read the credentials file: " CREDENTIALS_NO_UTF16);
+            return ST_BAD_REQUEST;
+        }
+        revision_line_parse(&merge.revision_line, buf_text(&text));
+    }
 
     examine_history(&merge);
     merge.rules = choose_rules(&merge);
 
-    enum status st = ST_NO_MEMORY;
-    if (ok)
-        st = merge_accounts(&merge, content, why);
+    enum status st = merge_accounts(&merge, content, why);
     revision_line_free(&merge.revision_line);
     return st;
 }

@@ -38,6 +38,8 @@ enum account_source {
 #define ACCOUNT_SOURCES "separate|mirror|import"
 
 /* Applies the content of a credentials file. A file without accounts changes nothing. If the file
- * is invalid, it appends the reason to `why`, and the table must not be used any more. */
+ * is invalid, it appends the reason to `why`. Returns ST_CORRUPT if the merge depends on a stored
+ * line that is invalid, and ST_INTERNAL if OpenSSL lacks SHA-256. After any failure, the table must
+ * not be used any more. */
 enum status account_merge(struct account_table *table, const struct buf *content,
                           enum account_source source, struct buf *why) MUST_CHECK;

@@ -27,7 +27,7 @@ static void list_overrides(const struct account_table *table, const struct accou
     }
 }
 
-/* Brings DETAIL_OVERRIDES up to date in one line. Returns false if memory runs out. */
+/* Brings DETAIL_OVERRIDES up to date in one line. Returns false if the line is invalid. */
 static bool update_entry(struct account_table *table, const char *name)
 {
     SCOPED_ACCOUNT_TEXT account = {};
@@ -36,9 +36,6 @@ static bool update_entry(struct account_table *table, const char *name)
         return false;
 
     list_overrides(table, &account, &names, &renamed);
-    if (!buf_ok(&names) || !buf_ok(&renamed))
-        return false;
-
     bool is_disguised = group_entry_name(name) || account.details[DETAIL_GROUPS];
     if (!account.details[DETAIL_OVERRIDES] && !(is_disguised && names.len))
         return true;
@@ -49,9 +46,8 @@ static bool update_entry(struct account_table *table, const char *name)
     account_text_set(&account, DETAIL_OVERRIDES, is_disguised ? names.data : NULL);
 
     account_text_compose(&line, name, &account, &account);
-    if (buf_ok(&line))
-        account_table_set(table, name, line.data);
-    return buf_ok(&line);
+    account_table_set(table, name, line.data);
+    return true;
 }
 
 /* Returns whether the entry has a line that has changed since the last commit. */
@@ -62,7 +58,7 @@ static bool has_changed(const struct account_table *table, const struct account_
 
 /* If the table has never had an override, only the changed lines need a check. In a full table,
  * only the lines that a change affects may grow, so that a removal succeeds. */
-void account_overrides_update(struct account_table *table)
+bool account_overrides_update(struct account_table *table)
 {
     const struct account_entry *entry;
     bool updates_all = false;
@@ -78,20 +74,23 @@ void account_overrides_update(struct account_table *table)
         bool may_use_overrides =
             strstr(entry->line, GROUPS_MARK) || strstr(entry->line, OVERRIDES_WORD);
         if (may_use_overrides && !update_entry(table, entry->name))
-            table->failed = true;
+            return false;
     }
+    return true;
 }
 
-void account_overrides_keep(const struct account_table *table, const char *name,
+bool account_overrides_keep(const struct account_table *table, const char *name,
                             struct account_text *account)
 {
     const char *line = account_table_line(table, name);
     SCOPED_ACCOUNT_TEXT stored = {};
     if (!line || !account->details[DETAIL_POLICIES] || !strstr(line, OVERRIDES_WORD))
-        return;
+        return true;
 
-    account->failed |= account_request_find(table, name, &stored) != ST_OK;
+    if (account_request_find(table, name, &stored))
+        return false;
     account_text_set(account, DETAIL_OVERRIDES, stored.details[DETAIL_OVERRIDES]);
+    return true;
 }
 
 uint64_t account_overrides_digest(const char *line)
@@ -104,7 +103,7 @@ uint64_t account_overrides_digest(const char *line)
     SCOPED_BUF rest = {};
     buf_add(&rest, line, (size_t)(word - line));
     buf_adds(&rest, strchrnul(word + 1, ' '));
-    return buf_ok(&rest) ? account_line_digest(rest.data, ACCOUNT_LINE) : 0;
+    return account_line_digest(rest.data, ACCOUNT_LINE);
 }
 
 bool account_overrides_match(const char *stored, const char *given)

@@ -88,8 +88,7 @@ static const char *parse_object(struct account_request *request, const struct js
 const char *account_request_parse(struct account_request *request, const struct buf *body)
 {
     SCOPED_JSON *json = json_parse(buf_text(body), body->len, NULL);
-    const char *why = parse_object(request, json);
-    return why || buf_ok(&request->name) ? why : status_text(ST_NO_MEMORY);
+    return parse_object(request, json);
 }
 
 void account_request_format(const struct account_request *request, struct buf *out)
@@ -172,30 +171,27 @@ static void count_account(void *arg, const struct account_line *line)
     census->key_managers += account_may(line->account, RIGHT_KEYS, "/", 1);
 }
 
-/* Adds the table's accounts to `census`. Returns false if a line is invalid, or if memory runs
- * out. */
+/* Adds the table's accounts to `census`. Returns false if a line is invalid. */
 static bool count(struct census *census, const struct account_table *table, struct buf *why)
 {
     SCOPED_BUF lines = {};
     account_table_add_lines(table, false, &lines);
-    if (!buf_ok(&lines))
-        return false;
     return credentials_scan_eager(&lines, "the access keys", count_account, census, why) == ST_OK;
 }
 
 /* Reads what a change starts from. The line of a policy has a secret key that nobody is told. */
-static bool read_old(const struct account_request *request, const char *present,
-                     struct account_text *old, struct buf *why)
+static enum status read_old(const struct account_request *request, const char *present,
+                            struct account_text *old, struct buf *why)
 {
     char random[IDENTITY_SIZE + 1];
     bool is_policy = policy_entry_name(request->name.data);
     if (present && (is_policy || request->action == ACCOUNT_UPDATE))
-        return account_request_read_line(old, present, why);
+        return account_request_read_line(old, present, why) ? ST_OK : ST_CORRUPT;
 
     if (is_policy && durable_new_identity(random))
-        return false;
+        return ST_IO;
     buf_adds(&old->secret, is_policy ? random : "");
-    return true;
+    return ST_OK;
 }
 
 /* Adds, changes or removes the entry. With `force`, adding the same account again succeeds, so that
@@ -207,11 +203,10 @@ static enum status edit(const struct account_request *request, struct account_ta
     SCOPED_ACCOUNT_TEXT old = {};
     SCOPED_BUF line = {};
 
-    enum status st = ST_NO_MEMORY;
-    if (read_old(request, present, &old, why))
-        account_text_compose(&line, name, &request->wanted, &old);
+    enum status st = read_old(request, present, &old, why);
     const char *conflict = account_text_check_change(&request->wanted, &old);
-    if (line.len && buf_ok(&line)) {
+    if (!st) {
+        account_text_compose(&line, name, &request->wanted, &old);
         bool is_duplicate = request->action == ACCOUNT_ADD && present &&
                             !(request->force && account_overrides_match(present, line.data));
         st = is_duplicate ? ST_CONDITION : ST_OK;
@@ -233,8 +228,9 @@ static enum status edit(const struct account_request *request, struct account_ta
      * A removed account takes its service accounts with it. A new account does not adopt those that
      * an earlier one of its name has left behind.
      */
-    if (!st && (!present || request->action == ACCOUNT_REMOVE))
-        account_links_remove_children(table, name);
+    bool ends_children = !present || request->action == ACCOUNT_REMOVE;
+    if (!st && ends_children && !account_links_remove_children(table, name))
+        st = ST_CORRUPT;
     if (!st && !(present && request->action == ACCOUNT_ADD))
         account_table_set(table, name, request->action == ACCOUNT_REMOVE ? NULL : line.data);
 
@@ -248,8 +244,6 @@ static enum status check_line(const struct account_table *table, const char *nam
 {
     SCOPED_ACCOUNT_TEXT account = {};
     const char *line = account_table_line(table, name);
-    if (table->failed)
-        return ST_NO_MEMORY;
     return !line || account_request_read_line(&account, line, why) ? ST_OK : ST_BAD_REQUEST;
 }
 
@@ -322,7 +316,7 @@ enum status account_request_apply(const struct account_request *request,
     bool is_new_key =
         !policy && !account_table_line(table, name) && strcasecmp(name, ANONYMOUS) != 0;
     if (!is_new_key && !count(&before, table, why))
-        return ST_NO_MEMORY;
+        return ST_CORRUPT;
 
     enum status st = edit(request, table, why);
     if (!st)

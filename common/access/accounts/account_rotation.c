@@ -79,8 +79,6 @@ static enum status replace_secret(struct account_table *table, const struct acco
     buf_addf(&line, "%s ", entry->name);
     credentials_add_secret(&line, secret);
     buf_adds(&line, entry->line + account_line_length(entry->line, ACCOUNT_SECRET));
-    if (!buf_ok(&line))
-        return ST_NO_MEMORY;
 
     if (account_text_check_secret(secret) || account_table_revoked_at(table, line.data) ||
         account_lines_match(line.data, entry->line, ACCOUNT_SECRET))
@@ -92,7 +90,7 @@ static enum status replace_secret(struct account_table *table, const struct acco
     else
         account_table_import(old, entry->name, entry->line);
     account_table_import(table, entry->name, line.data);
-    return old->failed ? ST_NO_MEMORY : ST_OK;
+    return ST_OK;
 }
 
 /* Revokes as many secret keys as fit, because a table with too many would forget them all. Those of
@@ -144,7 +142,7 @@ enum status account_rotation_apply(const struct json *request, struct account_ta
 
     bool must_replace_web_secret = !st && account_table_line(table, WEB_SECRET_ENTRY);
     if (must_replace_web_secret && !web_session_replace_secret(table))
-        st = ST_NO_MEMORY;
+        st = ST_IO;
 
     account_table_revoke(table, ERA_LINE, true);
     if (!st)

@@ -26,11 +26,7 @@ static void add_if_slip(void *arg, const struct account_line *given)
 void account_slips_find(struct account_slips *slips, const struct buf *content)
 {
     SCOPED_BUF why = {};
-    if (!credentials_scan_eager(content, "", add_if_slip, slips, &why))
-        return;
-
-    for (enum account_slip kind = 0; kind < SLIP_KINDS; kind++)
-        slips->lines[kind].failed = true;
+    (void)!credentials_scan_eager(content, "", add_if_slip, slips, &why);
 }
 
 void account_slips_free(struct account_slips *slips)
@@ -43,11 +39,6 @@ void account_slips_free(struct account_slips *slips)
 static bool check_misleading(const struct account_table *before,
                              const struct account_table *misleading, struct buf *why)
 {
-    if (misleading->failed) {
-        buf_adds(why, status_text(ST_NO_MEMORY));
-        return false;
-    }
-
     for (const struct account_entry *entry = misleading->first; entry; entry = entry->next) {
         const char *old = account_table_line(before, entry->name), *line = entry->line;
         bool is_unchanged = old && !strcmp(old + account_line_length(old, ACCOUNT_SECRET),

@@ -49,7 +49,7 @@ static size_t length_if_enabled(const struct account_table *table,
     SCOPED_BUF line = {};
     account_text_set(&account, DETAIL_STATUS, NULL);
     account_text_compose(&line, entry->name, &account, &account);
-    return buf_ok(&line) ? line.len : strlen(entry->line);
+    return line.len;
 }
 
 size_t account_space_demand(const struct account_table *table)
@@ -94,5 +94,4 @@ void account_space_reclaim(struct account_table *table, size_t limit, uint64_t n
         account_table_set(table, entry->name, NULL);
         buf_addf(names, "%s ", entry->name);
     }
-    table->failed |= !buf_ok(names);
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "common/access/accounts/link_entry.h"
+#include "common/base/alloc.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/text.h"
 
@@ -72,14 +73,9 @@ struct account_entry *account_table_find_or_add(struct account_table *table, con
         return entry;
 
     size_t size = strlen(name) + 1;
-    entry = calloc(1, sizeof *entry + size);
-    if (entry)
-        entry->name = memcpy(entry + 1, name, size);
-    if (!entry || !tsearch(entry, &table->tree, by_name)) {
-        free(entry);
-        table->failed = true;
-        return NULL;
-    }
+    entry = xcalloc(1, sizeof *entry + size);
+    entry->name = memcpy(entry + 1, name, size);
+    (void)allocated(tsearch(entry, &table->tree, by_name));
 
     if (table->last)
         table->last->next = entry;
@@ -112,17 +108,14 @@ const char *account_table_line(const struct account_table *table, const char *na
 void account_table_import(struct account_table *table, const char *name, const char *line)
 {
     struct account_entry *entry = account_table_find_or_add(table, name);
-    if (!entry)
-        return;
     bool is_same = line && entry->line ? strcmp(line, entry->line) == 0 : line == entry->line;
     if (is_same)
         return;
 
     free(entry->line);
-    entry->line = line ? strdup(line) : NULL;
+    entry->line = line ? xstrdup(line) : NULL;
     entry->revision = UNCOMMITTED;
     table->changed = true;
-    table->failed |= line && !entry->line;
 }
 
 /* Writes and returns "#DIGEST", the name of the entry that revokes the secret key of this line. */
@@ -137,8 +130,6 @@ void account_table_revoke(struct account_table *table, const char *line, bool is
 {
     char text[REVOCATION_SIZE];
     struct account_entry *entry = account_table_find_or_add(table, name_revocation(line, text));
-    if (!entry)
-        return;
     entry->revision = UNCOMMITTED;
     entry->imported |= is_lasting;
 }
@@ -164,7 +155,6 @@ void account_table_add_lines(const struct account_table *table, bool confirmed, 
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
         if (entry->line && (!confirmed || entry->has_file_secret))
             buf_addf(out, "%s\n", entry->line);
-    out->failed |= table->failed;
 }
 
 void account_table_remove_links(struct account_table *table)
@@ -192,20 +182,17 @@ static bool parse_entry(struct account_table *table, const char **at)
     if (!name_len || !(*at)[len])
         return false;
 
-    char *name = strndup(*at, name_len);
+    char *name = xstrndup(*at, name_len);
     struct account_entry *entry = NULL;
-    if (name && !account_table_find(table, name))
+    if (!account_table_find(table, name))
         entry = account_table_find_or_add(table, name);
     free(name);
     if (!entry)
         return false;
 
     /* A removed account has only its name. */
-    if (len > name_len) {
-        entry->line = strndup(*at, len);
-        if (!entry->line)
-            return false;
-    }
+    if (len > name_len)
+        entry->line = xstrndup(*at, len);
 
     entry->revision = revision;
     entry->imported = imported;
@@ -320,5 +307,4 @@ void account_table_commit(struct account_table *table, uint64_t now_ms, struct b
         removals /= 2;
         format(table, removals, out);
     }
-    out->failed |= table->failed;
 }

@@ -23,7 +23,7 @@ enum account_part { ACCOUNT_NAME, ACCOUNT_SECRET, ACCOUNT_LINE };
 
 size_t account_line_length(const char *line, enum account_part part);
 bool account_lines_match(const char *a, const char *b, enum account_part part) MUST_CHECK;
-/* Returns 0 only if memory runs out. */
+/* Returns 0 only if OpenSSL lacks SHA-256. */
 uint64_t account_line_digest(const char *line, enum account_part part);
 
 struct account_entry {
@@ -51,10 +51,10 @@ struct account_table {
      * forgets removals until it has at most this size. */
     size_t size_limit;
     struct buf refused; /* For messages, the names for which the table did not follow a file. */
-    bool failed;        /* Memory has run out. */
 };
 
-/* Parses the stored form into an empty table. Returns false if it is invalid. */
+/* Parses the stored form into an empty table. Returns false if it is invalid. The accounts' lines
+ * are not checked, so a line from a later release may be invalid for account_request_find(). */
 bool account_table_parse(struct account_table *table, const char *text) MUST_CHECK;
 /* Gives the changes a revision, which is normally at least `now_ms`, and appends the stored
  * form. */
@@ -66,7 +66,6 @@ void account_table_free(struct account_table *table); /* Leaves an empty table. 
 bool account_table_is_provisional(const struct account_table *table) MUST_CHECK;
 
 struct account_entry *account_table_find(const struct account_table *table, const char *name);
-/* Returns NULL if memory runs out. */
 struct account_entry *account_table_find_or_add(struct account_table *table, const char *name);
 /* Returns the line of an account, or NULL. */
 const char *account_table_line(const struct account_table *table, const char *name);

@@ -7,6 +7,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/accounts/credentials_edit.h"
 #include "common/access/accounts/restore_key.h"
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
@@ -27,16 +28,9 @@ void account_text_read(struct account_text *account, const struct account_line *
 
 void account_text_set(struct account_text *account, enum account_detail detail, const char *value)
 {
-    char *copy = value ? strdup(value) : NULL;
-    account->failed |= value && !copy;
+    char *copy = value ? xstrdup(value) : NULL;
     free(account->details[detail]);
     account->details[detail] = copy;
-}
-
-bool account_text_ok(const struct account_text *account)
-{
-    return buf_ok(&account->secret) && buf_ok(&account->prefixes) && buf_ok(&account->comment) &&
-           !account->failed;
 }
 
 void account_text_free(struct account_text *account)
@@ -257,7 +251,6 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
     }
     add_comment(line, buf_text(&old->comment), (permissions & RIGHT_KEYS) && !has_details);
 
-    line->failed |= !account_text_ok(wanted) || !account_text_ok(old) || !account_text_ok(&marked);
     account_text_free(&marked);
 }
 
@@ -270,12 +263,9 @@ bool account_request_read_line(struct account_text *account, const char *line, s
 {
     SCOPED_BUF text = {};
     buf_addf(&text, "%s\n", line);
-    if (!buf_ok(&text))
-        return false;
-
     if (credentials_scan_eager(&text, NULL, read_account, account, why))
         return false;
-    return account_text_ok(account) && account->permissions;
+    return account->permissions != 0;
 }
 
 enum status account_request_find(const struct account_table *table, const char *name,
@@ -283,15 +273,14 @@ enum status account_request_find(const struct account_table *table, const char *
 {
     const char *line = account_table_line(table, name), *policy = policy_entry_name(name);
     SCOPED_BUF why = {};
-    if (line) {
-        found->failed = !account_request_read_line(found, line, &why);
-    } else if (policy && builtin_policy(policy)) {
-        account_text_set(found, DETAIL_DOCUMENT, builtin_policy(policy));
-        account_text_set(found, DETAIL_DIALECT, DIALECT_MINIO);
-    } else {
+    if (line)
+        return account_request_read_line(found, line, &why) ? ST_OK : ST_CORRUPT;
+    if (!policy || !builtin_policy(policy))
         return ST_NOT_FOUND;
-    }
-    return account_text_ok(found) ? ST_OK : ST_NO_MEMORY;
+
+    account_text_set(found, DETAIL_DOCUMENT, builtin_policy(policy));
+    account_text_set(found, DETAIL_DIALECT, DIALECT_MINIO);
+    return ST_OK;
 }
 
 /* --- JSON --- */
@@ -331,7 +320,6 @@ void account_text_add_json(struct buf *out, const struct account_text *account)
             add_words(out, account_detail_names[i], account->details[i]);
         else if (account->details[i] && i != DETAIL_OVERRIDES)
             json_put_text(out, account_detail_names[i], account->details[i]);
-    out->failed |= !buf_ok(&permissions) || !account_text_ok(account);
 }
 
 static bool parse_permissions(struct account_text *account, const struct json *list)
@@ -365,7 +353,7 @@ static bool parse_prefixes(struct account_text *account, const struct json *list
         credentials_take_ciphertext_mark(&account->permissions, &account->prefixes, last);
     }
 
-    if (account->permissions && buf_ok(&account->prefixes) &&
+    if (account->permissions &&
         strcmp(buf_text(&account->prefixes) + last, " " CREDENTIALS_METRICS_MARK) == 0)
         credentials_take_metrics_mark(&account->permissions, &account->prefixes, last);
     return !list || json_is_list(list);
@@ -387,7 +375,6 @@ static bool parse_names(struct account_text *account, enum account_detail detail
     }
 
     account_text_set(account, detail, buf_text(&names));
-    account->failed |= !buf_ok(&names);
     return ok;
 }
 
@@ -439,7 +426,7 @@ const char *account_text_parse_json(struct account_text *account, const struct j
     if (json_member(json, "secret_key") && account_text_check_secret(secret))
         return "'secret_key' " SECRET_KEY_RULE;
     buf_adds(&account->secret, secret);
-    return account_text_ok(account) ? NULL : status_text(ST_NO_MEMORY);
+    return NULL;
 }
 
 /* --- Checks --- */

@@ -22,15 +22,12 @@ struct account_text {
     struct buf prefixes; /* Each prefix is percent-encoded and preceded by a space. */
     struct buf comment;
     char *details[DETAIL_COUNT]; /* In a change, NULL keeps the old value, and "" clears it. */
-    bool failed;                 /* A detail could not be copied. */
 };
 
 /* Fills in a zeroed struct. */
 void account_text_read(struct account_text *account, const struct account_line *line);
 /* Copies the value, which may be NULL. */
 void account_text_set(struct account_text *account, enum account_detail detail, const char *value);
-/* Returns false if memory has run out. */
-bool account_text_ok(const struct account_text *account) MUST_CHECK;
 void account_text_free(struct account_text *account); /* Leaves a zeroed struct. */
 #define SCOPED_ACCOUNT_TEXT __attribute__((cleanup(account_text_free))) struct account_text
 
@@ -59,7 +56,7 @@ const char *account_text_parse_json(struct account_text *account,
 bool account_request_read_line(struct account_text *account, const char *line,
                                struct buf *why) MUST_CHECK;
 /* Reads an entry, or a built-in policy, into a zeroed struct, which the caller frees in any case.
- * Returns ST_OK, ST_NOT_FOUND or ST_NO_MEMORY. */
+ * Returns ST_OK, ST_NOT_FOUND, or ST_CORRUPT if the entry's line is invalid. */
 enum status account_request_find(const struct account_table *table, const char *name,
                                  struct account_text *found) MUST_CHECK;
 

@@ -15,9 +15,11 @@
 
 #include "common/access/accounts/account_marks.h"
 #include "common/access/accounts/link_entry.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/file_advice.h"
 #include "common/base/files/file_writers.h"
+#include "common/base/lock.h"
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/key.h"
@@ -120,10 +122,7 @@ struct account *account_new_session(struct account *parent, const char *access_k
                                     const char *secret, uint64_t expires_ms, const char *policy)
 {
     struct account *a =
-        calloc(1, sizeof *a + strlen(access_key) + strlen(secret) + strlen(policy) + 3);
-    if (!a)
-        return NULL;
-
+        xcalloc(1, sizeof *a + strlen(access_key) + strlen(secret) + strlen(policy) + 3);
     atomic_init(&a->refs, 1);
     a->is_session = true;
     a->name = parent->name;
@@ -335,7 +334,7 @@ void credentials_take_metrics_mark(unsigned *permissions, struct buf *prefixes, 
 
 void credentials_take_ciphertext_mark(unsigned *permissions, struct buf *prefixes, size_t at)
 {
-    if (!at || !(*permissions & RIGHT_LIST) || !buf_ok(prefixes))
+    if (!at || !(*permissions & RIGHT_LIST))
         return;
 
     const char *last = buf_text(prefixes) + at;
@@ -408,7 +407,7 @@ static const char *add_prefix(struct account *a, const char *word)
 
     /* The length includes the leading '/' and the NUL. */
     buf_add(&a->prefixes, prefix, (size_t)len + 2);
-    return buf_ok(&a->prefixes) ? NULL : status_text(ST_NO_MEMORY);
+    return NULL;
 }
 
 /* Reads up to the next mark or comment, and returns its first word. Returns NULL on failure. */
@@ -667,23 +666,19 @@ static const char *add_account(struct parser *parser, const char *line, unsigned
 {
     void **accounts = &parser->accounts;
     size_t size = strlen(line) + 1;
-    struct account *a = calloc(1, sizeof *a + size);
-    if (!a)
-        return status_text(ST_NO_MEMORY);
-
+    struct account *a = xcalloc(1, sizeof *a + size);
     atomic_init(&a->refs, 1);
     memcpy(a->line, line, size);
 
     const char *error = parse_account(a, line);
     if (!error && tfind(a, accounts, by_name))
         error = "an earlier line has the same access key";
-    if (!error && !tsearch(a, accounts, by_name))
-        error = status_text(ST_NO_MEMORY);
     if (error) {
         account_release(a);
         return error;
     }
 
+    (void)allocated(tsearch(a, accounts, by_name));
     a->next = parser->newest;
     parser->newest = a;
 
@@ -730,12 +725,11 @@ static enum status parse(struct parser *parser, const struct buf *content, const
                          struct buf *why)
 {
     SCOPED_BUF text = {};
-    enum status st = ST_NO_MEMORY;
-    if (text_decode(&text, buf_text(content), content->len))
-        st = parse_text(parser, &text, path, why);
-    else
-        buf_addf(why, "cannot read %s: %s", path, status_text(st));
-    return st;
+    if (!text_decode(&text, buf_text(content), content->len)) {
+        buf_addf(why, "cannot read %s: " CREDENTIALS_NO_UTF16, path);
+        return ST_BAD_REQUEST;
+    }
+    return parse_text(parser, &text, path, why);
 }
 
 enum status credentials_scan_eager(const struct buf *content, const char *path,
@@ -755,8 +749,8 @@ static struct account *find_in(void *const *tree, const char *name)
     return node ? *node : NULL;
 }
 
-/* Adds the built-in policies that no stored policy overrides. Returns false if memory runs out. */
-static bool add_builtin_policies(struct parser *parser)
+/* Adds the built-in policies that no stored policy overrides. */
+static void add_builtin_policies(struct parser *parser)
 {
     SCOPED_BUF line = {};
     for (const struct builtin_policy *at = builtin_policies; at->name; at++) {
@@ -767,28 +761,22 @@ static bool add_builtin_policies(struct parser *parser)
 
         buf_addf(&line, " none download " DETAILS_MARK " dialect=" DIALECT_MINIO " document=%s",
                  at->document);
-        if (!buf_ok(&line))
-            return false;
-        if (add_account(parser, line.data, 0))
-            return false;
+        const char *error = add_account(parser, line.data, 0);
+        assert(!error);
         parser->newest->is_builtin = true;
     }
-    return true;
 }
 
-/* Links a user or group to its named policies, and returns false if memory runs out. It gets the
- * permissions for every action, so that only its policies limit it. Its `attached` stays NULL if a
- * policy is invalid, if there are too many, or if one is missing and `skips_missing` is false. */
-static bool attach_policies(void *const *tree, struct account *user, bool skips_missing)
+/* Links a user or group to its named policies. It gets the permissions for every action, so that
+ * only its policies limit it. Its `attached` stays NULL if a policy is invalid, if there are too
+ * many, or if one is missing and `skips_missing` is false. */
+static void attach_policies(void *const *tree, struct account *user, bool skips_missing)
 {
     char entry[POLICY_ENTRY_SIZE];
     const char *list = user->details[DETAIL_POLICIES];
     user->permissions = RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN;
 
-    user->attached = calloc(POLICIES_ATTACHED_MAX + 1, sizeof(struct account *));
-    if (!user->attached)
-        return false;
-
+    user->attached = xcalloc(POLICIES_ATTACHED_MAX + 1, sizeof(struct account *));
     for (size_t count = 0; policy_list_next(&list, entry);) {
         struct account *policy = find_in(tree, entry);
         bool has_lost_override =
@@ -807,7 +795,6 @@ static bool attach_policies(void *const *tree, struct account *user, bool skips_
         atomic_fetch_add(&policy->refs, 1);
         user->attached[count++] = policy;
     }
-    return true;
 }
 
 static bool is_group(const struct account *a)
@@ -823,9 +810,8 @@ static bool is_named_policy(const struct account *a)
 
 /* Adds the policies of its groups to a user's own, each only once. A disabled group adds itself
  * instead, as a policy that denies everything. If a group or a policy is missing, the user is
- * disabled, so that not even a bucket's policy can allow what the missing one has denied. Returns
- * false if memory runs out. */
-static bool join_groups(void *const *tree, struct account *user)
+ * disabled, so that not even a bucket's policy can allow what the missing one has denied. */
+static void join_groups(void *const *tree, struct account *user)
 {
     char entry[GROUP_ENTRY_SIZE];
     struct account *all[(GROUPS_JOINED_MAX + 1) * POLICIES_ATTACHED_MAX];
@@ -836,7 +822,7 @@ static bool join_groups(void *const *tree, struct account *user)
     for (struct account *holder = user;; holder = find_in(tree, entry)) {
         if (!holder || !holder->attached || (holder != user && !holder->policy)) {
             user->is_disabled = true;
-            return true;
+            return;
         }
 
         expire_with(user, holder);
@@ -853,14 +839,11 @@ static bool join_groups(void *const *tree, struct account *user)
     }
 
     detach_policies(user);
-    user->attached = calloc(count + 1, sizeof(struct account *));
-    if (!user->attached)
-        return false;
+    user->attached = xcalloc(count + 1, sizeof(struct account *));
     for (size_t i = 0; i < count; i++) {
         atomic_fetch_add(&all[i]->refs, 1);
         user->attached[i] = all[i];
     }
-    return true;
 }
 
 /* Lets a service account inherit from its parent, or disables it if it has no valid parent. It
@@ -880,12 +863,12 @@ static void link_to_parent(const struct parser *parser, struct account *a)
 }
 
 /* Parses the policies, and links each account to the anonymous account, its policies, its groups
- * and its parent, in that order. Returns false if memory runs out. */
-static bool link_accounts(struct parser *parser, const struct policy_reader *reader)
+ * and its parent, in that order. */
+static void link_accounts(struct parser *parser, const struct policy_reader *reader)
 {
     struct account *a, *anonymous = find_in(&parser->accounts, ANONYMOUS);
-    if (parser->accounts && !add_builtin_policies(parser))
-        return false;
+    if (parser->accounts)
+        add_builtin_policies(parser);
 
     for (a = parser->newest; a; a = a->next) {
         const char *document = is_group(a) ? POLICY_DENY_ALL : a->details[DETAIL_DOCUMENT];
@@ -902,17 +885,16 @@ static bool link_accounts(struct parser *parser, const struct policy_reader *rea
     }
 
     for (a = parser->newest; a; a = a->next)
-        if (a->details[DETAIL_POLICIES] && !attach_policies(&parser->accounts, a, false))
-            return false;
+        if (a->details[DETAIL_POLICIES])
+            attach_policies(&parser->accounts, a, false);
 
     for (a = parser->newest; a; a = a->next)
-        if (a->details[DETAIL_GROUPS] && !join_groups(&parser->accounts, a))
-            return false;
+        if (a->details[DETAIL_GROUPS])
+            join_groups(&parser->accounts, a);
 
     for (a = parser->newest; a; a = a->next)
         if (a->details[DETAIL_PARENT])
             link_to_parent(parser, a);
-    return true;
 }
 
 /* --- The set --- */
@@ -962,8 +944,8 @@ enum status credentials_read(const char *path, bool is_reload, bool is_optional,
     }
 
     if (!st && parser.accounts && !add_parsed_text(&parser, &content, text)) {
-        buf_addf(why, "cannot read %s: %s", path, status_text(ST_NO_MEMORY));
-        st = ST_NO_MEMORY;
+        buf_addf(why, "cannot read %s: " CREDENTIALS_NO_UTF16, path);
+        st = ST_BAD_REQUEST;
     }
 
     tdestroy(parser.accounts, release);
@@ -972,9 +954,7 @@ enum status credentials_read(const char *path, bool is_reload, bool is_optional,
 
 struct credentials *credentials_new(const struct policy_reader *reader)
 {
-    struct credentials *c = calloc(1, sizeof *c);
-    if (!c)
-        return NULL;
+    struct credentials *c = xcalloc(1, sizeof *c);
     pthread_mutex_init(&c->lock, NULL);
     c->reader = reader;
     return c;
@@ -984,9 +964,10 @@ bool credentials_replace(struct credentials *c, const struct buf *lines, const c
 {
     struct parser parser = {};
     SCOPED_BUF why = {};
-    bool ok =
-        buf_ok(lines) && !parse(&parser, lines, "", &why) && link_accounts(&parser, c->reader);
-    if (!ok) {
+    bool ok = parse(&parser, lines, "", &why) == ST_OK;
+    if (ok) {
+        link_accounts(&parser, c->reader);
+    } else {
         tdestroy(parser.accounts, release);
         parser.accounts = NULL;
     }
@@ -996,7 +977,8 @@ bool credentials_replace(struct credentials *c, const struct buf *lines, const c
     c->accounts = parser.accounts;
     c->version++;
     c->why_incomplete =
-        ok ? why_incomplete : "the master has too little memory for its access keys";
+        ok ? why_incomplete
+           : "this release cannot parse the store's access keys; upgrade this master";
     pthread_mutex_unlock(&c->lock);
 
     tdestroy(old, release);
@@ -1013,13 +995,13 @@ enum status credentials_open(struct credentials **opened, const char *path, stru
     }
 
     *opened = credentials_new(NULL);
-    if (*opened && credentials_replace(*opened, &text, NULL))
+    if (credentials_replace(*opened, &text, NULL))
         return ST_OK;
 
-    buf_addf(why, "cannot read %s: %s", path, status_text(ST_NO_MEMORY));
+    buf_addf(why, "cannot read %s: it has an invalid line", path);
     credentials_free(*opened);
     *opened = NULL;
-    return ST_NO_MEMORY;
+    return ST_BAD_REQUEST;
 }
 
 const char *credentials_why_incomplete(const struct credentials *c)
@@ -1102,11 +1084,9 @@ static struct account *new_identity(const struct web_identity *identity, const c
 {
     const char *policies = identity->policies ? identity->policies : "";
     const char *claims = identity->claims ? identity->claims : "";
-    struct account *a = calloc(
+    struct account *a = xcalloc(
         1, sizeof *a + strlen(identity->principal) + strlen(identity->display_name) +
                strlen(secret) + strlen(identity->salt) + strlen(policies) + strlen(claims) + 5);
-    if (!a)
-        return NULL;
 
     atomic_init(&a->refs, 1);
     a->permissions = RIGHT_READ | RIGHT_WRITE | RIGHT_ADMIN;
@@ -1130,23 +1110,20 @@ static struct account *new_identity(const struct web_identity *identity, const c
 
 struct account *credentials_new_identity(struct credentials *c, const struct web_identity *identity)
 {
-    pthread_mutex_lock(&c->lock);
+    SCOPED_LOCK(&c->lock);
     const struct account *entry = find_in(&c->accounts, identity->secret_entry);
-    struct account *a = NULL;
-    if (entry)
-        a = new_identity(identity, entry->secret);
+    if (!entry)
+        return NULL;
+
+    struct account *a = new_identity(identity, entry->secret);
+    a->version = c->version;
 
     /*
      * A missing policy is skipped only if the set is complete. Otherwise that policy may exist, and
      * may have a Deny.
      */
-    if (a && a->has_policies && !attach_policies(&c->accounts, a, !c->why_incomplete)) {
-        account_release(a);
-        a = NULL;
-    }
-    if (a)
-        a->version = c->version;
-    pthread_mutex_unlock(&c->lock);
+    if (a->has_policies)
+        attach_policies(&c->accounts, a, !c->why_incomplete);
     return a;
 }
 

@@ -35,6 +35,9 @@ enum right {
     RIGHT_CIPHERTEXT = 128 /* Back up encrypted objects. No other permission includes it. */
 };
 
+/* The cause in a message if text_decode() fails for a credentials file. */
+#define CREDENTIALS_NO_UTF16 "the C library cannot convert UTF-16; save the file as UTF-8"
+
 struct buf;
 struct credentials;
 /* An account is one line of the file. It is immutable and reference-counted, so it stays valid
@@ -63,11 +66,10 @@ struct policy_reader {
     void (*free)(void *policy);
 };
 
-/* Makes a set without accounts, or returns NULL if memory runs out. If `reader` is NULL, no policy
- * allows anything. */
+/* Makes a set without accounts. If `reader` is NULL, no policy allows anything. */
 struct credentials *credentials_new(const struct policy_reader *reader) MUST_CHECK;
 /* Replaces all accounts with those in `lines`. `why_incomplete` is NULL, or a static text that says
- * why further accounts may exist. Returns false, and leaves no account, if that fails. */
+ * why further accounts may exist. Returns false, and leaves no account, if a line is invalid. */
 bool credentials_replace(struct credentials *c, const struct buf *lines,
                          const char *why_incomplete) MUST_CHECK;
 const char *credentials_why_incomplete(const struct credentials *c);
@@ -132,7 +134,7 @@ struct web_identity {
     const char *claims; /* The text for account_claims(), or NULL. */
 };
 /* Makes such an account for one request. It is like a user with those of the policies that exist.
- * Returns NULL if the entry with the secret is missing, or if memory runs out. */
+ * Returns NULL if the entry with the secret is missing. */
 struct account *credentials_new_identity(struct credentials *c,
                                          const struct web_identity *identity) MUST_CHECK;
 
@@ -144,10 +146,9 @@ bool credentials_still_have(struct credentials *c, const struct account *a) MUST
  * has no "anonymous" line, because a bucket policy may still allow that request. */
 struct account *account_nobody(void);
 
-/* Makes the account of a session (session.h) for one request, or returns NULL if memory runs out.
- * It has the parent's name and prefixes, but no permissions other than to read and write, unless
- * the parent is a web identity. It expires no later than the parent. `policy` is "" if the session
- * has none. */
+/* Makes the account of a session (session.h) for one request. It has the parent's name and
+ * prefixes, but no permissions other than to read and write, unless the parent is a web identity.
+ * It expires no later than the parent. `policy` is "" if the session has none. */
 struct account *account_new_session(struct account *parent, const char *access_key,
                                     const char *secret, uint64_t expires_ms,
                                     const char *policy) MUST_CHECK;

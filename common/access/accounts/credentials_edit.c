@@ -46,7 +46,7 @@ bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned 
         buf_addf(out, "%s%s", line, ending);
     }
     buf_add(out, buf_text(&text) + to, text.len - to);
-    return buf_ok(out);
+    return true;
 }
 
 static void add_permissions_for_keys(struct buf *out, unsigned permissions)

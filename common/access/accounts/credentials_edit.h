@@ -12,7 +12,7 @@ struct buf;
 
 /* Appends to `out` a copy of `content` in which `line` replaces the line with the given number. If
  * `number` is 0, `line` is added at the end. If `line` is NULL, the old line is removed. `line` is
- * UTF-8 without a line ending. Returns false if memory runs out. */
+ * UTF-8 without a line ending. Returns false if text_decode() fails. */
 bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned number,
                            const char *line) MUST_CHECK;
 

@@ -54,13 +54,14 @@ static bool digest_identity(const char *identity, const char *creator_secret,
     return true;
 }
 
-void link_secret_add(struct buf *out, const char *creator_secret)
+bool link_secret_add(struct buf *out, const char *creator_secret)
 {
     char identity[IDENTITY_SIZE + 1], hex[SHA256_HEX + 1];
     if (durable_new_identity(identity) || !digest_identity(identity, creator_secret, hex))
-        out->failed = true;
-    else
-        buf_addf(out, "%s%s", identity, hex);
+        return false;
+
+    buf_addf(out, "%s%s", identity, hex);
+    return true;
 }
 
 bool link_secret_matches(const char *secret, const char *creator_secret)

@@ -29,7 +29,8 @@ void link_spelling_add(struct buf *out, const char *entry_name);
 /* Reverses link_spelling_add() in place. Returns false if `text` is not spelt in that way. */
 bool link_spelling_decode(char *text) MUST_CHECK;
 
-/* Appends a random secret key for a link. On failure, marks `out` as failed. */
-void link_secret_add(struct buf *out, const char *creator_secret);
+/* Appends a random secret key for a link. Returns false if the kernel provides no random bytes, or
+ * if OpenSSL fails. */
+bool link_secret_add(struct buf *out, const char *creator_secret) MUST_CHECK;
 /* Returns whether link_secret_add() has made `secret` from this secret key of the creator. */
 bool link_secret_matches(const char *secret, const char *creator_secret) MUST_CHECK;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/access/accounts/account_marks.h"
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 
 enum { DROPPED_BITS = 24 };
@@ -68,19 +69,16 @@ static int by_number(const void *a, const void *b)
     return (left > right) - (left < right);
 }
 
-bool revision_line_parse(struct revision_line *revision_line, const char *text)
+void revision_line_parse(struct revision_line *revision_line, const char *text)
 {
     const char *at = find_revision_line(text, &revision_line->revision);
 
     /* Each digest takes at least a space and one digit. */
-    revision_line->digests = calloc(strcspn(at, "\r\n") / 2 + 1, sizeof *revision_line->digests);
-    if (!revision_line->digests)
-        return false;
+    revision_line->digests = xcalloc(strcspn(at, "\r\n") / 2 + 1, sizeof *revision_line->digests);
 
     while (*at++ == ' ' && decimal_next(&at, &revision_line->digests[revision_line->count]))
         revision_line->count++;
     qsort(revision_line->digests, revision_line->count, sizeof *revision_line->digests, by_number);
-    return true;
 }
 
 void revision_line_free(struct revision_line *revision_line)
@@ -97,14 +95,16 @@ bool revision_line_has(const struct revision_line *revision_line, const char *li
                    by_number) != NULL;
 }
 
-void revision_line_add(struct buf *out, uint64_t revision, const struct account_table *table)
+bool revision_line_add(struct buf *out, uint64_t revision, const struct account_table *table)
 {
     buf_addf(out, REVISION_LINE_PREFIX "%" PRIu64, revision);
     for (const struct account_entry *entry = table->first; entry; entry = entry->next)
         for (enum account_part part = ACCOUNT_NAME; entry->line && part <= ACCOUNT_LINE; part++) {
             uint64_t digest = account_line_digest(entry->line, part);
+            if (!digest)
+                return false;
             buf_addf(out, " %" PRIu64, digest >> DROPPED_BITS);
-            out->failed |= !digest;
         }
     buf_addc(out, '\n');
+    return true;
 }

@@ -20,11 +20,13 @@ struct revision_line {
 
 /* Returns the revision in the text of a credentials file, or 0 if it has no revision line. */
 uint64_t revision_line_number(const char *text);
-/* Fills in a zeroed struct, which the caller frees. Returns false if memory runs out. */
-bool revision_line_parse(struct revision_line *revision_line, const char *text) MUST_CHECK;
+/* Fills in a zeroed struct, which the caller frees. */
+void revision_line_parse(struct revision_line *revision_line, const char *text);
 void revision_line_free(struct revision_line *revision_line);
 /* Returns whether an account of the base has the same part as `line`. */
 bool revision_line_has(const struct revision_line *revision_line, const char *line,
                        enum account_part part) MUST_CHECK;
-/* Appends the revision line of a mirror that has the accounts of `table`. */
-void revision_line_add(struct buf *out, uint64_t revision, const struct account_table *table);
+/* Appends the revision line of a mirror that has the accounts of `table`. Returns false if
+ * account_line_digest() fails. */
+bool revision_line_add(struct buf *out, uint64_t revision,
+                       const struct account_table *table) MUST_CHECK;

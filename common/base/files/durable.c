@@ -21,6 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 
@@ -106,8 +107,6 @@ enum status durable_read_limited(int dir_fd, const char *name, size_t limit, str
     }
 
     (void)close(fd);
-    if (!st && !buf_ok(out))
-        st = ST_NO_MEMORY;
     return st;
 }
 
@@ -179,13 +178,11 @@ enum status swap_sync_files(const char *dir)
     enum status st = ST_OK;
     const struct dirent *entry;
     while (!st && (entry = readdir(list))) {
-        char *path = NULL;
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        if (asprintf(&path, "%s/%s", dir, entry->d_name) < 0)
-            st = ST_NO_MEMORY;
-        else
-            st = sync_path(path);
+
+        char *path = xasprintf("%s/%s", dir, entry->d_name);
+        st = sync_path(path);
         free(path);
     }
 
@@ -199,9 +196,7 @@ enum status swap_sync_files(const char *dir)
 /* dirname() may modify its argument, so it is given a copy. */
 enum status swap_sync_parent(const char *path)
 {
-    char *copy = strdup(path);
-    if (!copy)
-        return ST_NO_MEMORY;
+    char *copy = xstrdup(path);
     enum status st = sync_path(dirname(copy));
     free(copy);
     return st;

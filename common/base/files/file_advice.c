@@ -87,7 +87,7 @@ const char *file_advice_unreadable(const char *path, int err)
         buf_addf(&out, "%s%s", strerror(err), wrong_path ? ". Check the path" : "");
     }
 
-    (void)snprintf(text, sizeof text, "%s", buf_ok(&out) ? buf_text(&out) : strerror(err));
+    (void)snprintf(text, sizeof text, "%s", buf_text(&out));
     return text;
 }
 

@@ -8,6 +8,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/alloc.h"
+
 /* Without optimization, or with a sanitizer, the library is many times faster than our own copy. */
 #if defined(__x86_64__) && defined(__OPTIMIZE__) && !defined(__SANITIZE_ADDRESS__) &&              \
     !defined(__SANITIZE_THREAD__)
@@ -26,18 +28,12 @@ struct block_digest {
 
 struct block_digest *block_digest_new(void)
 {
-    struct block_digest *digest = calloc(1, sizeof *digest);
-    if (!digest)
-        return NULL;
-
-    digest->block = XXH3_createState();
-    digest->sums = XXH3_createState();
-    if (digest->block && digest->sums && XXH3_64bits_reset(digest->block) == XXH_OK &&
-        XXH3_128bits_reset(digest->sums) == XXH_OK)
-        return digest;
-
-    block_digest_free(digest);
-    return NULL;
+    struct block_digest *digest = xcalloc(1, sizeof *digest);
+    digest->block = allocated(XXH3_createState());
+    digest->sums = allocated(XXH3_createState());
+    (void)XXH3_64bits_reset(digest->block);
+    (void)XXH3_128bits_reset(digest->sums);
+    return digest;
 }
 
 void block_digest_free(struct block_digest *digest)

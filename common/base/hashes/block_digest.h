@@ -23,7 +23,7 @@ enum {
 
 struct block_digest;
 
-/* Starts a digest. Returns NULL if there is no memory. */
+/* Starts a digest. */
 struct block_digest *block_digest_new(void) MUST_CHECK;
 /* Frees the digest. Accepts NULL. */
 void block_digest_free(struct block_digest *digest);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 
 enum { KINDS = CRYPTO_SHA512 + 1 };
@@ -90,10 +91,10 @@ bool crypto_digest(enum crypto_kind kind, const void *data, size_t len, unsigned
 {
     const struct algorithm *a = algorithm(kind);
     if (!contexts.digest[kind])
-        contexts.digest[kind] = EVP_MD_CTX_new();
+        contexts.digest[kind] = allocated(EVP_MD_CTX_new());
 
     EVP_MD_CTX *digest = contexts.digest[kind];
-    bool ok = digest && a->digest && EVP_DigestInit_ex2(digest, a->digest, NULL) &&
+    bool ok = a->digest && EVP_DigestInit_ex2(digest, a->digest, NULL) &&
               EVP_DigestUpdate(digest, data, len) && EVP_DigestFinal_ex(digest, out, NULL);
     return release_contexts(ok);
 }
@@ -120,12 +121,9 @@ struct crypto_hash {
 
 struct crypto_hash *crypto_hash_new(enum crypto_kind kind)
 {
-    struct crypto_hash *hash = calloc(1, sizeof *hash);
-    if (!hash)
-        return NULL;
-
-    hash->context = EVP_MD_CTX_new();
-    if (hash->context && EVP_DigestInit_ex2(hash->context, algorithm(kind)->digest, NULL))
+    struct crypto_hash *hash = xcalloc(1, sizeof *hash);
+    hash->context = allocated(EVP_MD_CTX_new());
+    if (EVP_DigestInit_ex2(hash->context, algorithm(kind)->digest, NULL))
         return hash;
 
     crypto_hash_free(hash);

@@ -1,7 +1,7 @@
 /*
  * These functions compute SHA-1, SHA-256, SHA-512 and their HMACs with OpenSSL. They may be called
- * from any thread. They return false or NULL if OpenSSL fails, which normally means that it is out
- * of memory.
+ * from any thread. They return false or NULL if OpenSSL fails, which normally means that its
+ * configuration does not offer the algorithm.
  */
 #pragma once
 

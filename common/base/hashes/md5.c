@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 
@@ -32,8 +33,8 @@ static EVP_MD *fetch_algorithm(void)
 {
     (void)OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, NULL); /* Threads may outlive main(). */
 
-    OSSL_LIB_CTX *library = OSSL_LIB_CTX_new();
-    OSSL_PROVIDER *provider = library ? OSSL_PROVIDER_load(library, "default") : NULL;
+    OSSL_LIB_CTX *library = allocated(OSSL_LIB_CTX_new());
+    OSSL_PROVIDER *provider = OSSL_PROVIDER_load(library, "default");
     EVP_MD *fetched = provider ? EVP_MD_fetch(library, "MD5", "-fips") : NULL;
     if (fetched)
         return fetched;
@@ -74,11 +75,8 @@ struct md5 {
 
 struct md5 *md5_new(void)
 {
-    struct md5 *md5 = calloc(1, sizeof *md5);
-    if (!md5)
-        return NULL;
-
-    md5->context = EVP_MD_CTX_new();
+    struct md5 *md5 = xcalloc(1, sizeof *md5);
+    md5->context = allocated(EVP_MD_CTX_new());
     if (start_digest(md5->context))
         return md5;
 
@@ -141,11 +139,10 @@ static EVP_MD_CTX *thread_context(void)
     if (context)
         return context;
 
-    context = EVP_MD_CTX_new();
-    if (pthread_setspecific(context_key, context) == 0)
-        return context;
-    EVP_MD_CTX_free(context);
-    return NULL;
+    context = allocated(EVP_MD_CTX_new());
+    if (pthread_setspecific(context_key, context))
+        out_of_memory();
+    return context;
 }
 
 enum status md5_pair(const void *a, size_t a_len, const void *b, size_t b_len,

@@ -21,6 +21,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/files/file_advice.h"
@@ -235,16 +236,12 @@ static bool set_choice(const struct option_program *program, const struct option
     return true;
 }
 
-/* Replaces the string and frees the previous one, which may be the default. Returns false if there
- * is not enough memory. */
-static bool set_text(char **target, const char *value)
+/* Replaces the string and frees the previous one, which may be the default. */
+static void set_text(char **target, const char *value)
 {
-    char *copy = strdup(value);
-    if (!copy)
-        return false;
+    char *copy = xstrdup(value);
     free(*target);
     *target = copy;
-    return true;
 }
 
 /* Removes the white space and quotes around a list item, in place. */
@@ -259,48 +256,29 @@ static char *clean_item(char *text)
     return text;
 }
 
-bool options_list_add(struct option_list *list, const char *value)
+static void add_verbatim(struct option_list *list, const char *value)
+{
+    list->items = xreallocarray(list->items, list->count + 1, sizeof *list->items);
+    list->items[list->count++] = xstrdup(value);
+}
+
+void options_list_add(struct option_list *list, const char *value)
 {
     while (*value) {
         size_t len = strcspn(value, ",");
-        char *copy = strndup(value, len);
-        char *item = copy ? strdup(clean_item(copy)) : NULL;
-        char **more = realloc(list->items, (list->count + 1) * sizeof *more);
-        free(copy);
-        if (more)
-            list->items = more;
-
-        if (!item || !more) {
-            free(item);
-            return false;
-        }
-
+        char *copy = xstrndup(value, len);
+        const char *item = clean_item(copy);
         if (*item)
-            more[list->count++] = item;
-        else
-            free(item);
+            add_verbatim(list, item);
+
+        free(copy);
         value += len + (value[len] == ',');
     }
-    return true;
 }
 
 static bool is_list(const struct option_spec *option)
 {
     return option->kind == OPTION_LIST || option->kind == OPTION_REPEATED;
-}
-
-static bool add_verbatim(struct option_list *list, const char *value)
-{
-    char **more = realloc(list->items, (list->count + 1) * sizeof *more);
-    if (!more)
-        return false;
-    list->items = more;
-
-    more[list->count] = strdup(value);
-    if (!more[list->count])
-        return false;
-    list->count++;
-    return true;
 }
 
 /* Warns if an option that takes any text gets a second, different value; see options.h. */
@@ -336,7 +314,6 @@ static bool set_option(const struct option_program *program, const struct option
 {
     was_set[option - program->options] = true;
 
-    bool is_stored;
     switch (option->kind) {
     case OPTION_FLAG:
     case OPTION_SWITCH:
@@ -345,20 +322,18 @@ static bool set_option(const struct option_program *program, const struct option
         return set_choice(program, option, where, value);
     case OPTION_TEXT:
         warn_if_replaced(program, option, where, value);
-        is_stored = set_text(option->target, value);
+        set_text(option->target, value);
         break;
     case OPTION_LIST:
-        is_stored = options_list_add(option->target, value);
+        options_list_add(option->target, value);
         break;
     case OPTION_REPEATED:
-        is_stored = add_verbatim(option->target, value);
+        add_verbatim(option->target, value);
         break;
     default:
         return set_number(program, option, where, value);
     }
 
-    if (!is_stored)
-        return fail(program, where, "out of memory");
     return !has_placeholder(option, "DIR") || check_expanded(program, option, where);
 }
 
@@ -522,7 +497,7 @@ static bool config_lines(const struct option_program *program, const char *text,
 {
     SCOPED_BUF utf8 = {};
     if (!text_decode(&utf8, text, len))
-        return fail(program, origin, "out of memory");
+        return fail(program, origin, "this system cannot convert UTF-16; save the file as UTF-8");
 
     bool ok = true;
     char *line = utf8.data;
@@ -648,22 +623,18 @@ void options_list_clear(struct option_list *list)
 static void report_mistake(const struct option_program *program, const struct tables *tables,
                            int argc, char **argv)
 {
-    char **copy = calloc((size_t)argc + 1, sizeof *copy);
-    int count = 0;
-    for (; copy && count < argc; count++) {
-        copy[count] = strdup(options_redact(argv[count]));
-        if (!copy[count])
-            break;
-    }
+    char **copy = xcalloc((size_t)argc + 1, sizeof *copy);
+    for (int i = 0; i < argc; i++)
+        copy[i] = xstrdup(options_redact(argv[i]));
 
     optind = 0;
     opterr = 1;
-    for (int code = 0; copy && count == argc && code != -1 && code != '?';)
+    for (int code = 0; code != -1 && code != '?';)
         code = getopt_long_only(argc, copy, tables->letters, tables->longs, NULL);
 
     (void)fprintf(stderr, "Try '%s --help'.\n", program->name);
-    while (count > 0)
-        free(copy[--count]);
+    for (int i = 0; i < argc; i++)
+        free(copy[i]);
     free(copy);
 }
 

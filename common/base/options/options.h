@@ -110,9 +110,8 @@ bool options_was_set(const struct option_program *program, const char *name) MUS
 /* Treats an empty text option as not given. Returns the option, which may now be NULL. */
 char *options_drop_if_empty(char **option);
 bool options_list_has(const struct option_list *list, const char *item) MUST_CHECK;
-/* Appends the comma-separated items in `value` to the list. Returns false if there is not enough
- * memory, in which case only some items may have been appended. */
-bool options_list_add(struct option_list *list, const char *value) MUST_CHECK;
+/* Appends the comma-separated items in `value` to the list. */
+void options_list_add(struct option_list *list, const char *value);
 /* Frees the items and leaves an empty list. */
 void options_list_clear(struct option_list *list);
 

@@ -24,6 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/nanoseconds.h"
 #include "common/base/planted.h"
@@ -102,6 +103,10 @@ void ldb_limit_mappings(int files) __asm__(
 void ldb_limit_descriptors(int files) __asm__(
     "_ZN7leveldb18EnvPosixTestHelper18SetReadOnlyFDLimitEi");
 
+/* This is std::set_new_handler(). Without a handler, a failed allocation in LevelDB would abort the
+ * process, which dumps core. */
+void (*ldb_set_new_handler(void (*handler)(void)))(void) __asm__("_ZSt15set_new_handlerPFvvE");
+
 static pthread_once_t limits_once = PTHREAD_ONCE_INIT;
 
 /*
@@ -118,6 +123,8 @@ static pthread_once_t limits_once = PTHREAD_ONCE_INIT;
  */
 static void set_limits(void)
 {
+    (void)ldb_set_new_handler(out_of_memory);
+
     struct rlimit files;
     int limit = TABLES_MAX;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur / TABLES_PART < TABLES_MAX)
@@ -157,7 +164,7 @@ static enum status convert_error(char *text, char **error)
 
     enum status st = status_of_text(text);
     if (error)
-        *error = strdup(text);
+        *error = xstrdup(text);
     leveldb_free(text);
     return st;
 }
@@ -224,10 +231,7 @@ enum status ldb_lock(int fd)
  * that file. */
 static enum status lock(struct ldb *db, const char *path, char **error)
 {
-    char *name = NULL;
-    if (asprintf(&name, "%s/LOCK", path) < 0)
-        return ST_NO_MEMORY;
-
+    char *name = xasprintf("%s/LOCK", path);
     bool exists = mkdir(path, 0755) == 0 || errno == EEXIST; /* LevelDB would create it, too. */
     db->lock = -1;
     if (exists)
@@ -236,8 +240,8 @@ static enum status lock(struct ldb *db, const char *path, char **error)
 
     const char *why =
         st == ST_LOCKED ? "another larder or minikeyvalue process holds the lock" : strerror(errno);
-    if (st && error && asprintf(error, "IO error: lock %s: %s", name, why) < 0)
-        *error = NULL;
+    if (st && error)
+        *error = xasprintf("IO error: lock %s: %s", name, why);
     free(name);
     return st;
 }
@@ -263,18 +267,14 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
     if (error)
         *error = NULL;
 
-    struct ldb *db = calloc(1, sizeof *db);
-    if (!db)
-        return ST_NO_MEMORY;
+    struct ldb *db = xcalloc(1, sizeof *db);
     db->lock = -1;
     (void)pthread_once(&limits_once, set_limits);
     set_options(db, options);
 
     db->gaps = ldb_gaps_new();
-    db->path = strdup(path);
-    enum status st = ST_NO_MEMORY;
-    if (db->gaps && db->path)
-        st = lock(db, path, error);
+    db->path = xstrdup(path);
+    enum status st = lock(db, path, error);
 
     /* The logs must be checked first, because leveldb_open() replays them and then deletes them,
      * together with any records that it has dropped. */
@@ -331,7 +331,7 @@ static enum status get(struct ldb *db, const leveldb_readoptions_t *read_options
 
     buf_add(out, value, len);
     leveldb_free(value);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 enum status ldb_get(struct ldb *db, const void *key, size_t key_len, struct buf *out)
@@ -481,10 +481,7 @@ enum status ldb_flush(struct ldb *db)
 
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db)
 {
-    struct ldb_snapshot *snapshot = malloc(sizeof *snapshot);
-    if (!snapshot)
-        return NULL;
-
+    struct ldb_snapshot *snapshot = xmalloc(sizeof *snapshot);
     snapshot->db = db;
     snapshot->horizon = ldb_gaps_horizon(db->gaps);
     snapshot->snapshot = leveldb_create_snapshot(db->db);
@@ -502,10 +499,7 @@ void ldb_snapshot_free(struct ldb_snapshot *snapshot)
 /* Creates an iterator over `snapshot`, or over the current state if `snapshot` is NULL. */
 static struct ldb_iter *make_iter(struct ldb *db, const struct ldb_snapshot *snapshot)
 {
-    struct ldb_iter *iter = calloc(1, sizeof *iter);
-    if (!iter)
-        return NULL;
-
+    struct ldb_iter *iter = xcalloc(1, sizeof *iter);
     iter->gaps = db->gaps;
     iter->horizon = snapshot ? snapshot->horizon : ldb_gaps_horizon(db->gaps);
 
@@ -549,8 +543,7 @@ static uint64_t now_us(void)
 /* Seeks to the end of the gap that contains iter->from. Returns false if there is no such gap. */
 static bool skip_gap(struct ldb_iter *iter)
 {
-    if (!buf_ok(&iter->from) ||
-        !ldb_gaps_skip(iter->gaps, iter->horizon, &iter->from, &iter->next_gap))
+    if (!ldb_gaps_skip(iter->gaps, iter->horizon, &iter->from, &iter->next_gap))
         return false;
     leveldb_iter_seek(iter->iter, buf_text(&iter->from), iter->from.len);
     return true;
@@ -563,7 +556,7 @@ static void end_step(struct ldb_iter *iter)
     uint64_t began_us = iter->stepped_us;
     iter->stepped_us = now_us();
     uint64_t weight = (iter->stepped_us - began_us) / SLOW_STEP_US;
-    if (!weight || !buf_ok(&iter->from) || ldb_iter_status(iter))
+    if (!weight || ldb_iter_status(iter))
         return;
 
     /* At the end of the database, the range extends to "\xff". */

@@ -3,8 +3,7 @@
  * block on the disk. Every read verifies checksums.
  *
  * Any number of threads may use a database at once. A batch or an iterator may be used by only one
- * thread at a time. If LevelDB itself runs out of memory, the process aborts, because C cannot
- * catch its exception.
+ * thread at a time.
  */
 #pragma once
 
@@ -36,9 +35,8 @@ struct ldb_options {
  * implementation of LevelDB.
  *
  * On failure, *to is NULL. If `error` is not NULL, *error receives a message that the caller must
- * free, or NULL if memory ran out. Returns ST_LOCKED if another process has the database open, and
- * ST_NOT_FOUND if it does not exist. Other errors include ST_CORRUPT, ST_NO_SPACE, ST_NO_MEMORY and
- * ST_IO.
+ * free. Returns ST_LOCKED if another process has the database open, and ST_NOT_FOUND if it does not
+ * exist. Other errors include ST_CORRUPT, ST_NO_SPACE and ST_IO.
  */
 enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options *options,
                      char **error) MUST_CHECK;
@@ -49,8 +47,8 @@ enum status ldb_open(struct ldb **to, const char *path, const struct ldb_options
  * holds.
  *
  * Returns ST_CORRUPT if LevelDB would drop records. If `error` is not NULL, *error then receives a
- * message that the caller must free. It may also return ST_NO_MEMORY. A missing directory or an
- * unreadable file yields ST_OK, because LevelDB will report it.
+ * message that the caller must free. A missing directory or an unreadable file yields ST_OK,
+ * because LevelDB will report it.
  */
 enum status ldb_log_check(const char *path, char **error) MUST_CHECK;
 /* Closes the database, whose iterators and snapshots must have been freed. Accepts NULL. */
@@ -63,7 +61,7 @@ void ldb_close(struct ldb *db);
 enum status ldb_lock(int fd) MUST_CHECK;
 
 /* Appends the key's current value to `out`. Returns ST_NOT_FOUND if the key does not exist. Other
- * errors are ST_CORRUPT, ST_IO and ST_NO_MEMORY. */
+ * errors are ST_CORRUPT and ST_IO. */
 enum status ldb_get(struct ldb *db, const void *key, size_t key_len, struct buf *out) MUST_CHECK;
 /* Works like ldb_get(), but does not add the block to the cache. Use it if the caller caches the
  * value itself. */
@@ -115,14 +113,14 @@ enum status ldb_sync(struct ldb *db) MUST_CHECK;
 enum status ldb_flush(struct ldb *db);
 
 /* Creates a snapshot, through which several iterators can see the same state regardless of later
- * writes. Free it before closing the database. Returns NULL if there is not enough memory. */
+ * writes. Free it before closing the database. */
 struct ldb_snapshot *ldb_snapshot_new(struct ldb *db) MUST_CHECK;
 void ldb_snapshot_free(struct ldb_snapshot *snapshot);
 
 /* Creates an iterator over the current state, in bytewise order. It does not see later writes, and
  * does not fill the cache. Call ldb_iter_seek() first, which moves to the first key that is not
  * less than the given one. It skips runs of deleted entries that have slowed down two earlier
- * iterators (ldb_gaps.h). Returns NULL if there is not enough memory. */
+ * iterators (ldb_gaps.h). */
 struct ldb_iter *ldb_iter_new(struct ldb *db) MUST_CHECK;
 /* Creates such an iterator over a snapshot, which must outlive the iterator. */
 struct ldb_iter *ldb_iter_new_at(struct ldb_snapshot *snapshot) MUST_CHECK;

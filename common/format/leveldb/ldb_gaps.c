@@ -6,7 +6,7 @@
  * stores. A second iterator, which sees all earlier writes, then confirms what is left. That also
  * filters out steps that were slow for another reason.
  *
- * Forgetting a gap is always safe, and is what happens if memory runs out.
+ * Forgetting a gap is always safe.
  */
 #include "common/format/leveldb/ldb_gaps.h"
 
@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/format/objects/key.h"
 
@@ -150,9 +151,7 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
         weight += set->list[end]->weight;
     }
 
-    struct gap *gap = malloc(sizeof *gap + from.len + to.len);
-    if (!gap)
-        return;
+    struct gap *gap = xmalloc(sizeof *gap + from.len + to.len);
     *gap = (struct gap){{gap->bytes, from.len}, {gap->bytes + from.len, to.len}, weight, tick};
     memcpy(mempcpy(gap->bytes, from.bytes, from.len), to.bytes, to.len);
 
@@ -166,14 +165,13 @@ static void add(struct gap_set *set, struct bound from, struct bound to, uint64_
     assert_in_order(set, first);
 }
 
-/* Sets *after to the smallest key that is greater than `key`. Returns false if out of memory. */
-static bool key_after(struct ldb_gaps *gaps, struct bound key, struct bound *after)
+/* Returns the smallest key that is greater than `key`. It is valid until the next call. */
+static struct bound key_after(struct ldb_gaps *gaps, struct bound key)
 {
     buf_clear(&gaps->scratch);
     buf_add(&gaps->scratch, key.bytes, key.len);
     buf_addc(&gaps->scratch, '\0');
-    *after = bound_of(&gaps->scratch);
-    return buf_ok(&gaps->scratch);
+    return bound_of(&gaps->scratch);
 }
 
 /* Takes a key out of the gap that contains it, and divides the gap's weight between the two pieces.
@@ -185,8 +183,8 @@ static void split(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
         return;
 
     struct gap *gap = take(set, i);
-    struct bound after;
-    bool has_upper = key_after(gaps, key, &after) && compare(after, gap->to) < 0;
+    struct bound after = key_after(gaps, key);
+    bool has_upper = compare(after, gap->to) < 0;
     uint64_t lower_weight = has_upper ? gap->weight / 2 : gap->weight;
     if (compare(gap->from, key) == 0)
         lower_weight = 0;
@@ -203,10 +201,10 @@ static void split(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
 static void join(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
 {
     size_t i = find(set, key);
-    struct bound after;
-    if (starts_by(set, i, key) || !key_after(gaps, key, &after))
+    if (starts_by(set, i, key))
         return;
 
+    struct bound after = key_after(gaps, key);
     if (follows_gap_ending_at(set, i, key) || starts_by(set, i, after))
         add(set, key, after, 0, ++gaps->tick);
 }
@@ -215,9 +213,8 @@ static void join(struct ldb_gaps *gaps, struct gap_set *set, struct bound key)
 
 struct ldb_gaps *ldb_gaps_new(void)
 {
-    struct ldb_gaps *gaps = calloc(1, sizeof *gaps);
-    if (gaps)
-        (void)pthread_mutex_init(&gaps->lock, NULL);
+    struct ldb_gaps *gaps = xcalloc(1, sizeof *gaps);
+    (void)pthread_mutex_init(&gaps->lock, NULL);
     return gaps;
 }
 
@@ -265,7 +262,7 @@ bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, str
     if (i < set->count)
         buf_add(next, set->list[i]->from.bytes, set->list[i]->from.len);
     (void)pthread_mutex_unlock(&gaps->lock);
-    return skips && buf_ok(key);
+    return skips;
 }
 
 /* Confirms the parts of the candidates that lie in the range, or makes the range a new candidate.

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/crc.h"
 
 /* A log consists of 32 KiB blocks of records (see LevelDB's doc/log_format.md). A record has a
@@ -103,19 +104,15 @@ static enum status check_file(int dir_fd, const char *name, char **error)
     int fd = openat(dir_fd, name, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return ST_OK;
-    FILE *file = fdopen(fd, "r");
-    if (!file) {
-        (void)close(fd);
-        return ST_NO_MEMORY;
-    }
 
+    FILE *file = allocated(fdopen(fd, "r"));
     bool corrupt = is_corrupt(file);
     (void)fclose(file);
     if (!corrupt)
         return ST_OK;
 
-    if (error && asprintf(error, "Corruption: LevelDB would drop records of %s", name) < 0)
-        *error = NULL;
+    if (error)
+        *error = xasprintf("Corruption: LevelDB would drop records of %s", name);
     return ST_CORRUPT;
 }
 

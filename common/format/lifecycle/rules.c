@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/tags.h"
@@ -275,13 +276,7 @@ static bool add_rules(struct lifecycle *lifecycle, struct lifecycle_error *error
 struct lifecycle *lifecycle_read(struct xml *root, struct lifecycle_error *error)
 {
     size_t count = xml_count(root, "Rule");
-    struct lifecycle *lifecycle = calloc(1, sizeof *lifecycle + count * sizeof *lifecycle->rules);
-    if (!lifecycle) {
-        xml_free(root);
-        (void)refuse(error, "InternalError", "There is not enough memory for the rules");
-        return NULL;
-    }
-
+    struct lifecycle *lifecycle = xcalloc(1, sizeof *lifecycle + count * sizeof *lifecycle->rules);
     lifecycle->document = root;
     if (add_rules(lifecycle, error))
         return lifecycle;

@@ -12,11 +12,11 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/format/network/scheme.h"
 
 enum { STORED_NAME = 16 }; /* A private flag for address_parse(): the text is a volume's name. */
 
-const char address_no_memory[] = "out of memory";
 static const char bad_host[] = "the host name contains an invalid character";
 static const char bad_port[] = "the port must be a number from 1 to 65535";
 
@@ -71,10 +71,8 @@ static void hide_punctuation(char *host, size_t len)
 static const char *parse_with_libcurl(struct address *address, const char *text, bool has_scheme)
 {
     char *scheme = NULL, *port = NULL;
-    CURLU *url = curl_url();
-    CURLUcode code = CURLUE_OUT_OF_MEMORY;
-    if (url)
-        code = curl_url_set(url, CURLUPART_URL, text, CURLU_NON_SUPPORT_SCHEME);
+    CURLU *url = allocated(curl_url());
+    CURLUcode code = curl_url_set(url, CURLUPART_URL, text, CURLU_NON_SUPPORT_SCHEME);
     if (!code && has_scheme)
         code = curl_url_get(url, CURLUPART_SCHEME, &scheme, 0);
     if (!code)
@@ -98,7 +96,7 @@ static const char *parse_with_libcurl(struct address *address, const char *text,
     case CURLUE_BAD_IPV6:
         return "the IPv6 address is not valid";
     case CURLUE_OUT_OF_MEMORY:
-        return address_no_memory;
+        out_of_memory();
     default:
         return "it is not a valid URL";
     }

@@ -40,9 +40,6 @@ struct address {
     int len; /* The length of the address at `text`, including the path but not trailing slashes. */
 };
 
-/* The cause that is returned if libcurl cannot allocate memory. */
-extern const char address_no_memory[];
-
 /* Parses an address, ignoring spaces and tabs around it. `flags` is a combination of enum
  * address_flags. */
 const char *address_parse(struct address *address, const char *text, size_t len,

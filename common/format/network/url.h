@@ -5,7 +5,7 @@
  *     url_put_text(&url, "name", name);
  *
  * The url_put_*() functions add a query parameter. They choose between '?' and '&', and
- * percent-encode the value. The caller checks buf_ok() at the end.
+ * percent-encode the value.
  */
 #pragma once
 

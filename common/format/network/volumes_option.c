@@ -2,15 +2,16 @@
  * have no colon. */
 #include "common/format/network/volumes_option.h"
 
-#include <stdlib.h>
 #include <string.h>
+
+#include "common/base/alloc.h"
 
 char **volumes_option_repeat(int *argc, char **argv)
 {
     static char option[] = "-v";
-    char **all = calloc(2 * (size_t)*argc + 1, sizeof *all);
+    char **all = xcalloc(2 * (size_t)*argc + 1, sizeof *all);
     int count = 0;
-    for (int i = 0; all && i < *argc; i++) {
+    for (int i = 0; i < *argc; i++) {
         /* The previous argument is a volume if the one before it is the option. */
         const char *before = count > 2 ? all[count - 2] : "";
         bool follows_volume = !strcmp(before, option) || !strcmp(before, "--volumes");

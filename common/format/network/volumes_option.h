@@ -3,6 +3,6 @@
 
 #include "common/base/attr.h"
 
-/* Returns a copy of the arguments in which "-v URL URL" has become "-v URL -v URL", or NULL if
- * memory runs out. Updates `argc`. The caller frees the array, but not its strings. */
+/* Returns a copy of the arguments in which "-v URL URL" has become "-v URL -v URL". Updates `argc`.
+ * The caller frees the array, but not its strings. */
 char **volumes_option_repeat(int *argc, char **argv) MUST_CHECK;

@@ -99,8 +99,6 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
     const struct meta_vote *winner = votes->list;
     if (!votes->count)
         return ST_NOT_FOUND;
-    if (!buf_ok(&votes->text))
-        return ST_NO_MEMORY;
 
     size_t highest = rank(votes, winner);
     bool tied = false;
@@ -128,11 +126,10 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
     *meta = (struct meta){.stored_size = winner->size,
                           .time_ms = earliest_time(votes, winner, rec),
                           .headers = buf_text(text)};
-    return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
-static enum status set_property(struct meta *meta, struct buf *text, const char *name,
-                                const char *value)
+static void set_property(struct meta *meta, struct buf *text, const char *name, const char *value)
 {
     struct buf lines = {};
     properties_omit(&lines, meta->headers);
@@ -140,15 +137,14 @@ static enum status set_property(struct meta *meta, struct buf *text, const char 
     buf_free(text);
     *text = lines;
     meta->headers = buf_text(text);
-    return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
 }
 
-enum status meta_add_hold(struct meta *meta, struct buf *text)
+void meta_add_hold(struct meta *meta, struct buf *text)
 {
-    return set_property(meta, text, PROPERTY_LEGAL_HOLD, "ON");
+    set_property(meta, text, PROPERTY_LEGAL_HOLD, "ON");
 }
 
-enum status meta_mark_tags_lost(struct meta *meta, struct buf *text)
+void meta_mark_tags_lost(struct meta *meta, struct buf *text)
 {
-    return set_property(meta, text, PROPERTY_TAGS, TAGS_LOST);
+    set_property(meta, text, PROPERTY_TAGS, TAGS_LOST);
 }

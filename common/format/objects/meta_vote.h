@@ -44,13 +44,13 @@ void meta_votes_add(struct meta_votes *votes, const struct meta *meta, bool has_
 void meta_votes_free(struct meta_votes *votes);
 
 /* Sets `meta`, whose headers then point into `text`, for the version that `rec` describes. Returns
- * ST_NOT_FOUND if there are no votes, or ST_NO_MEMORY. */
+ * ST_NOT_FOUND if there are no votes. */
 enum status meta_votes_count(const struct meta_votes *votes, const struct record *rec,
                              struct buf *text, struct meta *meta,
                              enum meta_verdict *verdict) MUST_CHECK;
 
 /* Puts a legal hold on a version whose lock is not certain. `meta` and `text` come from
- * meta_votes_count(). Returns ST_OK or ST_NO_MEMORY. */
-enum status meta_add_hold(struct meta *meta, struct buf *text) MUST_CHECK;
+ * meta_votes_count(). */
+void meta_add_hold(struct meta *meta, struct buf *text);
 /* Sets the tags to TAGS_LOST in the same way. */
-enum status meta_mark_tags_lost(struct meta *meta, struct buf *text) MUST_CHECK;
+void meta_mark_tags_lost(struct meta *meta, struct buf *text);

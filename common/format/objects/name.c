@@ -103,12 +103,14 @@ enum status name_path(struct buf *out, const struct key *key, uint64_t generatio
 {
     unsigned char dirs[2];
     enum status st = dirs_for(key, naming, dirs);
-    return st ? st : name_path_in(out, dirs, key, generation, naming, label);
+    if (!st)
+        name_path_in(out, dirs, key, generation, naming, label);
+    return st;
 }
 
 /* Only '/' is replaced, and not '+', so that as many names as possible match minikeyvalue's. */
-enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
-                         uint64_t generation, enum naming naming, struct label label)
+void name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
+                  uint64_t generation, enum naming naming, struct label label)
 {
     static const char digits[] = "0123456789abcdef";
     char name[BASE64_MAX + SUFFIX_MAX + 1];
@@ -137,7 +139,6 @@ enum status name_path_in(struct buf *out, const unsigned char dirs[2], const str
         add_segments(out, name, len, label_is_fragment(label) ? FRAGMENT_SEGMENT_LEN : SEGMENT_LEN);
     else
         buf_add(out, name, len);
-    return buf_ok(out) ? ST_OK : ST_NO_MEMORY;
 }
 
 bool name_is_same_in_both(const struct key *key)
@@ -240,7 +241,7 @@ static enum status parse_mkv(const char *name, size_t len, const unsigned char d
 }
 
 /* Reverses add_segments() and turns '_' back into '/'. `text` must have space for `len` bytes.
- * Returns the new length, or 0 if the name is not in larder's naming. check_canonical() later
+ * Returns the new length, or 0 if the name is not in larder's naming. is_canonical() later
  * rejects any wrong splits that this function misses. */
 static size_t join_segments(char *text, const char *name, size_t len)
 {
@@ -302,16 +303,14 @@ static bool parse_dir(const char *text, unsigned char *byte)
            hex_decode(byte, text, 1);
 }
 
-/* Returns ST_NOT_FOUND unless `path` is exactly the path that name_path() gives this file. */
-static enum status check_canonical(const char *path, size_t len, const unsigned char dirs[2],
-                                   const struct key *key, uint64_t generation, enum naming naming,
-                                   struct label label)
+/* Returns whether `path` is exactly the path that name_path() gives this file. */
+static bool is_canonical(const char *path, size_t len, const unsigned char dirs[2],
+                         const struct key *key, uint64_t generation, enum naming naming,
+                         struct label label)
 {
     SCOPED_BUF canonical = {};
-    enum status st = name_path_in(&canonical, dirs, key, generation, naming, label);
-    if (!st && (canonical.len != len + 1 || memcmp(canonical.data + 1, path, len) != 0))
-        st = ST_NOT_FOUND;
-    return st;
+    name_path_in(&canonical, dirs, key, generation, naming, label);
+    return canonical.len == len + 1 && memcmp(canonical.data + 1, path, len) == 0;
 }
 
 enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
@@ -337,8 +336,8 @@ enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *
     *label = split_label(text, &n);
     if (n && split_generation(text, &n, generation, naming))
         st = decode_key(text, n, dirs, key);
-    if (!st)
-        st = check_canonical(path, len, dirs, key, *generation, *naming, *label);
+    if (!st && !is_canonical(path, len, dirs, key, *generation, *naming, *label))
+        st = ST_NOT_FOUND;
     if (st != ST_NOT_FOUND)
         return st;
 

@@ -58,15 +58,15 @@ bool naming_parse(const char *word, enum naming *naming) MUST_CHECK;
 
 /* Appends the path of one generation of the key, relative to the replica location and starting with
  * "/aa/". Generation 0 has no suffix. The path is not percent-encoded, and may contain '+' and '='.
- * Returns ST_NO_MEMORY, or ST_INTERNAL if the MD5 could not be computed. */
+ * Returns ST_INTERNAL if the MD5 could not be computed. */
 enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
                       enum naming naming, struct label label) MUST_CHECK;
 
 /* These are the two steps of name_path(), for callers that reuse the MD5. name_dirs() computes aa
  * and bb, and name_path_in() appends the path. They cannot name the tombstone of a version. */
 enum status name_dirs(const struct key *key, unsigned char dirs[2]) MUST_CHECK;
-enum status name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
-                         uint64_t generation, enum naming naming, struct label label) MUST_CHECK;
+void name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
+                  uint64_t generation, enum naming naming, struct label label);
 
 /* Chooses the naming for a new version of an object. Generation 0 gets minikeyvalue's name, so that
  * a minikeyvalue master can find the files too. The exception is a name that would not work

@@ -2,8 +2,7 @@
  * This file manipulates records in memory: their states, lists and invariants. Their text form is
  * in record_text.c.
  *
- * The lists are arrays that are searched linearly, because they normally have only a few items. If
- * an addition runs out of memory, the list is unchanged, so the caller can still free the record.
+ * The lists are arrays that are searched linearly, because they normally have only a few items.
  */
 #include "common/format/objects/record.h"
 
@@ -11,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/format/objects/version.h"
@@ -74,21 +74,11 @@ void record_free(struct record *rec)
 
 /* --- Lists --- */
 
-/* Appends a copy of `text`. If the string cannot be copied, the array may have grown, which is
- * harmless. */
-static enum status add_string(char ***list, size_t *count, const char *text)
+/* Appends a copy of `text`. */
+static void add_string(char ***list, size_t *count, const char *text)
 {
-    char *copy = strdup(text);
-    char **grown = realloc(*list, (*count + 1) * sizeof *grown);
-    if (grown)
-        *list = grown;
-    if (!copy || !grown) {
-        free(copy);
-        return ST_NO_MEMORY;
-    }
-
-    grown[(*count)++] = copy;
-    return ST_OK;
+    *list = xreallocarray(*list, *count + 1, sizeof **list);
+    (*list)[(*count)++] = xstrdup(text);
 }
 
 static bool has_string(char *const *list, size_t count, const char *text)
@@ -118,7 +108,7 @@ bool object_file_equal(struct object_file a, struct object_file b)
     return label_equal(a.label, b.label) && strcmp(a.location, b.location) == 0;
 }
 
-/* The new list is built first, so that the old one survives a failure. */
+/* The new list is built first, because `files` may point into the old one. */
 enum status record_set_files(struct record *rec, const struct object_file *files, size_t count)
 {
     char **list = NULL;
@@ -127,10 +117,7 @@ enum status record_set_files(struct record *rec, const struct object_file *files
         return ST_TOO_LARGE;
 
     for (size_t i = 0; i < count; i++)
-        if (add_string(&list, &n, files[i].location)) {
-            free_strings(list, n);
-            return ST_NO_MEMORY;
-        }
+        add_string(&list, &n, files[i].location);
 
     free_strings(rec->locations, rec->location_count);
     rec->locations = list;
@@ -152,23 +139,30 @@ enum status record_set_replicas(struct record *rec, const char *const *locations
     return st;
 }
 
-enum status record_copy_files(struct record *to, const struct record *from)
+void record_clear_files(struct record *rec)
 {
-    assert(to != from);
-    enum status st =
-        record_set_replicas(to, (const char *const *)from->locations, from->location_count);
-    if (!st)
-        memcpy(to->labels, from->labels, from->location_count * sizeof *to->labels);
-    for (size_t i = 0; i < from->manifest_count && !st; i++)
-        st = record_set_manifest(to, &from->manifests[i]);
-    return st;
+    free_strings(rec->locations, rec->location_count);
+    rec->locations = NULL;
+    rec->location_count = rec->manifest_count = 0;
+    rec->bad = (struct bad_replicas){};
 }
 
-enum status record_copy_version(struct record *to, const struct record *from)
+void record_copy_files(struct record *to, const struct record *from)
 {
-    enum status st = record_copy_files(to, from);
-    if (st)
-        return st;
+    assert(to != from);
+    record_clear_files(to);
+
+    for (size_t i = 0; i < from->location_count; i++) {
+        to->labels[i] = from->labels[i];
+        add_string(&to->locations, &to->location_count, from->locations[i]);
+    }
+    for (size_t i = 0; i < from->manifest_count; i++)
+        record_set_manifest(to, &from->manifests[i]);
+}
+
+void record_copy_version(struct record *to, const struct record *from)
+{
+    record_copy_files(to, from);
 
     to->state = from->state;
     to->generation = from->generation;
@@ -181,7 +175,6 @@ enum status record_copy_version(struct record *to, const struct record *from)
     to->since = from->since;
     to->md5_pending = from->md5_pending;
     to->inherited |= from->inherited;
-    return ST_OK;
 }
 
 enum status record_add_file(struct record *rec, struct object_file file)
@@ -189,7 +182,8 @@ enum status record_add_file(struct record *rec, struct object_file file)
     if (rec->location_count == RECORD_REPLICAS_MAX)
         return ST_TOO_LARGE;
     rec->labels[rec->location_count] = file.label;
-    return add_string(&rec->locations, &rec->location_count, file.location);
+    add_string(&rec->locations, &rec->location_count, file.location);
+    return ST_OK;
 }
 
 static struct manifest *find_manifest(const struct record *rec, struct code code)
@@ -205,20 +199,16 @@ const struct manifest *record_manifest(const struct record *rec, struct code cod
     return find_manifest(rec, code);
 }
 
-enum status record_set_manifest(struct record *rec, const struct manifest *manifest)
+void record_set_manifest(struct record *rec, const struct manifest *manifest)
 {
     assert(manifest->code.data);
     struct manifest *slot = find_manifest(rec, manifest->code);
     if (!slot) {
-        struct manifest *grown = realloc(rec->manifests, (rec->manifest_count + 1) * sizeof *grown);
-        if (!grown)
-            return ST_NO_MEMORY;
-        rec->manifests = grown;
-        slot = &grown[rec->manifest_count++];
+        rec->manifests = xreallocarray(rec->manifests, rec->manifest_count + 1, sizeof *slot);
+        slot = &rec->manifests[rec->manifest_count++];
     }
 
     *slot = *manifest;
-    return ST_OK;
 }
 
 const char *record_file_md5(const struct record *rec, struct label label)
@@ -254,33 +244,25 @@ static struct garbage_entry *find_garbage(const struct record *rec, uint64_t gen
     return NULL;
 }
 
-enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                               struct object_file file)
+void record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
+                        struct object_file file)
 {
-    return record_add_late_garbage(rec, generation, naming, file, 0);
+    record_add_late_garbage(rec, generation, naming, file, 0);
 }
 
-enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                                    struct object_file file, uint64_t due)
+void record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
+                             struct object_file file, uint64_t due)
 {
     struct garbage_list *garbage = &rec->garbage;
     struct garbage_entry *listed = find_garbage(rec, generation, naming, file);
     if (listed) {
         listed->due = due > listed->due ? due : listed->due;
-        return ST_OK;
+        return;
     }
 
-    struct garbage_entry *grown = realloc(garbage->list, (garbage->count + 1) * sizeof *grown);
-    if (grown)
-        garbage->list = grown;
-    char *copy = strdup(file.location);
-    if (!grown || !copy) {
-        free(copy);
-        return ST_NO_MEMORY;
-    }
-
-    grown[garbage->count++] = (struct garbage_entry){generation, naming, file.label, copy, due};
-    return ST_OK;
+    garbage->list = xreallocarray(garbage->list, garbage->count + 1, sizeof *garbage->list);
+    garbage->list[garbage->count++] =
+        (struct garbage_entry){generation, naming, file.label, xstrdup(file.location), due};
 }
 
 bool garbage_is_due(const struct garbage_entry *file, uint64_t now)
@@ -302,40 +284,35 @@ bool record_has_due(const struct record *rec, uint64_t now)
     return rec->garbage.count == 0 && !only_repair;
 }
 
-static enum status add_once(char ***list, size_t *count, const char *text)
+static void add_once(char ***list, size_t *count, const char *text)
 {
-    return has_string(*list, *count, text) ? ST_OK : add_string(list, count, text);
+    if (!has_string(*list, *count, text))
+        add_string(list, count, text);
 }
 
 /* A location is either a holder or a maybe, not both. */
-enum status record_add_holder(struct record *rec, const char *location)
+void record_add_holder(struct record *rec, const char *location)
 {
-    enum status st = add_once(&rec->holders, &rec->holder_count, location);
-    if (!st)
-        free(take_string(rec->maybes, &rec->maybe_count, location));
-    return st;
+    add_once(&rec->holders, &rec->holder_count, location);
+    free(take_string(rec->maybes, &rec->maybe_count, location));
 }
 
-enum status record_add_maybe(struct record *rec, const char *location)
+void record_add_maybe(struct record *rec, const char *location)
 {
-    bool known = has_string(rec->holders, rec->holder_count, location);
-    return known ? ST_OK : add_once(&rec->maybes, &rec->maybe_count, location);
+    if (!has_string(rec->holders, rec->holder_count, location))
+        add_once(&rec->maybes, &rec->maybe_count, location);
 }
 
 /* Turns all holders into maybes, because the tombstone now covers a later generation than their
- * tombstone files do. The holders are copied to the list of maybes before their own list is
- * cleared. If memory runs out in between, some locations are in both lists. That costs an extra
- * request, but does not lose track of a tombstone file. */
-static enum status demote_holders(struct record *rec)
+ * tombstone files do. */
+static void demote_holders(struct record *rec)
 {
     for (size_t i = 0; i < rec->holder_count; i++)
-        if (add_once(&rec->maybes, &rec->maybe_count, rec->holders[i]))
-            return ST_NO_MEMORY;
+        add_once(&rec->maybes, &rec->maybe_count, rec->holders[i]);
 
     free_strings(rec->holders, rec->holder_count);
     rec->holders = NULL;
     rec->holder_count = 0;
-    return ST_OK;
 }
 
 void record_drop_file(struct record *rec, const struct garbage_entry *file)
@@ -388,7 +365,7 @@ enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1])
         buf_addf(&text, "%s%s\n", rec->locations[i],
                  label_is_fragment(rec->labels[i]) ? label_text(rec->labels[i], label) : "");
 
-    enum status st = buf_ok(&text) ? md5_pair(text.data, text.len, NULL, 0, digest) : ST_NO_MEMORY;
+    enum status st = md5_pair(text.data, text.len, NULL, 0, digest);
     if (!st)
         md5_hex(digest, hex);
     return st;
@@ -427,27 +404,24 @@ bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b)
 
 /* Tombstone files from an earlier deletion name an older generation, so they would not cover this
  * version in a rebuild. demote_holders() causes them to be written again. */
-enum status record_entomb(struct record *rec, uint64_t generation)
+void record_entomb(struct record *rec, uint64_t generation)
 {
     if (rec->has_tombstone && rec->tombstone >= generation)
-        return ST_OK;
+        return;
 
     rec->has_tombstone = true;
     rec->tombstone = generation;
-    return demote_holders(rec);
+    demote_holders(rec);
 }
 
-enum status record_mark_deleted(struct record *rec)
+void record_mark_deleted(struct record *rec)
 {
-    enum status st = ST_OK;
-
     /* All files of the version become garbage, and the tombstone must cover all garbage. */
-    for (size_t i = 0; i < rec->location_count && !st; i++)
-        st = record_add_garbage(rec, rec->generation, rec->naming, record_file(rec, i));
-    for (size_t i = 0; i < rec->garbage.count && !st; i++)
-        st = record_entomb(rec, rec->garbage.list[i].generation);
-    if (!st)
-        st = record_set_replicas(rec, NULL, 0);
+    for (size_t i = 0; i < rec->location_count; i++)
+        record_add_garbage(rec, rec->generation, rec->naming, record_file(rec, i));
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        record_entomb(rec, rec->garbage.list[i].generation);
+    record_clear_files(rec);
 
     record_move(rec, KEY_DELETED);
     rec->generation = 0;
@@ -459,7 +433,6 @@ enum status record_mark_deleted(struct record *rec)
     /* The files of a deleted key are not kept for readers (--grace). */
     for (size_t i = 0; i < rec->garbage.count; i++)
         rec->garbage.list[i].due = 0;
-    return st;
 }
 
 /* A rebuilt index may have forgotten earlier generations. Using the current time as a minimum

@@ -182,7 +182,7 @@ void record_free(struct record *rec);
  * entry does not exist. A key that has only a work entry is DELETED if the work includes a
  * tombstone, and PENDING otherwise. A key with neither entry is ABSENT.
  *
- * Returns ST_CORRUPT if the text is invalid, or ST_NO_MEMORY. After a failure the record is empty.
+ * Returns ST_CORRUPT if the text is invalid, and leaves the record empty.
  */
 enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
                           size_t work_len) MUST_CHECK;
@@ -204,9 +204,9 @@ struct record_view {
  * + 1 bytes, and must outlive the view. Returns ST_CORRUPT if the text is invalid. */
 enum status record_view_decode(struct record_view *view, char *value, size_t len) MUST_CHECK;
 
-/* Appends the value of the entry KEY to `out`, which the caller must check with buf_ok(). Returns
- * false, and appends nothing, unless the record is LIVE or UNLINKED. `key` is needed to decide
- * whether minikeyvalue's format can be used. */
+/* Appends the value of the entry KEY to `out`. Returns false, and appends nothing, unless the
+ * record is LIVE or UNLINKED. `key` is needed to decide whether minikeyvalue's format can be used.
+ */
 bool record_encode(const struct record *rec, const struct key *key, struct buf *out) MUST_CHECK;
 
 /* Appends the value of the entry "!w" KEY to `out`. Returns false if the key has no work, in which
@@ -226,10 +226,10 @@ void record_move(struct record *rec, enum key_state to);
 
 /* Marks the key as deleted. Its replicas become garbage that can be removed at once, and a
  * tombstone covers every generation so far. */
-enum status record_mark_deleted(struct record *rec) MUST_CHECK;
+void record_mark_deleted(struct record *rec);
 
 /* Makes the tombstone cover at least `generation`. */
-enum status record_entomb(struct record *rec, uint64_t generation) MUST_CHECK;
+void record_entomb(struct record *rec, uint64_t generation);
 
 /* Returns true if the record's tombstone covers the generation. */
 static inline bool record_entombs(const struct record *rec, uint64_t generation)
@@ -254,26 +254,29 @@ bool record_is_intent(const struct record *rec, const struct garbage_entry *file
  * not be repeated. */
 uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
-/* Replaces the current files with copies of `files`, and clears `bad`. The manifests stay. */
+/* Replaces the current files with copies of `files`, and clears `bad`. The manifests stay. Returns
+ * ST_TOO_LARGE if `count` exceeds RECORD_REPLICAS_MAX. */
 enum status record_set_files(struct record *rec, const struct object_file *files,
                              size_t count) MUST_CHECK;
-/* Replaces the current files with replicas at `locations`. Clears `bad` and the manifests. */
+/* Does the same with replicas at `locations`, but also clears the manifests. */
 enum status record_set_replicas(struct record *rec, const char *const *locations,
                                 size_t count) MUST_CHECK;
+/* Removes the current files and the manifests, and clears `bad`. */
+void record_clear_files(struct record *rec);
 /* Replaces the current files and the manifests with those of another record, and clears `bad`. */
-enum status record_copy_files(struct record *to, const struct record *from) MUST_CHECK;
+void record_copy_files(struct record *to, const struct record *from);
 /* Also copies all else that describes the version, but not the garbage or the tombstone. */
-enum status record_copy_version(struct record *to, const struct record *from) MUST_CHECK;
+void record_copy_version(struct record *to, const struct record *from);
 
-/* Appends a copy of `file` to the current files, without checking for duplicates. After
- * ST_NO_MEMORY or ST_TOO_LARGE, the list is unchanged. */
+/* Appends a copy of `file` to the current files, without checking for duplicates. Returns
+ * ST_TOO_LARGE if the list is full. */
 enum status record_add_file(struct record *rec, struct object_file file) MUST_CHECK;
 
 /* Returns the manifest for a code, or NULL. Fragments lack one only if a rebuild found all of them
  * without their attributes. */
 const struct manifest *record_manifest(const struct record *rec, struct code code) MUST_CHECK;
 /* Sets the manifest for its code. It is stored only while a current file has that code. */
-enum status record_set_manifest(struct record *rec, const struct manifest *manifest) MUST_CHECK;
+void record_set_manifest(struct record *rec, const struct manifest *manifest);
 /* Returns the MD5 that the current version's file with this label must have, or "" if unknown. */
 const char *record_file_md5(const struct record *rec, struct label label) MUST_CHECK;
 /* Returns true if this is the name that the current version gives to a file with that label. */
@@ -282,12 +285,12 @@ bool record_names_file(const struct record *rec, const struct key *key, uint64_t
 
 /* Adds a file to the garbage list, for immediate removal. Does nothing if the list already has this
  * file. One location can have generation 0 under two namings. */
-enum status record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                               struct object_file file) MUST_CHECK;
+void record_add_garbage(struct record *rec, uint64_t generation, enum naming naming,
+                        struct object_file file);
 /* Adds a file to the garbage list, to be kept until `due`. If the list already has this file, the
  * later of the two times applies. */
-enum status record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
-                                    struct object_file file, uint64_t due) MUST_CHECK;
+void record_add_late_garbage(struct record *rec, uint64_t generation, enum naming naming,
+                             struct object_file file, uint64_t due);
 /* Returns true if the file may be removed at `now`, in Unix milliseconds. No file has to be kept
  * for more than a day or so. A time that is further away was set by a clock that was ahead, and
  * counts as past. The exception is UINT64_MAX, which is never due. */
@@ -303,7 +306,7 @@ bool garbage_is_due(const struct garbage_entry *file, uint64_t now) MUST_CHECK;
  */
 bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
-enum status record_add_holder(struct record *rec, const char *location) MUST_CHECK;
+void record_add_holder(struct record *rec, const char *location);
 
 /* Removes a file from the garbage list, whatever its naming. */
 void record_drop_garbage(struct record *rec, uint64_t generation, struct object_file file);
@@ -313,7 +316,7 @@ void record_drop_file(struct record *rec, const struct garbage_entry *file);
 void record_drop_holder(struct record *rec, const char *location);
 /* Records a location that is about to be sent a tombstone, unless it is already a holder or a
  * maybe. */
-enum status record_add_maybe(struct record *rec, const char *location) MUST_CHECK;
+void record_add_maybe(struct record *rec, const char *location);
 
 /* Returns the bit that stands for a current file in struct bad_replicas, or 0 for any other. */
 uint64_t record_file_bit(const struct record *rec, struct object_file file);
@@ -333,8 +336,8 @@ uint64_t record_suspect_since(const struct record *rec);
 bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
 /* Computes a fingerprint of the current replicas: the MD5 of `md5` and of all `locations`, each
  * followed by a fragment's label and a newline. The bits in struct bad_replicas are positions in
- * `locations`, so they are valid only as long as the fingerprint stays the same. Returns ST_OK,
- * ST_NO_MEMORY or ST_INTERNAL. */
+ * `locations`, so they are valid only as long as the fingerprint stays the same. Returns ST_OK or
+ * ST_INTERNAL. */
 enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
 
 /* Returns true if the object's MD5 is not known yet, but will be. */

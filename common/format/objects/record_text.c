@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/objects/record.h"
@@ -160,7 +161,9 @@ static enum status decode_manifest(struct record *rec, const char *text)
         !form_files(rec->labels, rec->location_count, manifest.code) ||
         strcmp(manifest.md5, rec->md5) != 0)
         return ST_CORRUPT;
-    return record_set_manifest(rec, &manifest);
+
+    record_set_manifest(rec, &manifest);
+    return ST_OK;
 }
 
 static void add_manifests(struct buf *out, const struct record *rec)
@@ -225,7 +228,9 @@ static enum status decode_garbage(struct record *rec, char *text, bool has_label
     if (!text || !decimal_parse(generation, &number) || !naming_parse(word, &naming) ||
         !parse_file(text, has_label, &file))
         return ST_CORRUPT;
-    return record_add_late_garbage(rec, number, naming, file, due);
+
+    record_add_late_garbage(rec, number, naming, file, due);
+    return ST_OK;
 }
 
 /* Decodes one line of work. *due is the value of the last "due" line, which applies to the garbage
@@ -240,12 +245,14 @@ static enum status decode_work_line(struct record *rec, char *rest, bool has_lab
 
     if (strcmp(word, "garbage") == 0)
         return decode_garbage(rec, rest, has_labels, *due);
-    if (strcmp(word, "holder") == 0 && is_valid_location(rest))
-        return record_add_holder(rec, rest);
-    if (strcmp(word, "maybe") == 0 && is_valid_location(rest))
-        return record_add_maybe(rec, rest);
 
-    if (strcmp(word, "due") == 0) {
+    if (strcmp(word, "holder") == 0 && is_valid_location(rest)) {
+        record_add_holder(rec, rest);
+        valid = true;
+    } else if (strcmp(word, "maybe") == 0 && is_valid_location(rest)) {
+        record_add_maybe(rec, rest);
+        valid = true;
+    } else if (strcmp(word, "due") == 0) {
         valid = decimal_parse(rest, due);
     } else if (strcmp(word, "tombstone") == 0) {
         valid = decimal_parse(rest, &rec->tombstone);
@@ -382,10 +389,10 @@ enum status record_decode(struct record *rec, const char *value, size_t value_le
                           size_t work_len)
 {
     size_t longest = value_len > work_len ? value_len : work_len;
-    char *copy = malloc(longest + 1);
-    enum status st = copy ? ST_OK : ST_NO_MEMORY;
+    char *copy = xmalloc(longest + 1);
+    enum status st = ST_OK;
 
-    if (!st && value)
+    if (value)
         st = decode_version(rec, memcpy(copy, value, value_len), value_len);
     if (!st && work)
         st = decode_work(rec, memcpy(copy, work, work_len), work_len);

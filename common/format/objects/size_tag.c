@@ -18,9 +18,6 @@ static bool ends_tag(const char *text)
 bool size_tag_add(struct buf *match, uint64_t size)
 {
     char end[META_ETAG] = "\"";
-    if (!buf_ok(match)) /* Fail, because buf_clear() would hide the loss of the ETag. */
-        return false;
-
     if (match->len && strcmp(match->data, "*") != 0) {
         if (match->data[0] != '"' || !ends_tag(match->data + 1))
             return false;

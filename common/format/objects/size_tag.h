@@ -11,8 +11,7 @@
 #include "common/base/buf.h"
 #include "common/format/objects/meta.h"
 
-/* Adds a size to `match`, which is empty, "*" or one quoted tag. Returns false for other text, and
- * for a buffer that has failed. */
+/* Adds a size to `match`, which is empty, "*" or one quoted tag. Returns false for other text. */
 bool size_tag_add(struct buf *match, uint64_t size) MUST_CHECK;
 /* Returns false unless `match` is a size tag. Otherwise sets `size`, and writes the remaining
  * condition to `rest`: a quoted tag or "*". `match` may be NULL. */

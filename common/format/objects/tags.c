@@ -90,7 +90,7 @@ static void append(struct buf *tags, const char *key, const char *value)
 const char *tags_add(struct buf *tags, const char *key, const char *value, size_t limit)
 {
     const char *why = tag_refusal(key, value);
-    struct buf merged = {.failed = tags->failed};
+    struct buf merged = {};
     struct tag tag;
     size_t count = 0;
     bool added = false;

@@ -26,7 +26,7 @@ struct tag {
 /* Returns NULL if the tag is valid, and otherwise a message for the client. */
 const char *tag_refusal(const char *key, const char *value) MUST_CHECK;
 /* Adds a tag to the set in `tags`, which may hold `limit` tags. Returns NULL, or a message for the
- * client if the tag is invalid, repeated or one too many. Check buf_ok() at the end. */
+ * client if the tag is invalid, repeated or one too many. */
 const char *tags_add(struct buf *tags, const char *key, const char *value, size_t limit) MUST_CHECK;
 /* Adds the tags of an x-amz-tagging header, and returns what tags_add() does. */
 const char *tags_add_header(struct buf *tags, const char *header) MUST_CHECK;

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/network/address.h"
 #include "common/format/objects/version.h"
@@ -120,12 +121,7 @@ enum status placement_rank_weighted(const struct key *key, const char *const *vo
                                     const uint64_t *weights, size_t count, unsigned subvolumes,
                                     struct location *locations)
 {
-    if (count == 0)
-        return ST_OK;
-    struct scored *list = malloc(count * sizeof *list);
-    if (!list)
-        return ST_NO_MEMORY;
-
+    struct scored *list = xmalloc(count * sizeof *list);
     enum status st = ST_OK;
     for (size_t i = 0; i < count && !st; i++) {
         list[i].volume = i;
@@ -200,8 +196,5 @@ bool placement_matches(const struct placement_best *best, size_t i, unsigned sub
 
 enum status placement_volume_name(const char *text, size_t len, char name[VOLUME_NAME_MAX + 1])
 {
-    const char *why = address_volume_name(text, len, name);
-    if (!why)
-        return ST_OK;
-    return why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
+    return address_volume_name(text, len, name) ? ST_BAD_REQUEST : ST_OK;
 }

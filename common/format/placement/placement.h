@@ -31,8 +31,8 @@ struct location {
 
 /*
  * Ranks all `count` volumes for `key`, and writes their replica locations to `locations`, best
- * first. `subvolumes` is the number of disks per volume, and is at least 1. Returns ST_NO_MEMORY,
- * or ST_INTERNAL if an MD5 could not be computed. This function is thread-safe.
+ * first. `subvolumes` is the number of disks per volume, and is at least 1. Returns ST_INTERNAL if
+ * an MD5 could not be computed. This function is thread-safe.
  *
  * The ranking depends only on the names, and not on their order in the list. All masters therefore
  * compute the same ranking, and a new volume takes over only the keys for which it ranks high.
@@ -80,6 +80,6 @@ enum status placement_offer(struct placement_best *best, const struct key *key,
 bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
                        const char *location) MUST_CHECK;
 
-/* Works like address_volume_name(), but returns a status: ST_OK, ST_BAD_REQUEST or ST_NO_MEMORY. */
+/* Works like address_volume_name(), but returns a status: ST_OK or ST_BAD_REQUEST. */
 enum status placement_volume_name(const char *text, size_t len,
                                   char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;

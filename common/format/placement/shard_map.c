@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/objects/version.h"
 
@@ -15,17 +16,15 @@ enum { GROUP_MAX = 7 }; /* The most master addresses that are kept for one shard
 
 struct shard_map *shard_map_new(size_t capacity)
 {
-    struct shard_map *map = malloc(sizeof *map + capacity * sizeof map->shards[0]);
-    if (map)
-        memset(map, 0, sizeof *map);
+    struct shard_map *map = xmalloc(sizeof *map + capacity * sizeof map->shards[0]);
+    memset(map, 0, sizeof *map);
     return map;
 }
 
 struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity)
 {
     struct shard_map *copy = shard_map_new(capacity);
-    if (copy)
-        memcpy(copy, map, sizeof *map + map->count * sizeof map->shards[0]);
+    memcpy(copy, map, sizeof *map + map->count * sizeof map->shards[0]);
     return copy;
 }
 

@@ -88,13 +88,13 @@ struct shard_map {
     struct shard shards[]; /* sorted by name; includes a shard that is joining or leaving */
 };
 
-/* These functions allocate an empty map, or a copy of `map`, with space for `capacity` shards. They
- * return NULL if memory runs out. Free a map with free(). */
+/* These functions allocate an empty map, or a copy of `map`, with space for `capacity` shards. Free
+ * a map with free(). */
 struct shard_map *shard_map_new(size_t capacity) MUST_CHECK;
 struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity) MUST_CHECK;
 
 void shard_map_write(const struct shard_map *map, struct buf *out);
-/* Parses a map. Returns NULL if the JSON is not a valid map or memory runs out. */
+/* Parses a map. Returns NULL if the JSON is not a valid map. */
 struct shard_map *shard_map_read(const struct json *json) MUST_CHECK;
 
 /* Returns the shard with this name, or NULL if there is none. As with strchr(), the caller must not
@@ -206,7 +206,7 @@ struct shard_report {
 /* Appends the report as the members of a JSON object, without the braces. */
 void shard_report_write(const struct shard_report *report, struct buf *out);
 /* Parses a report. The caller must free report->map. Returns false, with a NULL map, if the report
- * is invalid or memory runs out. */
+ * is invalid. */
 bool shard_report_read(struct shard_report *report, const struct json *json) MUST_CHECK;
 
 /* The parts of a peer's report that concern this shard. */

@@ -20,7 +20,6 @@ static void add_position(struct buf *out, const char *name, const char *position
     SCOPED_BUF encoded = {};
     key_encode(&encoded, position, strlen(position));
     json_put_text(out, name, buf_text(&encoded));
-    out->failed = out->failed || !buf_ok(&encoded);
 }
 
 static void add_map_members(struct buf *out, const struct shard_map *map)
@@ -156,9 +155,6 @@ struct shard_map *shard_map_read(const struct json *json)
         return NULL;
 
     struct shard_map *map = shard_map_new(count);
-    if (!map)
-        return NULL;
-
     map->number = read_number(&parser, "number", INT64_MAX);
     map->last = (unsigned)read_number(&parser, "last", INT_MAX);
     map->joins = (unsigned)read_number(&parser, "joins", map->last);

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/http/client/http_call.h"
 #include "common/http/http_batch_format.h"
 
@@ -79,17 +80,11 @@ static struct http_call *take_call(struct http_batch *batch, unsigned i)
     return call;
 }
 
-static void send_alone(struct http_call *call)
-{
-    if (!http_transfer_start(call))
-        http_call_finish(call, ST_NO_MEMORY);
-}
-
 static void send_all_alone(struct http_batch *batch)
 {
     for (unsigned i = 0; i < batch->count; i++)
         if (batch->calls[i])
-            send_alone(take_call(batch, i));
+            http_transfer_start(take_call(batch, i));
     batch_free(batch);
 }
 
@@ -208,7 +203,7 @@ static bool read_response(struct http_call *call, struct http_batch_frame *frame
 static void respond(struct http_call *call, struct http_batch_frame *frame)
 {
     if (!frame->len && call->repeatable)
-        send_alone(call);
+        http_transfer_start(call);
     else if (!frame->len || !read_response(call, frame))
         http_call_finish(call, ST_PEER);
     else
@@ -226,9 +221,6 @@ static bool carrier_received(void *arg, const char *data, size_t len)
         return true;
 
     buf_add(input, data, len);
-    if (!buf_ok(input))
-        return false;
-
     while ((result = http_batch_read_frame(input->data, input->len, &used, &frame)) ==
            HTTP_BATCH_FRAME) {
         struct http_call *call = take_call(batch, frame.number);
@@ -244,10 +236,11 @@ static bool carrier_received(void *arg, const char *data, size_t len)
     return result == HTTP_BATCH_INCOMPLETE;
 }
 
-/* Handles the calls that got no response. If the batch as a whole was refused, none of its requests
- * was carried out, so they are sent again alone. A server refuses a batch when it is short of
- * memory, or when it has been downgraded to a version without batches. Other errors, such as a
- * proxy's 504, leave the outcome unknown, just like a broken connection, so the calls fail. */
+/* Handles the calls that got no response. If the batch as a whole was refused or could not be
+ * signed, none of its requests was carried out, so they are sent again alone. A server refuses a
+ * batch when it is short of memory, or when it has been downgraded to a version without batches.
+ * Other errors, such as a proxy's 504, leave the outcome unknown, just like a broken connection, so
+ * the calls fail. */
 static void carrier_done(void *arg, struct http_call *carrier, enum status st)
 {
     struct http_batch *batch = arg;
@@ -255,7 +248,7 @@ static void carrier_done(void *arg, struct http_call *carrier, enum status st)
     batch->carrier = NULL;
 
     bool is_refused = (status >= 300 && status < 500) || status == 501 || status == 503;
-    if (!st && is_refused)
+    if ((!st && is_refused) || carrier->signing_failed)
         send_all_alone(batch);
     else
         fail_all(batch, st && st != ST_CLOSED ? st : ST_PEER, carrier);
@@ -263,9 +256,9 @@ static void carrier_done(void *arg, struct http_call *carrier, enum status st)
 
 /* --- Sending --- */
 
-/* Builds and sends the carrier. Returns false if memory runs out. The bodies are copied, because a
- * caller may cancel its call and free the body while libcurl is sending. */
-static bool start_carrier(struct http_batch *batch)
+/* Builds and sends the carrier. The bodies are copied, because a caller may cancel its call and
+ * free the body while libcurl is sending. */
+static void start_carrier(struct http_batch *batch)
 {
     unsigned count = 0;
     bool repeatable = true;
@@ -297,14 +290,8 @@ static bool start_carrier(struct http_batch *batch)
                                         .arg = batch};
 
     batch->timer = loop_timer_new(batch->client->loop, timer_fired, batch);
-    if (!batch->timer || !buf_ok(&batch->body))
-        return false;
     batch->carrier = http_call_start(batch->client, &spec);
-    if (!batch->carrier)
-        return false;
-
     set_timer(batch);
-    return true;
 }
 
 /* Stops further calls from joining the batch. */
@@ -319,18 +306,14 @@ static void depart(void *arg)
     struct http_batch *batch = arg;
     close_batch(batch);
 
-    /*
-     * A single call needs no carrier. The calls are also sent alone if the carrier cannot be
-     * started.
-     */
-    bool started = false;
+    /* A single call needs no carrier. */
     if (batch->remaining >= 2)
-        started = start_carrier(batch);
-    if (!started)
+        start_carrier(batch);
+    else
         send_all_alone(batch);
 }
 
-/* Returns a batch for the URL that has space for another `bytes`, or NULL if memory runs out. */
+/* Returns a batch for the URL that has space for another `bytes`. */
 static struct http_batch *batch_for(struct http_client *client, const char *url, size_t bytes)
 {
     struct http_batch *batch = LIST_FIRST(&client->filling);
@@ -343,10 +326,7 @@ static struct http_batch *batch_for(struct http_client *client, const char *url,
         close_batch(batch);
 
     size_t url_size = strlen(url) + 1;
-    batch = calloc(1, sizeof *batch + url_size);
-    if (!batch)
-        return NULL;
-
+    batch = xcalloc(1, sizeof *batch + url_size);
     batch->client = client;
     batch->departure = (struct loop_later){.fn = depart, .arg = batch};
     memcpy(batch->url, url, url_size);
@@ -362,9 +342,6 @@ bool http_batch_add(struct http_call *call, const char *url)
 
     size_t bytes = HTTP_BATCH_LINE_MAX + call->request.len + body_length(call);
     struct http_batch *batch = batch_for(call->client, url, bytes);
-    if (!batch)
-        return false;
-
     batch->calls[batch->count++] = call;
     batch->remaining++;
     batch->bytes += bytes;

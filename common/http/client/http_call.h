@@ -29,6 +29,7 @@ struct http_call {
     struct http_call_spec spec;
     char origin[HTTP_ORIGIN_SIZE]; /* "scheme://host:port", or "" if the URL is invalid. */
     struct buf request;            /* The request line and the signed headers. */
+    bool signing_failed;           /* The request must not be sent. */
     bool repeatable;               /* The request may be resent if a reused connection closes. */
     uint64_t deadline_ms;     /* The deadline in loop_now_ms() time, or 0 if there is none yet. */
     struct http_batch *batch; /* At most one of `batch` and `transfer` is set. */
@@ -81,14 +82,13 @@ void http_batches_free(struct http_client *client);
 
 /* --- http_transfer.c --- */
 
-/* Creates the libcurl state of a client. Returns NULL if memory runs out. */
+/* Creates the libcurl state of a client. Returns NULL if libcurl cannot be set up. */
 struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
 /* Frees the libcurl state. All transfers must have ended. `all` may be NULL. */
 void http_transfers_free(struct http_transfers *all);
 
-/* Starts sending the call, and later ends it with http_call_finish(). Returns false if memory runs
- * out. */
-bool http_transfer_start(struct http_call *call) MUST_CHECK;
+/* Starts sending the call, and later ends it with http_call_finish(). */
+void http_transfer_start(struct http_call *call);
 void http_transfer_resume(struct http_transfer *transfer);
 /* Returns true if the server's machine has acknowledged the whole request. */
 bool http_transfer_has_reached_server(const struct http_transfer *transfer) MUST_CHECK;

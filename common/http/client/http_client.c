@@ -3,16 +3,17 @@
  * headers that are signed are exactly those that libcurl sends. http_call.h lists the other parts.
  */
 #include "common/http/client/http_client.h"
-#include "common/base/planted.h"
-#include "common/protocol/headers.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+#include "common/base/planted.h"
 #include "common/http/client/http_call.h"
 #include "common/http/client/http_signing.h"
 #include "common/http/http_tls.h"
+#include "common/protocol/headers.h"
 
 /* The limit for a stored response body. The longest response that a caller needs in one piece is
  * the health report of a volume server with 4,096 disks. */
@@ -21,10 +22,7 @@ enum { USUAL_REQUEST_SIZE = 500 };
 
 struct http_client *http_client_new(struct loop *loop, unsigned max_idle)
 {
-    struct http_client *client = calloc(1, sizeof *client);
-    if (!client)
-        return NULL;
-
+    struct http_client *client = xcalloc(1, sizeof *client);
     client->loop = loop;
     client->transfers = http_transfers_new(loop, max_idle);
     if (client->transfers)
@@ -95,16 +93,15 @@ static void write_request(struct http_call *call, const char *target)
     }
     buf_adds(request, "\r\n\r\n");
 
-    if (!spec->no_signing)
-        http_signing_apply(request);
+    if (!spec->no_signing && !http_signing_apply(request)) {
+        call->signing_failed = true;
+        (void)snprintf(call->why, sizeof call->why, "the request could not be signed");
+    }
 }
 
 struct http_call *http_call_start(struct http_client *client, const struct http_call_spec *spec)
 {
-    struct http_call *call = calloc(1, sizeof *call);
-    if (!call)
-        return NULL;
-
+    struct http_call *call = xcalloc(1, sizeof *call);
     call->client = client;
     call->spec = *spec;
     call->repeatable =
@@ -116,19 +113,11 @@ struct http_call *http_call_start(struct http_client *client, const struct http_
     const char *target = split_url(spec->url, call->origin);
     if (target)
         write_request(call, target);
-    if (!buf_ok(&call->request)) {
-        http_call_cancel(call);
-        return NULL;
-    }
 
-    bool may_batch = target && spec->small && spec->batch_url;
-    if (may_batch && http_batch_add(call, spec->batch_url))
-        return call;
-    if (http_transfer_start(call))
-        return call;
-
-    http_call_cancel(call);
-    return NULL;
+    bool may_batch = target && !call->signing_failed && spec->small && spec->batch_url;
+    if (!may_batch || !http_batch_add(call, spec->batch_url))
+        http_transfer_start(call);
+    return call;
 }
 
 void http_call_resume(struct http_call *call)
@@ -166,7 +155,7 @@ enum status http_call_deliver(struct http_call *call, const char *data, size_t l
         return call->spec.write(call->spec.arg, data, len) ? ST_OK : ST_CLOSED;
 
     buf_add(body, data, len < BODY_MAX - body->len ? len : BODY_MAX - body->len);
-    return buf_ok(body) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 void http_call_finish(struct http_call *call, enum status st)

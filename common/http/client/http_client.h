@@ -128,6 +128,7 @@ struct http_call_spec {
      *   ST_PEER          the connection was lost, or the response was not valid HTTP
      *   ST_CLOSED        `read` or `write` aborted the call
      *   ST_BAD_REQUEST   the URL is invalid
+     *   ST_INTERNAL      the request could not be signed, or libcurl lacks a feature
      */
     void (*done)(void *arg, struct http_call *call, enum status st);
     void *arg;
@@ -161,15 +162,15 @@ void http_client_use_proxy(const char *url);
  * that a paused response holds little memory. Call it before any client exists. */
 void http_client_limit_receive_buffers(void);
 
-/* Creates a client that keeps at most `max_idle` idle connections. Returns NULL if memory runs
- * out. */
+/* Creates a client that keeps at most `max_idle` idle connections. Returns NULL if libcurl cannot
+ * be set up, for example because descriptors have run out. */
 struct http_client *http_client_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
 /* Cancels all calls in progress and frees the client. `client` may be NULL. */
 void http_client_free(struct http_client *client);
 
-/* Starts a call. Returns NULL, without calling any callback, if memory runs out. If a reused
- * connection closes before the response begins, a request that is harmless to repeat is sent again,
- * up to five times, unless its body comes from `read`. Any other request is sent at most once. */
+/* Starts a call. Every failure is reported to `done`. If a reused connection closes before the
+ * response begins, a request that is harmless to repeat is sent again, up to five times, unless its
+ * body comes from `read`. Any other request is sent at most once. */
 struct http_call *http_call_start(struct http_client *client,
                                   const struct http_call_spec *spec) MUST_CHECK;
 /* Resumes a paused call, because `read` has data again or `write` has space again. It takes effect
@@ -192,7 +193,7 @@ const char *http_call_body(const struct http_call *call, size_t *len);
 void http_call_take_response(struct http_call *call, struct http_response *response);
 /* Returns the reason for ST_UNAVAILABLE. It is either a system error message or a text that begins
  * with HTTP_TLS_FAULT, HTTP_REFUSED_FAULT or HTTP_PROXY_FAULT. It is "" if the host did not respond
- * at all. */
+ * at all. After ST_INTERNAL, it says whether signing has failed. */
 const char *http_call_why(const struct http_call *call);
 /* Returns the cause of ST_UNAVAILABLE. */
 enum http_fault http_call_fault(const struct http_call *call);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_response.h"
@@ -29,6 +30,7 @@ struct http_fetcher {
     _Atomic bool interrupted;
     struct loop_timer *poll_timer; /* Calls should_stop() periodically. */
     bool stopped;                  /* should_stop() became true during this call. */
+    bool is_too_large;             /* The response has reached HTTP_FETCH_BODY_MAX. */
     enum status st;                /* The result of the last call. */
     char why[240];                 /* Why the last call failed. */
     enum http_fault fault;
@@ -53,19 +55,16 @@ static void poll_stop(void *arg)
 
 struct http_fetcher *http_fetcher_new(void)
 {
-    struct http_fetcher *fetcher = calloc(1, sizeof *fetcher);
-    if (!fetcher)
-        return NULL;
-
+    struct http_fetcher *fetcher = xcalloc(1, sizeof *fetcher);
     fetcher->loop = loop_new();
-    if (fetcher->loop) {
+    if (fetcher->loop)
         fetcher->client = http_client_new(fetcher->loop, IDLE_CONNECTIONS);
-        fetcher->poll_timer = loop_timer_new(fetcher->loop, poll_stop, fetcher);
-    }
-    if (!fetcher->client || !fetcher->poll_timer) {
+    if (!fetcher->client) {
         http_fetcher_free(fetcher);
         return NULL;
     }
+
+    fetcher->poll_timer = loop_timer_new(fetcher->loop, poll_stop, fetcher);
     return fetcher;
 }
 
@@ -101,8 +100,11 @@ static bool fetch_write(void *arg, const char *data, size_t len)
         return fetcher->spec->write(fetcher->spec->arg, data, len);
     }
 
+    fetcher->is_too_large = len >= HTTP_FETCH_BODY_MAX - fetcher->body.len;
+    if (fetcher->is_too_large)
+        return false;
     buf_add(&fetcher->body, data, len);
-    return buf_ok(&fetcher->body);
+    return true;
 }
 
 static void explain(struct http_fetcher *fetcher, const struct http_call *call, enum status st)
@@ -110,7 +112,11 @@ static void explain(struct http_fetcher *fetcher, const struct http_call *call, 
     const char *summary = st == ST_PEER ? "the connection was lost" : status_text(st);
     const char *detail = "";
     fetcher->fault = HTTP_FAULT_BROKEN;
-    if (st == ST_PEER_TIMEOUT) {
+    if (fetcher->is_too_large) {
+        summary = "the response is too large";
+    } else if (st == ST_INTERNAL) {
+        detail = http_call_why(call);
+    } else if (st == ST_PEER_TIMEOUT) {
         fetcher->fault = HTTP_FAULT_TIMEOUT;
         summary = "no response in time";
     } else if (st == ST_UNAVAILABLE) {
@@ -134,7 +140,7 @@ static void fetch_done(void *arg, struct http_call *call, enum status st)
     struct http_fetcher *fetcher = arg;
     if (st)
         explain(fetcher, call, st);
-    fetcher->st = st;
+    fetcher->st = fetcher->is_too_large ? ST_PEER : st;
     http_call_take_response(call, &fetcher->response);
     fetcher->call = NULL;
     loop_stop(fetcher->loop);
@@ -154,15 +160,10 @@ enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec
     buf_clear(&fetcher->body);
     fetcher->why[0] = 0;
     fetcher->fault = HTTP_FAULT_NONE;
-    fetcher->stopped = false;
+    fetcher->stopped = fetcher->is_too_large = false;
     fetcher->spec = spec;
 
     fetcher->call = http_call_start(fetcher->client, &copy);
-    if (!fetcher->call) {
-        explain(fetcher, NULL, ST_NO_MEMORY);
-        return ST_NO_MEMORY;
-    }
-
     if (should_stop && !should_stop())
         loop_timer_set(fetcher->poll_timer, POLL_MS);
     /* This is a loop because a loop_stop() that was meant for the previous call can make loop_run()

@@ -13,19 +13,20 @@
 
 struct http_fetcher;
 
-/* Creates a fetcher. Returns NULL if memory or file descriptors run out. */
+enum { HTTP_FETCH_BODY_MAX = 256 * 1024 * 1024 };
+
+/* Creates a fetcher. Returns NULL if file descriptors run out. */
 struct http_fetcher *http_fetcher_new(void) MUST_CHECK;
 /* Closes the connections and frees the fetcher. `fetcher` may be NULL. */
 void http_fetcher_free(struct http_fetcher *fetcher);
 
 /*
  * Makes a call and waits for it to end. Returns the status that `done` would receive (see
- * http_client.h), or ST_NO_MEMORY if the call cannot be started. The response stays available until
- * the next call.
+ * http_client.h). The response stays available until the next call.
  *
  * `done` and `pause_after_write` are ignored, and HTTP_READ_PAUSE aborts the call. Without `write`,
- * the whole body is stored, however long it is. Without `timeout_ms` or `stall_ms`, the call may
- * block forever.
+ * the body is stored, and the call fails with ST_PEER if it reaches HTTP_FETCH_BODY_MAX bytes.
+ * Without `timeout_ms` or `stall_ms`, the call may block forever.
  */
 enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec) MUST_CHECK;
 /* Ends the call in progress with ST_CLOSED. Any thread may call this function. Later calls fail in

@@ -36,8 +36,6 @@ static bool add_header(struct buf *headers, const char *line, size_t len)
 
     size_t name_len = (size_t)(colon - line), value_len = (size_t)(end - value);
     char *to = buf_extend(headers, name_len + value_len + 2);
-    if (!to)
-        return false;
     to = mempcpy(to, line, name_len);
     *to++ = '\0';
     *(char *)mempcpy(to, value, value_len) = '\0';

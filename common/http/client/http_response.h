@@ -19,7 +19,7 @@ struct http_response {
 
 /* Adds the status line, a header line or the empty line that ends the headers. The line break is
  * optional. Interim (1xx) responses and trailers are skipped. Returns false if the line is
- * malformed, if the headers exceed 64 KiB, or if memory runs out. */
+ * malformed, or if the headers exceed 64 KiB. */
 bool http_response_add_line(struct http_response *response, const char *line,
                             size_t len) MUST_CHECK;
 

@@ -30,10 +30,10 @@ struct http_signing_override http_signing_override(http_thread_signer *sign, voi
 
 /* `head` holds the request line and the headers. If a larder server would refuse them, the request
  * is left unsigned. */
-void http_signing_apply(struct buf *head)
+bool http_signing_apply(struct buf *head)
 {
-    if ((!signers && !override.sign) || !buf_ok(head) || head->len > HTTP_HEAD_MAX)
-        return;
+    if ((!signers && !override.sign) || head->len > HTTP_HEAD_MAX)
+        return true;
 
     char copy[HTTP_HEAD_MAX];
     struct http_head parsed;
@@ -41,14 +41,16 @@ void http_signing_apply(struct buf *head)
     memcpy(copy, head->data, head->len);
     if (http_head_find(copy, head->len, NULL, &refusal) != head->len ||
         http_head_parse(&parsed, copy, head->len))
-        return;
+        return true;
 
     /* The signers add their headers before the empty line that ends the head. */
     buf_truncate(head, head->len - 2);
+    bool is_signed = true;
     if (override.sign)
-        override.sign(override.arg, head, &parsed);
+        is_signed = override.sign(override.arg, head, &parsed);
     else
-        for (const struct http_signer *signer = signers; signer; signer = signer->next)
-            signer->sign(head, &parsed);
+        for (const struct http_signer *signer = signers; signer && is_signed; signer = signer->next)
+            is_signed = signer->sign(head, &parsed);
     buf_adds(head, "\r\n");
+    return is_signed;
 }

@@ -4,6 +4,8 @@
  */
 #pragma once
 
+#include "common/base/attr.h"
+
 struct buf;
 struct http_head;
 
@@ -13,14 +15,14 @@ struct http_head;
 #define HTTP_REFUSED_FAULT "refused: "
 
 struct http_signer {
-    /* Appends "Name: value\r\n" lines, and marks the buffer as failed on error. It must be
+    /* Appends "Name: value\r\n" lines. Returns false if it cannot sign the request. It must be
      * thread-safe. */
-    void (*sign)(struct buf *lines, const struct http_head *head);
+    bool (*sign)(struct buf *lines, const struct http_head *head);
     struct http_signer *next;
 };
 
 /* Signs like http_signer.sign, with an argument of the caller's choice. */
-typedef void http_thread_signer(void *arg, struct buf *lines, const struct http_head *head);
+typedef bool http_thread_signer(void *arg, struct buf *lines, const struct http_head *head);
 
 struct http_signing_override {
     http_thread_signer *sign;
@@ -34,5 +36,6 @@ void http_signing_add(struct http_signer *signer);
  * can act for one user. NULL returns the thread to the registered signers. Returns the
  * override that it has replaced. */
 struct http_signing_override http_signing_override(http_thread_signer *sign, void *arg);
-/* Adds the headers of all signers to a complete request head. Check buf_ok() afterwards. */
-void http_signing_apply(struct buf *head);
+/* Adds the headers of all signers to a complete request head. Returns false if a signer has failed,
+ * and the request must then not be sent. */
+bool http_signing_apply(struct buf *head) MUST_CHECK;

@@ -4,14 +4,14 @@
  */
 #include "common/http/client/http_sockets.h"
 
-#include <errno.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
+
+#include "common/base/alloc.h"
 
 /* The kernel doubles RECEIVE_BUFFER. It is the most that net.core.rmem_max allows by default. With
  * 128 KiB, libcurl's reads are short, and a relay needs a third more CPU time. At a round-trip time
@@ -32,25 +32,19 @@ struct http_socket {
     bool readable, writable; /* The events that `watch` waits for. */
 };
 
-/* Returns the entry for a descriptor, and creates it if necessary. Returns NULL if memory runs
- * out. */
+/* Returns the entry for a descriptor, and creates it if necessary. */
 static struct http_socket *entry_for(struct http_sockets *sockets, int fd)
 {
     size_t old_size = sockets->table_size, size = 2 * (size_t)fd + 1;
     if ((size_t)fd >= old_size) {
-        struct http_socket **table =
-            reallocarray(sockets->table, size, sizeof(struct http_socket *));
-        if (!table)
-            return NULL;
-        memset(table + old_size, 0, (size - old_size) * sizeof(struct http_socket *));
-        sockets->table = table;
+        sockets->table = xreallocarray(sockets->table, size, sizeof(struct http_socket *));
+        memset(sockets->table + old_size, 0, (size - old_size) * sizeof(struct http_socket *));
         sockets->table_size = size;
     }
 
     if (!sockets->table[fd]) {
-        sockets->table[fd] = malloc(sizeof(struct http_socket));
-        if (sockets->table[fd])
-            *sockets->table[fd] = (struct http_socket){.sockets = sockets, .fd = fd};
+        sockets->table[fd] = xmalloc(sizeof(struct http_socket));
+        *sockets->table[fd] = (struct http_socket){.sockets = sockets, .fd = fd};
     }
     return sockets->table[fd];
 }
@@ -68,12 +62,6 @@ int http_sockets_open(struct http_sockets *sockets, int family, int type, int pr
         return -1;
 
     struct http_socket *entry = entry_for(sockets, fd);
-    if (!entry) {
-        (void)close(fd);
-        errno = ENOMEM;
-        return -1;
-    }
-
     /* libcurl may have closed an earlier socket with this descriptor without its close callback. */
     http_sockets_forget(sockets, fd);
     entry->ours = true;
@@ -105,9 +93,6 @@ bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, boo
                         const void *user)
 {
     struct http_socket *entry = entry_for(sockets, fd);
-    if (!entry)
-        return false;
-
     entry->released = !readable && !writable;
     if (user || !entry->released)
         entry->user = user;

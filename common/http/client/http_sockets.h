@@ -32,7 +32,7 @@ void http_sockets_forget(struct http_sockets *sockets, int fd);
 
 /* Sets the events for which `ready` is called; with neither, the socket is released, and keeps
  * its user if `user` is NULL. `fd` may also be a descriptor that libcurl opened itself. Returns
- * false if memory runs out. */
+ * false if the kernel refuses the watch. */
 bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, bool writable,
                         const void *user) MUST_CHECK;
 /* Returns true if the socket is open and was last watched for `user`. */

@@ -36,6 +36,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/format/network/address.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_call.h"
@@ -155,6 +156,7 @@ static bool limits_receive_buffers;
 static bool pausing_spins;
 /* libcurl 8.23 reuses a recent connection without checking whether the server has closed it. */
 static bool reuses_unchecked;
+static bool is_initialized; /* curl_global_init() has succeeded. */
 
 void http_client_use_proxy(const char *url)
 {
@@ -166,7 +168,15 @@ void http_client_limit_receive_buffers(void)
     limits_receive_buffers = true;
 }
 
-#define SET(option, value) (curl_easy_setopt(transfer->easy, CURLOPT_##option, value) == CURLE_OK)
+static bool check_option(CURLcode code)
+{
+    if (code == CURLE_OUT_OF_MEMORY)
+        out_of_memory();
+    return code == CURLE_OK;
+}
+
+/* Sets an option. Returns false if libcurl was built without support for it. */
+#define SET(option, value) check_option(curl_easy_setopt(transfer->easy, CURLOPT_##option, value))
 
 static void try_next_address(struct http_transfer *transfer);
 static void fall_back_to_tcp(struct http_transfer *transfer);
@@ -383,6 +393,7 @@ static void handle_result(struct http_transfer *transfer, CURLcode code)
     struct progress *now = &transfer->now;
     struct http_call *call = transfer->call;
     if (now->failure || code == CURLE_OUT_OF_MEMORY) {
+        /* The process does not exit, because libcurl also returns that code for a huge header. */
         finish(transfer, now->failure ? now->failure : ST_NO_MEMORY);
     } else if (now->stale || (now->socket_error && evict_idle_connection(transfer))) {
         /* Try the same address again, after a stale connection or once a descriptor is free. */
@@ -599,9 +610,9 @@ static CURLcode on_tls_setup(CURL *, void *context, void *arg)
     struct http_transfer *transfer = arg;
     uint64_t began_ms = loop_now_ms();
     if (!http_tls_trust(context, transfer->host))
-        return CURLE_OUT_OF_MEMORY;
-    if (transfer->call->spec.trusts_system_cas && !http_tls_trust_system_cas(context))
-        return CURLE_OUT_OF_MEMORY;
+        return CURLE_SSL_CONNECT_ERROR;
+    if (transfer->call->spec.trusts_system_cas)
+        http_tls_trust_system_cas(context);
 
     const struct http_tls_files *files = transfer->call->spec.tls_files;
     if (files && !http_tls_use_files(context, files))
@@ -753,10 +764,6 @@ static size_t on_write(char *data, size_t size, size_t count, void *arg)
     }
 
     buf_add(received, data, len);
-    if (!buf_ok(received)) {
-        fail_later(transfer, ST_NO_MEMORY);
-        return 0;
-    }
     if (received->len == len)
         LIST_INSERT_HEAD(&all->receiving, transfer, entry);
 
@@ -947,10 +954,10 @@ static bool select_address(struct http_transfer *transfer)
         (void)snprintf(rule, sizeof rule,
                        memchr(now->address, ':', len) ? "::[%.*s]:" : "::%.*s:", (int)len,
                        now->address);
-        transfer->connect_to = curl_slist_append(NULL, rule);
+        transfer->connect_to = allocated(curl_slist_append(NULL, rule));
     }
 
-    return SET(CONNECT_TO, transfer->connect_to) && (transfer->connect_to || !now->address);
+    return SET(CONNECT_TO, transfer->connect_to);
 }
 
 static void try_next_address(struct http_transfer *transfer)
@@ -963,7 +970,7 @@ static void try_next_address(struct http_transfer *transfer)
     transfer->error[0] = '\0';
 
     if (!select_address(transfer) || curl_multi_add_handle(all->multi, transfer->easy)) {
-        fail_later(transfer, ST_NO_MEMORY);
+        fail_later(transfer, ST_INTERNAL);
         return;
     }
 
@@ -1017,7 +1024,7 @@ static void fall_back_to_tcp(struct http_transfer *transfer)
     if (set_route(transfer, false))
         resolve(transfer);
     else
-        fail_later(transfer, ST_NO_MEMORY);
+        fail_later(transfer, ST_INTERNAL);
 }
 
 /* Only requests for objects may use a Unix socket. Health checks stay on the network, because they
@@ -1039,7 +1046,7 @@ static enum status set_origin(struct http_transfer *transfer, const char *origin
 
     const char *why = address_parse(&address, origin, strlen(origin), ADDRESS_ANY_SCHEME);
     if (why || !*address.host)
-        return why == address_no_memory ? ST_NO_MEMORY : ST_BAD_REQUEST;
+        return ST_BAD_REQUEST;
 
     unsigned port = address.port;
     if (!port)
@@ -1053,8 +1060,10 @@ static enum status set_origin(struct http_transfer *transfer, const char *origin
         code = curl_url_set(transfer->url, CURLUPART_URL, url, 0);
     }
 
+    if (code == CURLUE_OUT_OF_MEMORY)
+        out_of_memory();
     if (code)
-        return code == CURLUE_OUT_OF_MEMORY ? ST_NO_MEMORY : ST_BAD_REQUEST;
+        return ST_BAD_REQUEST;
 
     (void)stpcpy(transfer->host, address.host);
     (void)stpcpy(transfer->origin, origin);
@@ -1079,8 +1088,6 @@ static bool set_headers(struct http_transfer *transfer, char *line)
 
     for (size_t i = 0; i < countof(suppressed); i++)
         buf_add(nodes, &(struct curl_slist){.data = suppressed[i]}, sizeof(struct curl_slist));
-    if (!buf_ok(nodes))
-        return false;
 
     struct curl_slist *list = (void *)nodes->data;
     for (size_t i = 1; i < nodes->len / sizeof *list; i++)
@@ -1095,7 +1102,7 @@ static bool set_target(struct http_transfer *transfer, const char *target)
 
     SCOPED_BUF url = {};
     buf_addf(&url, "%s%s", transfer->origin, target);
-    return buf_ok(&url) && SET(REQUEST_TARGET, url.data);
+    return SET(REQUEST_TARGET, url.data);
 }
 
 /* A body in memory is passed as POSTFIELDS, so that a short one is sent together with the
@@ -1193,28 +1200,35 @@ static struct http_transfer *transfer_get(struct http_transfers *all, const char
         return transfer;
     }
 
-    transfer = calloc(1, sizeof *transfer);
-    if (!transfer)
-        return NULL;
-
+    transfer = xcalloc(1, sizeof *transfer);
     transfer->all = all;
     transfer->later = (struct loop_later){.fn = run_later, .arg = transfer};
     transfer->timer = loop_timer_new(all->loop, timer_fired, transfer);
-    transfer->easy = curl_easy_init();
-    transfer->url = curl_url();
-    if (transfer->timer && transfer->easy && transfer->url && set_fixed_options(transfer))
-        return transfer;
-    transfer_free(transfer);
-    return NULL;
+    transfer->easy = allocated(curl_easy_init());
+    transfer->url = allocated(curl_url());
+    return transfer;
 }
 
-bool http_transfer_start(struct http_call *call)
+/* Hands the call's request to libcurl as options. */
+static enum status prepare(struct http_transfer *transfer)
+{
+    if (transfer->call->signing_failed)
+        return ST_INTERNAL;
+
+    bool is_new = !transfer->origin[0];
+    if (is_new && !set_fixed_options(transfer))
+        return ST_INTERNAL;
+
+    enum status st = set_origin(transfer, transfer->call->origin);
+    if (st)
+        return st;
+    return set_request(transfer) ? ST_OK : ST_INTERNAL;
+}
+
+void http_transfer_start(struct http_call *call)
 {
     const struct http_call_spec *spec = &call->spec;
     struct http_transfer *transfer = transfer_get(call->client->transfers, call->origin);
-    if (!transfer)
-        return false;
-
     transfer->call = call;
     transfer->now = (struct progress){
         .resolve_deadline_ms =
@@ -1224,23 +1238,19 @@ bool http_transfer_start(struct http_call *call)
         .unread = (uint64_t)spec->body_length};
     call->transfer = transfer;
 
-    enum status st = set_origin(transfer, call->origin);
-    if (!st && !set_request(transfer))
-        st = ST_NO_MEMORY;
+    enum status st = prepare(transfer);
     if (st)
         fail_later(transfer, st);
     else
         resolve(transfer);
-    return true;
 }
 
 /* --- All transfers of a client --- */
 
-/* If libcurl cannot be initialized, creating a handle fails later. */
 static void init_libcurl(void)
 {
     http_tls_init();
-    (void)curl_global_init(CURL_GLOBAL_DEFAULT);
+    is_initialized = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
     unsigned version = curl_version_info(CURLVERSION_NOW)->version_num;
     pausing_spins = version >= 0x080900 && version < 0x081000; /* 8.15 is included to be safe. */
     reuses_unchecked = version >= 0x080f00; /* 8.14 is the latest that is known to check. */
@@ -1250,21 +1260,19 @@ struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, init_libcurl);
-
-    struct http_transfers *all = calloc(1, sizeof *all);
-    if (!all)
+    if (!is_initialized)
         return NULL;
 
+    struct http_transfers *all = xcalloc(1, sizeof *all);
     all->loop = loop;
     all->max_idle = max_idle;
     all->sockets = (struct http_sockets){.loop = loop, .ready = run_socket, .arg = all};
     all->later = (struct loop_later){.fn = run_timeouts, .arg = all};
     all->timer = loop_timer_new(loop, run_timeouts, all);
     all->multi = curl_multi_init();
-    all->local_url = curl_url();
+    all->local_url = allocated(curl_url());
 
-    if (all->timer && all->multi && all->local_url &&
-        !curl_url_set(all->local_url, CURLUPART_URL, "http://localhost", 0) &&
+    if (all->multi && !curl_url_set(all->local_url, CURLUPART_URL, "http://localhost", 0) &&
         !curl_multi_setopt(all->multi, CURLMOPT_SOCKETFUNCTION, on_watch_socket) &&
         !curl_multi_setopt(all->multi, CURLMOPT_SOCKETDATA, all) &&
         !curl_multi_setopt(all->multi, CURLMOPT_TIMERFUNCTION, on_set_timer) &&

@@ -27,6 +27,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"
@@ -174,8 +175,7 @@ void http_conn_consume(struct http_conn *conn, size_t len)
     conn->len -= len;
 }
 
-/* Moves the unconsumed input to the front of the connection's own buffer, and appends `bytes`.
- * Aborts the connection if memory runs out. */
+/* Moves the unconsumed input to the front of the connection's own buffer, and appends `bytes`. */
 static void save_input(struct http_conn *conn, const char *bytes, size_t len)
 {
     if (conn->len)
@@ -184,11 +184,6 @@ static void save_input(struct http_conn *conn, const char *bytes, size_t len)
     buf_add(&conn->backlog, bytes, len);
     conn->input = conn->backlog.data;
     conn->len = conn->backlog.len;
-
-    if (buf_ok(&conn->backlog))
-        return;
-    log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a request\"", conn->peer);
-    http_conn_abort(conn);
 }
 
 /*
@@ -387,12 +382,6 @@ static void begin_request(struct http_conn *conn, size_t len, enum status refusa
 
     buf_clear(&req->bytes);
     buf_add(&req->bytes, conn->input, len);
-    if (!buf_ok(&req->bytes)) {
-        log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a request\"", conn->peer);
-        http_conn_close(conn);
-        return;
-    }
-
     http_conn_consume(conn, len);
     conn->scanned = 0;
     enum status st = http_head_parse(&req->head, req->bytes.data, len);
@@ -616,19 +605,11 @@ static void add_to_server(struct http_conn *conn, struct http_server *server, in
     TAILQ_INSERT_TAIL(&server->conns, conn, entry);
 }
 
-bool http_conn_new(struct http_server *server, int socket, const char *peer, bool reserve)
+void http_conn_new(struct http_server *server, int socket, const char *peer, bool reserve)
 {
-    struct http_conn *conn = calloc(1, sizeof *conn);
-    if (!conn)
-        return false;
-
-    if (http_peer_needs_tls(peer)) {
+    struct http_conn *conn = xcalloc(1, sizeof *conn);
+    if (http_peer_needs_tls(peer))
         conn->tls = http_tls_accept(socket);
-        if (!conn->tls) {
-            free(conn);
-            return false;
-        }
-    }
 
     add_to_server(conn, server, socket);
     conn->reserve = reserve;
@@ -637,7 +618,6 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
     (void)snprintf(conn->peer, sizeof conn->peer, "%s", peer);
     server->stats.connections++;
     run(conn);
-    return true;
 }
 
 /* An embedded request gets a connection without a socket, whose input has already arrived. It
@@ -645,12 +625,7 @@ bool http_conn_new(struct http_server *server, int socket, const char *peer, boo
 void http_request_embed_eager(const struct http_request *outer, const char *bytes, size_t len,
                               size_t response_max, http_embedded_done *done, void *arg)
 {
-    struct http_conn *conn = calloc(1, sizeof *conn);
-    if (!conn) {
-        done(arg, NULL, 0);
-        return;
-    }
-
+    struct http_conn *conn = xcalloc(1, sizeof *conn);
     add_to_server(conn, outer->conn->server, -1);
     conn->embedding = (struct http_embedding){done, arg, response_max, {}};
     conn->reserve = outer->conn->reserve;

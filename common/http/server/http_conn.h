@@ -183,10 +183,8 @@ static inline bool http_conn_is_open(const struct http_conn *conn)
 
 /* Returns whether the server uses TLS, and the peer is not on a Unix socket (http_local.h). */
 bool http_peer_needs_tls(const char *peer);
-/* Creates a connection that takes ownership of the socket. Returns false if memory runs out, and
- * the caller must then close the socket. */
-bool http_conn_new(struct http_server *server, int socket, const char *peer,
-                   bool reserve) MUST_CHECK;
+/* Creates a connection that takes ownership of the socket. */
+void http_conn_new(struct http_server *server, int socket, const char *peer, bool reserve);
 /* Frees the connection immediately, in any phase. */
 void http_conn_free(struct http_conn *conn);
 /* Changes the phase, and asserts that the transition is allowed. */
@@ -221,7 +219,7 @@ void http_body_abandon(struct http_request *req);
 
 /* --- http_reply.c --- */
 
-/* Returns true if nothing is waiting to be sent, and no output was lost for lack of memory. */
+/* Returns true if nothing is waiting to be sent. */
 bool http_output_empty(const struct http_output *out);
 /* Sends as much as the socket accepts. Returns false if the output is empty or already blocked. */
 bool http_output_flush(struct http_conn *conn);

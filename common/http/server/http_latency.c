@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/http/server/http_request.h"
@@ -30,9 +31,9 @@ static const char *const kind_names[HTTP_KINDS] = {
 
 struct http_latency *http_latency_new(void)
 {
-    struct http_latency *latency = aligned_alloc(alignof(struct http_latency), sizeof *latency);
-    if (latency)
-        memset(latency, 0, sizeof *latency);
+    struct http_latency *latency =
+        allocated(aligned_alloc(alignof(struct http_latency), sizeof *latency));
+    memset(latency, 0, sizeof *latency);
     return latency;
 }
 

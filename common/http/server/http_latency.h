@@ -35,7 +35,7 @@ struct http_latency {
     } kinds[HTTP_KINDS];
 };
 
-/* Returns empty histograms, which the caller releases with free(), or NULL if memory runs out. */
+/* Returns empty histograms, which the caller releases with free(). */
 struct http_latency *http_latency_new(void) MUST_CHECK;
 /* Classifies a request by its method. The caller must recognize HTTP_KIND_LIST and HTTP_KIND_ADMIN
  * itself. */

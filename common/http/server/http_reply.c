@@ -17,6 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/version.h"
 #include "common/http/conditions.h"
@@ -44,8 +45,6 @@ void http_reply_header(struct http_request *req, const char *name, const char *v
     size_t name_len = strlen(name);
     size_t value_len = strlen(value);
     char *at = buf_extend(&req->headers, name_len + 2 + value_len + 2);
-    if (!at)
-        return;
     at = mempcpy(mempcpy(at, name, name_len), ": ", 2);
     (void)mempcpy(mempcpy(at, value, value_len), "\r\n", 2);
 }
@@ -55,11 +54,11 @@ void http_reply_headerf(struct http_request *req, const char *name, const char *
     char *text = NULL;
     va_list values;
     va_start(values, format);
-    if (vasprintf(&text, format, values) >= 0)
-        http_reply_header(req, name, text);
-    else
-        req->headers.failed = true; /* The response must not be sent without this header. */
+    if (vasprintf(&text, format, values) < 0)
+        out_of_memory();
     va_end(values);
+
+    http_reply_header(req, name, text);
     free(text);
 }
 
@@ -148,7 +147,6 @@ static bool begin_response(struct http_request *req, int status, int64_t length,
     }
 
     buf_add(out, req->headers.data, req->headers.len);
-    out->failed |= !buf_ok(&req->headers);
     if (length >= 0 && !is_bodiless(status)) {
         buf_adds(out, "Content-Length: ");
         buf_add_number(out, (uint64_t)length);
@@ -355,7 +353,7 @@ void http_reply_end(struct http_request *req, bool complete)
 
 bool http_output_empty(const struct http_output *out)
 {
-    return buf_ok(&out->text) && out->text.len == out->sent && out->left == 0;
+    return out->text.len == out->sent && out->left == 0;
 }
 
 void http_output_drop(struct http_output *out)
@@ -450,14 +448,12 @@ static void flush_embedded(struct http_conn *conn)
     size_t len = (size_t)out->left;
     bool fits =
         !conn->request.chunked_reply && response->len + out->left <= conn->embedding.response_max;
-    char *to = NULL;
-    if (fits)
-        to = buf_extend(response, len);
-    if (!to) {
+    if (!fits) {
         http_conn_abort(conn);
         return;
     }
 
+    char *to = buf_extend(response, len);
     ssize_t got = (ssize_t)len;
     if (out->file >= 0)
         got = pread(out->file, to, len, (off_t)out->offset);
@@ -472,13 +468,6 @@ static void flush_embedded(struct http_conn *conn)
 bool http_output_flush(struct http_conn *conn)
 {
     struct http_output *out = &conn->out;
-    if (!buf_ok(&out->text)) {
-        log_event(LOG_ERROR, "http", "request=%s error=\"out of memory for a response\"",
-                  conn->request.id);
-        http_conn_abort(conn);
-        return true;
-    }
-
     if (conn->blocked || http_output_empty(out))
         return false;
     if (http_conn_is_embedded(conn)) {

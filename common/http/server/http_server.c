@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/http/http_local.h"
@@ -101,7 +102,7 @@ static void check_timeouts(struct http_conn *conn)
 
 static void accept_some(void *arg, bool, bool);
 
-/* Watches every listening socket that is not watched yet. Returns false if memory runs out. */
+/* Watches every listening socket that is not watched yet. Returns false if the kernel refuses. */
 static bool resume_accepting(struct http_server *server)
 {
     bool ok = true;
@@ -201,11 +202,9 @@ static void admit(struct http_server *server, int socket, const struct sockaddr_
     if (server->stats.connections >= limit)
         (void)evict_connection(server);
     if (server->stats.connections < limit + server->options.admin_reserve) {
-        if (http_conn_new(server, socket, peer, server->stats.connections >= limit)) {
-            server->stats.accepted++;
-            return;
-        }
-        log_event(LOG_ERROR, "http", "peer=%s error=\"out of memory for a connection\"", peer);
+        http_conn_new(server, socket, peer, server->stats.connections >= limit);
+        server->stats.accepted++;
+        return;
     }
 
     server->stats.refused++;
@@ -299,10 +298,7 @@ enum status http_server_start(struct http_server **started,
                               const struct http_server_options *options)
 {
     static atomic_uint servers;
-    struct http_server *server = calloc(1, sizeof *server);
-    if (!server)
-        return ST_NO_MEMORY;
-
+    struct http_server *server = xcalloc(1, sizeof *server);
     server->options = *options;
     set_limits(server);
     TAILQ_INIT(&server->conns);
@@ -313,7 +309,7 @@ enum status http_server_start(struct http_server **started,
         http_listen(options->listen, options->port, options->exclusive, &server->options.port);
     server->listeners[HTTP_LISTENER_TCP] = (struct http_listener){.server = server, .socket = tcp};
     server->listeners[HTTP_LISTENER_LOCAL] = (struct http_listener){.server = server, .socket = -1};
-    if (tcp < 0 || !server->sweep || !resume_accepting(server)) {
+    if (tcp < 0 || !resume_accepting(server)) {
         http_server_free(server);
         return tcp < 0 ? ST_IO : ST_NO_MEMORY;
     }

@@ -66,9 +66,9 @@ struct http_server_stats {
 };
 
 /* Starts a server and stores it in *started. Returns ST_IO, and logs the reason, if it cannot
- * listen. Returns ST_NO_MEMORY if memory runs out. The options struct is copied, but the loop and
- * `name` must outlive the server. Call this function on the loop's thread, or before the loop
- * runs. */
+ * listen. Returns ST_NO_MEMORY if the kernel refuses to watch the socket. The options struct is
+ * copied, but the loop and `name` must outlive the server. Call this function on the loop's thread,
+ * or before the loop runs. */
 enum status http_server_start(struct http_server **started,
                               const struct http_server_options *options) MUST_CHECK;
 /* Makes the server also accept connections from a socket of http_local_listen(), which it then

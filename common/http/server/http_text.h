@@ -7,8 +7,7 @@ struct http_request;
 #define HTTP_TEXT_JSON    "application/json"
 #define HTTP_TEXT_METRICS "text/plain; version=0.0.4" /* The Prometheus text format. */
 
-/* Responds with a copy of `text` and the Content-Type `type`. If the buffer is incomplete because
- * an allocation failed, it responds with ST_NO_MEMORY instead. The request must not be used
+/* Responds with a copy of `text` and the Content-Type `type`. The request must not be used
  * afterwards. */
 void http_text_reply(struct http_request *req, int status, const char *type,
                      const struct buf *text);

@@ -44,10 +44,9 @@ void account_report_write(struct buf *out, struct account_report *report)
     wire_end_line(&wire);
 }
 
-bool account_report_read(struct account_report *report, const struct json *json)
+void account_report_read(struct account_report *report, const struct json *json)
 {
     *report = (struct account_report){.s3 = "", .s3_direct = "", .name = ""};
     struct wire wire = wire_reader(json, &report->memory);
     wire_report(&wire, report);
-    return !report->memory.failed;
 }

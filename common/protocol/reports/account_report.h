@@ -34,6 +34,6 @@ struct account_report {
 };
 
 void account_report_write(struct buf *out, struct account_report *report);
-/* Reads `json`, which may be NULL, and must outlive the report. Missing texts are "". Returns false
- * if memory runs out. In any case, the caller frees `report->memory` with wire_memory_free(). */
-bool account_report_read(struct account_report *report, const struct json *json) MUST_CHECK;
+/* Reads `json`, which may be NULL, and must outlive the report. Missing texts are "". The caller
+ * frees `report->memory` with wire_memory_free(). */
+void account_report_read(struct account_report *report, const struct json *json);

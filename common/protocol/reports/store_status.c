@@ -327,8 +327,7 @@ static void wire_members(struct wire *wire, struct status_cluster *cluster)
     for (size_t i = 0; !wire->out && i < addresses->count; i++) {
         wire_open(wire, NULL);
         wire_text(wire, "address", &addresses->list[i]);
-        if (cluster->member_roles)
-            cluster->member_roles[i] = wire_choice(wire, "role", CLUSTER_ROLE_OTHER, roles);
+        cluster->member_roles[i] = wire_choice(wire, "role", CLUSTER_ROLE_OTHER, roles);
         wire_close(wire);
     }
     wire_close(wire);
@@ -482,7 +481,7 @@ bool store_status_read(struct store_status *status, const struct json *json)
     *status = (struct store_status){};
     struct wire wire = wire_reader(json, &status->memory);
     wire_store_status(&wire, status);
-    return json && !status->memory.failed;
+    return json != NULL;
 }
 
 bool store_status_take(struct store_status *status, struct json *json)
@@ -503,7 +502,6 @@ void store_status_write(struct store_status *status, struct buf *out)
     struct wire wire = wire_writer(out);
     wire_store_status(&wire, status);
     wire_end_line(&wire);
-    out->failed |= status->memory.failed;
 }
 
 bool store_status_is_leader(const struct store_status *status)
@@ -544,9 +542,6 @@ code_set status_code_set(const struct status_texts *codes)
 void status_texts_add(struct status_texts *texts, struct wire_memory *memory, const char *text)
 {
     const char **list = (const char **)wire_allocate(memory, texts->count + 1, sizeof *list);
-    if (!list)
-        return;
-
     for (size_t i = 0; i < texts->count; i++)
         list[i] = texts->list[i];
     list[texts->count++] = wire_copy(memory, text);

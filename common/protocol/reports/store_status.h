@@ -304,7 +304,7 @@ struct store_status {
 };
 
 /* Overwrites `status` with the message in `json`, which must outlive it. Returns false if `json` is
- * NULL or memory runs out. In either case, the result can be used, and must be freed. */
+ * NULL. Even then, the result can be used, and must be freed. */
 bool store_status_read(struct store_status *status, const struct json *json) MUST_CHECK;
 /* Works like store_status_read(), but `json` then belongs to the status. */
 bool store_status_take(struct store_status *status, struct json *json) MUST_CHECK;
@@ -313,7 +313,7 @@ void store_status_free(struct store_status *status);
 /* Declares a local status that is freed when its scope ends, as in `SCOPED_STATUS status = {0}`. */
 #define SCOPED_STATUS __attribute__((cleanup(store_status_free))) struct store_status
 
-/* Appends the message. The caller checks buf_ok(). */
+/* Appends the message. */
 void store_status_write(struct store_status *status, struct buf *out);
 
 /* Returns true if the master that sent the status is the leader, or is in no cluster. */

@@ -93,20 +93,20 @@ bool traffic_report_take(struct traffic_report *report, struct json *json)
     *report = (struct traffic_report){.memory.json = json};
     struct wire wire = wire_reader(json, &report->memory);
     wire_report(&wire, report);
-    return report->since_ms && !report->memory.failed;
+    return report->since_ms != 0;
 }
 
 /* --- Combining reports --- */
 
 /* Returns a new array with the items of both lists, and updates `*count`. If there is nothing to
- * add, or memory runs out, it returns `list`. */
+ * add, it returns `list`. */
 static void *concatenate(struct wire_memory *memory, void *list, size_t *count, const void *more,
                          size_t more_count, size_t size)
 {
-    char *both = more_count ? wire_allocate(memory, *count + more_count, size) : NULL;
-    if (!both)
+    if (!more_count)
         return list;
 
+    char *both = wire_allocate(memory, *count + more_count, size);
     if (*count)
         memcpy(both, list, *count * size);
     memcpy(both + *count * size, more, more_count * size);

@@ -58,7 +58,7 @@ bool version_entry_headers(const struct version_entry *entry, struct buf *lines)
         return true;
 
     char *to = buf_extend(lines, encoded);
-    long len = to ? key_decode(to, encoded, entry->headers, encoded) : -1;
+    long len = key_decode(to, encoded, entry->headers, encoded);
     bool is_valid = len > 0 && to[len - 1] == '\n' && !memchr(to, 0, (size_t)len) &&
                     !memchr(to, '\r', (size_t)len);
     buf_truncate(lines, is_valid ? start + (size_t)len : start);
@@ -89,8 +89,6 @@ const char *version_report_parse(struct version_report *report, struct wire_memo
 
     struct wire wire = wire_reader(memory->json, memory);
     wire_version_report(&wire, report);
-    if (memory->failed)
-        return "out of memory";
 
     struct key key;
     for (size_t i = 0; i < report->count; i++)

@@ -58,6 +58,5 @@ const char *version_report_parse(struct version_report *report, struct wire_memo
 /* Checks an entry that has been read, and decodes its key. */
 bool version_entry_is_valid(const struct version_entry *entry, struct key *key) MUST_CHECK;
 
-/* Appends the entry's decoded headers. Returns false if they are not complete lines, or if memory
- * runs out. */
+/* Appends the entry's decoded headers. Returns false if they are not complete lines. */
 bool version_entry_headers(const struct version_entry *entry, struct buf *lines) MUST_CHECK;

@@ -10,6 +10,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/format/network/address.h"
 #include "master/admin/status/survival.h"
@@ -271,24 +272,21 @@ static bool survey_machines(struct availability *availability, struct master *ma
     return depends;
 }
 
-/* Takes the mode and the list of machines from the roster. Returns false if memory runs out. */
-static bool adopt_roster(struct availability *availability, const struct master *master)
+/* Takes the mode and the list of machines from the roster. */
+static void adopt_roster(struct availability *availability, const struct master *master)
 {
     const struct roster *roster = availability->roster;
     /* The founder announces the cluster before it restarts its master. */
     availability->mode =
         roster->mode == ROSTER_CLUSTER && !master->cluster ? ROSTER_FORMING : roster->mode;
 
-    availability->machines = calloc(roster->count + 1, sizeof *availability->machines);
-    if (!availability->machines)
-        return false;
+    availability->machines = xcalloc(roster->count + 1, sizeof *availability->machines);
     availability->count = roster->count;
     for (size_t i = 0; i < roster->count; i++)
         availability->machines[i].entry = &roster->machines[i];
-    return true;
 }
 
-bool availability_assess(struct availability *availability, struct master *master,
+void availability_assess(struct availability *availability, struct master *master,
                          const struct availability_input *input, const struct census_report *census,
                          const struct survival *survival)
 {
@@ -304,10 +302,10 @@ bool availability_assess(struct availability *availability, struct master *maste
     /* There is nothing to report if the roster could not be read, or for a lone master without
      * one. */
     if (!input->is_read || (!roster && !master->cluster))
-        return true;
+        return;
 
-    if (roster && !adopt_roster(availability, master))
-        return false;
+    if (roster)
+        adopt_roster(availability, master);
     if (master->cluster && availability->mode == ROSTER_CLUSTER)
         survey_cluster(availability, master->cluster);
     if (roster) {
@@ -328,7 +326,6 @@ bool availability_assess(struct availability *availability, struct master *maste
     availability->ready = etcd_has_spare && availability->masters >= 2 &&
                           availability->replicas == REPLICAS_SPREAD && !depends &&
                           !availability->impaired;
-    return buf_ok(&availability->unlisted);
 }
 
 void availability_free(struct availability *availability)

@@ -61,11 +61,10 @@ struct availability {
     bool ready;  /* It would. */
 };
 
-/* `input` must outlive the result. Returns false if memory runs out. The result must be freed in
- * either case. May be called on any event loop. */
-bool availability_assess(struct availability *availability, struct master *master,
+/* `input` must outlive the result. May be called on any event loop. */
+void availability_assess(struct availability *availability, struct master *master,
                          const struct availability_input *input, const struct census_report *census,
-                         const struct survival *survival) MUST_CHECK;
+                         const struct survival *survival);
 void availability_free(struct availability *availability);
 
 /* Sets the member `availability`, if there is something to report. It points into the roster. */

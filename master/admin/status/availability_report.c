@@ -101,7 +101,6 @@ static void add_statement(const struct availability *availability, struct store_
         buf_adds(&text, NOT_ASSURED);
 
     status->availability.statement.text = wire_copy(&status->memory, buf_text(&text));
-    status->memory.failed |= !buf_ok(&text);
 }
 
 /* --- The notes --- */
@@ -282,7 +281,7 @@ void availability_fill_status(const struct availability *availability, struct st
 
     report->machines =
         wire_allocate(&status->memory, availability->count, sizeof *report->machines);
-    for (size_t i = 0; report->machines && i < availability->count; i++) {
+    for (size_t i = 0; i < availability->count; i++) {
         const struct machine_state *machine = &availability->machines[i];
         report->machines[report->machine_count++] =
             (struct status_machine){.address = machine->entry->address,

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "master/buckets/quota.h"
 #include "master/context.h"
 #include "master/index/ledger.h"
@@ -95,7 +96,8 @@ static void add_with_quota(struct choice *choice, struct master *master,
     struct row *row = add_row(choice, settings->bucket);
 
     (void)snprintf(prefix, sizeof prefix, "/%s/", settings->bucket);
-    if (totals_page_read(master, NULL, &page) && page.complete)
+    totals_page_read(master, NULL, &page);
+    if (page.complete)
         set_totals(row, page.total);
     if (ledger_get(master->ledger, settings->bucket, &usage) && usage.state == USAGE_KNOWN)
         set(row, BYTES, usage_size(usage.here.all));
@@ -113,8 +115,7 @@ static void add_without_quota(struct choice *choice, struct master *master)
                                    .shown = TOTAL_FIGURES,
                                    .limit = PAGE_ROWS,
                                    .rows = choice->page};
-        if (!totals_page_read(master, NULL, &page))
-            return;
+        totals_page_read(master, NULL, &page);
 
         for (const struct totals_row *at = page.rows; at < page.rows + page.count; at++)
             if (ledger_bucket_of(at->prefix, strlen(at->prefix), bucket) &&
@@ -153,11 +154,7 @@ static void print_metric(const struct choice *choice, enum figure figure, unsign
 
 void bucket_metrics(struct master *master, struct buf *out)
 {
-    struct choice *choice = malloc(sizeof *choice);
-    if (!choice) {
-        out->failed = true;
-        return;
-    }
+    struct choice *choice = xmalloc(sizeof *choice);
     choice->count = 0;
 
     /* If the settings are incomplete, a bucket with a quota would appear a second time. */

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"
@@ -138,12 +139,7 @@ static void input_read(void *arg)
 static void begin_page(struct worker *worker, struct http_request *req, bool wants_forecast,
                        void (*respond)(struct page_request *request))
 {
-    struct page_request *request = malloc(sizeof *request);
-    if (!request) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct page_request *request = xmalloc(sizeof *request);
     *request = (struct page_request){
         .worker = worker,
         .req = req,
@@ -155,7 +151,7 @@ static void begin_page(struct worker *worker, struct http_request *req, bool wan
         .timeout = loop_timer_new(worker->loop, stop_waiting, request),
         .job = {.run = read_input, .done = input_read, .arg = request, .loop = worker->loop}};
 
-    if (request->timeout && pool_submit(worker->master->pool, &request->job)) {
+    if (pool_submit(worker->master->pool, &request->job)) {
         request->references++;
         loop_timer_set(request->timeout, ROSTER_MS);
     } else {
@@ -414,7 +410,7 @@ static void reply_status(const struct page_request *request, const struct shard_
     survival_fill_status(&survival, &census, config, &status);
 
     add_store(master, &status); /* The notes on availability depend on `takeover`. */
-    text.failed |= !availability_assess(&availability, master, &request->input, &census, &survival);
+    availability_assess(&availability, master, &request->input, &census, &survival);
     availability_fill_status(&availability, &status);
     availability_free(&availability);
 
@@ -444,11 +440,9 @@ static void reply_status(const struct page_request *request, const struct shard_
 static void status_gathered(void *arg, const struct shard_responses *all)
 {
     struct page_request *request = arg;
-    struct shard_statuses shards = {};
-    if (all && shard_statuses_read(&shards, all))
-        reply_status(request, all->map->self ? &shards : NULL);
-    else
-        http_reply_status(request->req, ST_NO_MEMORY, NULL);
+    struct shard_statuses shards;
+    shard_statuses_read(&shards, all);
+    reply_status(request, all->map->self ? &shards : NULL);
     shard_statuses_free(&shards);
     release(request);
 }
@@ -529,7 +523,7 @@ static void add_survival_metrics(struct master *master, const struct availabilit
 {
     struct survival survival = survival_assess(master, census);
     struct availability availability;
-    out->failed |= !availability_assess(&availability, master, input, census, &survival);
+    availability_assess(&availability, master, input, census, &survival);
 
     const struct metric always[] = {
         {"larder_failover_wanted", "1 if the store is meant to outlast a machine's failure.",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "master/admin/status/survival.h"
 #include "master/context.h"
 #include "master/health/health.h"
@@ -31,19 +32,14 @@ void status_fill_part(struct master *master, const struct census_report *census,
                                         .own_unreadable = census->internal.replicas[0]};
 }
 
-bool shard_statuses_read(struct shard_statuses *shards, const struct shard_responses *all)
+void shard_statuses_read(struct shard_statuses *shards, const struct shard_responses *all)
 {
-    *shards = (struct shard_statuses){all, calloc(all->map->count, sizeof *shards->list), 0};
-    if (!shards->list)
-        return false;
+    *shards = (struct shard_statuses){all, xcalloc(all->map->count, sizeof *shards->list),
+                                      all->map->count};
 
     /* A shard that did not respond has no status, which is not an error. */
-    for (size_t i = 0; i < all->map->count; i++) {
-        bool is_read = store_status_read(&shards->list[shards->count++], all->list[i].json);
-        if (!is_read && all->list[i].json)
-            return false;
-    }
-    return true;
+    for (size_t i = 0; i < shards->count; i++)
+        (void)!store_status_read(&shards->list[i], all->list[i].json);
 }
 
 void shard_statuses_free(struct shard_statuses *shards)
@@ -256,7 +252,7 @@ void status_fill_shards(const struct shard_statuses *shards, struct store_status
     status->move = (struct status_move){.joins = map->joins, .leaves = map->leaves};
 
     status->shards = wire_allocate(&status->memory, shards->count, sizeof *status->shards);
-    for (size_t i = 0, added = 0; status->shards && i < shards->count; i++) {
+    for (size_t i = 0, added = 0; i < shards->count; i++) {
         status->shards[status->shard_count++] = describe_shard(shards, i, &status->memory);
         if (status_of(shards, i))
             add_work(status, &shards->list[i], added++ == 0);

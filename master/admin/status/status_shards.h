@@ -25,10 +25,8 @@ struct shard_statuses {
     size_t count;
 };
 
-/* `all` must outlive the result. Returns false if memory runs out. The result must be freed in
- * either case. */
-bool shard_statuses_read(struct shard_statuses *shards,
-                         const struct shard_responses *all) MUST_CHECK;
+/* `all` must outlive the result. */
+void shard_statuses_read(struct shard_statuses *shards, const struct shard_responses *all);
 void shard_statuses_free(struct shard_statuses *shards);
 
 /* Replaces *census with the key counts of all shards together. */

@@ -173,7 +173,6 @@ static void add_note(struct store_status *status, const char *note)
 static void add_composed(struct store_status *status, struct buf *note)
 {
     add_note(status, buf_text(note));
-    status->memory.failed |= !buf_ok(note);
     buf_free(note);
 }
 
@@ -242,7 +241,6 @@ void survival_fill_status(const struct survival *survival, const struct census_r
     else
         add_statement(&text, survival);
 
-    status->memory.failed |= !buf_ok(&text);
     status->survives =
         (struct status_survives){.known = !survival->unknown,
                                  .zones = survival->zones,

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
@@ -34,7 +35,6 @@ static const char *encode(struct wire_memory *memory, const char *prefix)
 {
     SCOPED_BUF text = {};
     key_encode(&text, prefix, strlen(prefix));
-    memory->failed |= !buf_ok(&text);
     return wire_copy(memory, buf_text(&text));
 }
 
@@ -50,7 +50,7 @@ static struct totals_report make_report(const struct totals_page *page, struct w
                                    .hidden = TOTAL_FIGURES - page->shown};
 
     memcpy(report.total, page->total, sizeof report.total);
-    for (size_t i = 0; report.folders && i < page->count; i++) {
+    for (size_t i = 0; i < page->count; i++) {
         struct totals_folder *folder = &report.folders[report.folder_count++];
         folder->prefix = encode(memory, page->rows[i].prefix);
         memcpy(folder->figures, page->rows[i].figures, sizeof folder->figures);
@@ -58,16 +58,13 @@ static struct totals_report make_report(const struct totals_page *page, struct w
     return report;
 }
 
-static bool merge_buckets(const struct shard_statuses *shards, struct totals_page *page,
+static void merge_buckets(const struct shard_statuses *shards, struct totals_page *page,
                           struct wire_memory *memory)
 {
     struct totals_report *parts = wire_allocate(memory, shards->count, sizeof *parts);
-    if (!parts)
-        return false;
-
     for (size_t i = 0; i < shards->count; i++)
         parts[i] = shards->list[i].buckets;
-    return totals_page_merge(shards->all, parts, page);
+    totals_page_merge(shards->all, parts, page);
 }
 
 void totals_page_fill_status(struct master *master, const struct shard_statuses *shards,
@@ -78,16 +75,11 @@ void totals_page_fill_status(struct master *master, const struct shard_statuses 
         .prefix = "/", .start = "", .shown = TOTAL_FIGURES, .limit = STATUS_ROWS};
     page.rows = wire_allocate(memory, page.limit, sizeof *page.rows);
 
-    bool ok = page.rows != NULL;
-    if (ok && shards)
-        ok = merge_buckets(shards, &page, memory);
-    else if (ok)
-        ok = totals_page_read(master, NULL, &page);
-
-    if (ok)
-        status->buckets = make_report(&page, memory);
+    if (shards)
+        merge_buckets(shards, &page, memory);
     else
-        memory->failed = true;
+        totals_page_read(master, NULL, &page);
+    status->buckets = make_report(&page, memory);
 }
 
 /* --- Requests --- */
@@ -128,14 +120,12 @@ static void reply(struct totals_request *request, const struct shard_responses *
     struct wire_memory memory = {};
 
     page.rows = wire_allocate(&memory, page.limit, sizeof *page.rows);
-    bool ok = page.rows && totals_page_read(request->worker->master, all, &page);
-    if (ok) {
-        struct totals_report report = make_report(&page, &memory);
-        struct wire wire = wire_writer(&text);
-        wire_totals_report(&wire, &report);
-        wire_end_line(&wire);
-    }
-    text.failed |= !ok || memory.failed;
+    totals_page_read(request->worker->master, all, &page);
+
+    struct totals_report report = make_report(&page, &memory);
+    struct wire wire = wire_writer(&text);
+    wire_totals_report(&wire, &report);
+    wire_end_line(&wire);
     wire_memory_free(&memory);
 
     http_text_reply(request->req, 200, HTTP_TEXT_JSON, &text);
@@ -144,9 +134,7 @@ static void reply(struct totals_request *request, const struct shard_responses *
 
 static void shards_responded(void *request, const struct shard_responses *all)
 {
-    if (!all)
-        refuse(request, ST_NO_MEMORY, NULL);
-    else if (all->why[0])
+    if (all->why[0])
         refuse(request, ST_SHARD_UNAVAILABLE, all->why);
     else
         /* A master that has not joined the store yet reports only its own totals. */
@@ -184,11 +172,8 @@ static void serve(struct totals_request *request, enum status st)
 static struct totals_request *request_new(struct worker *worker, struct http_request *req,
                                           size_t shown)
 {
-    struct totals_request *request = malloc(sizeof *request);
-    if (request)
-        *request = (struct totals_request){.worker = worker, .req = req, .shown = shown};
-    else
-        http_reply_status(req, ST_NO_MEMORY, NULL);
+    struct totals_request *request = xmalloc(sizeof *request);
+    *request = (struct totals_request){.worker = worker, .req = req, .shown = shown};
     return request;
 }
 
@@ -207,15 +192,13 @@ void totals_page_admin(struct worker *worker, struct http_request *req)
     }
 
     struct totals_request *request = request_new(worker, req, TOTAL_FIGURES);
-    if (!request)
-        return;
 
     enum status st = input_text(req, "prefix", &request->prefix);
     if (!request->prefix.len)
         buf_addc(&request->prefix, '/');
     if (!input_number(req, "figures", &request->shown) || request->shown > TOTAL_FIGURES)
         st = ST_BAD_REQUEST;
-    serve(request, buf_ok(&request->prefix) ? st : ST_NO_MEMORY);
+    serve(request, st);
 }
 
 /* Handles ?list&totals. A delimiter is refused, because a policy may allow only listings with a
@@ -226,8 +209,6 @@ void totals_page_list(struct worker *worker, struct http_request *req)
      * does. */
     struct totals_request *request =
         request_new(worker, req, http_request_has(req, "versions") ? TOTAL_PARTS : TOTAL_VERSIONS);
-    if (!request)
-        return;
 
     if (http_request_has(req, "delimiter"))
         refuse(request, ST_BAD_REQUEST, "totals cannot be combined with a delimiter; leave it out");

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "common/format/network/url.h"
@@ -57,14 +58,13 @@ static void respond_if_complete(struct page *page)
         return;
 
     sum->gaps = wire_allocate(&sum->memory, page->part_count + 1, sizeof *sum->gaps);
-    for (const struct part *part = page->parts; part && sum->gaps; part = part->next)
+    for (const struct part *part = page->parts; part; part = part->next)
         if (part->why_missing)
             sum->gaps[sum->gap_count++] = (struct traffic_gap){part->address, part->why_missing};
         else if (!is_duplicate(part))
             traffic_report_add(sum, &part->report);
 
     traffic_report_write(sum, &text);
-    text.failed |= sum->memory.failed;
     http_text_reply(page->req, 200, HTTP_TEXT_JSON, &text);
 
     for (struct part *part = page->parts; part; part = part->next)
@@ -77,7 +77,7 @@ static bool receive(void *arg, const char *data, size_t len)
 {
     struct part *part = arg;
     buf_add(&part->body, data, len);
-    return buf_ok(&part->body) && part->body.len <= PART_BYTES_MAX;
+    return part->body.len <= PART_BYTES_MAX;
 }
 
 static bool parse_report(struct part *part)
@@ -122,8 +122,6 @@ static void ask(struct page *page, const char *address)
         return;
 
     struct part *part = wire_allocate(memory, 1, sizeof *part);
-    if (!part)
-        return;
     *part = (struct part){.page = page, .address = wire_copy(memory, address), .next = page->parts};
     page->parts = part;
     page->part_count++;
@@ -137,10 +135,8 @@ static void ask(struct page *page, const char *address)
                                         .arg = part,
                                         .name_timeout_ms = LOOKUP_MS,
                                         .timeout_ms = PART_MS};
-    if (buf_ok(&url) && http_call_start(page->worker->client, &spec))
-        page->pending++;
-    else
-        memory->failed = true;
+    (void)!http_call_start(page->worker->client, &spec);
+    page->pending++;
 }
 
 /* The roster says which masters should be running. Without one, etcd remembers those that were. */
@@ -162,9 +158,8 @@ static void ask_shards(struct page *page, struct shards *shards)
     const struct shard_map *held = shards_hold(shards);
     struct shard_map *map = shard_map_copy(held, held->count);
     shards_release(shards);
-    page->sum.memory.failed |= !map;
 
-    for (size_t i = 0; map && i < map->count; i++) {
+    for (size_t i = 0; i < map->count; i++) {
         if (map->shards[i].name == map->self)
             continue;
         for (size_t n = 0; shard_master(&map->shards[i], n, address); n++)
@@ -186,11 +181,7 @@ void traffic_page_start(struct worker *worker, struct http_request *req,
         return;
     }
 
-    struct page *page = malloc(sizeof *page);
-    if (!page) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
+    struct page *page = xmalloc(sizeof *page);
     *page = (struct page){.worker = worker, .req = req, .minutes = minutes};
     traffic_read(&page->sum, (unsigned)minutes, loop_wall_ms());
 

@@ -92,7 +92,7 @@ void webhook_status_fill(struct master *master, const struct shard_statuses *sha
         webhooks_get_reports(master->webhooks, &reports);
 
     status->webhooks = wire_allocate(memory, reports.count, sizeof *status->webhooks);
-    for (size_t i = 0; status->webhooks && i < reports.count; i++) {
+    for (size_t i = 0; i < reports.count; i++) {
         const struct webhook_report *report = &reports.list[i];
         status->webhooks[status->webhook_count++] =
             (struct status_webhook){.name = wire_copy(memory, report->name),

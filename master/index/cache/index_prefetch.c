@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/pool.h"
 #include "master/index/index_state.h"
 #include "master/index/ledger.h"
@@ -144,10 +145,7 @@ static void loaded(void *arg)
 bool index_prefetch(struct index *index, const struct index_lookup *lookup, struct loop *loop,
                     void (*done)(void *arg), void *arg)
 {
-    struct prefetch *prefetch = malloc(sizeof *prefetch);
-    if (!prefetch)
-        return false;
-
+    struct prefetch *prefetch = xmalloc(sizeof *prefetch);
     *prefetch =
         (struct prefetch){.job = {.run = load, .done = loaded, .arg = prefetch, .loop = loop},
                           .index = index,

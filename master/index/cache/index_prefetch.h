@@ -30,7 +30,6 @@ struct index_lookup {
  * memory. */
 bool index_should_prefetch(struct index *index, const struct index_lookup *lookup) MUST_CHECK;
 /* Reads the entries on another thread, and then calls `done` on `loop`. The lookup and its key are
- * copied. Returns false, and never calls `done`, if memory runs out or too many prefetches are
- * waiting. */
+ * copied. Returns false, and never calls `done`, if too many prefetches are waiting. */
 bool index_prefetch(struct index *index, const struct index_lookup *lookup, struct loop *loop,
                     void (*done)(void *arg), void *arg) MUST_CHECK;

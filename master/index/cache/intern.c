@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/table.h"
 
@@ -23,20 +24,13 @@ struct intern {
 
 struct intern *intern_new(void)
 {
-    struct intern *intern = calloc(1, sizeof *intern);
-    if (!intern)
-        return NULL;
-    if (pthread_mutex_init(&intern->lock, NULL)) {
-        free(intern);
-        return NULL;
-    }
+    struct intern *intern = xcalloc(1, sizeof *intern);
+    (void)pthread_mutex_init(&intern->lock, NULL);
     return intern;
 }
 
 void intern_free(struct intern *intern)
 {
-    if (!intern)
-        return;
 
     for (unsigned i = 1; i <= intern->count; i++)
         free(intern->texts[i]);
@@ -44,18 +38,14 @@ void intern_free(struct intern *intern)
     free(intern);
 }
 
-/* Adds a string in the empty slot at which the search ended. Returns its number, or 0 on failure.
- * The caller must hold the lock. */
+/* Adds a string in the empty slot at which the search ended. Returns its number, or 0 if the
+ * table is full. The caller must hold the lock. */
 static uint16_t add(struct intern *intern, size_t slot, const char *text)
 {
     if (intern->count >= INTERN_MAX)
         return 0;
 
-    char *copy = strdup(text);
-    if (!copy)
-        return 0;
-
-    intern->texts[++intern->count] = copy;
+    intern->texts[++intern->count] = xstrdup(text);
     intern->slots[slot] = (uint16_t)intern->count;
     return intern->slots[slot];
 }

@@ -13,13 +13,13 @@ enum { INTERN_MAX = UINT16_MAX };
 
 struct intern;
 
-/* Creates an empty table. Returns NULL if out of memory. */
+/* Creates an empty table. */
 struct intern *intern_new(void) MUST_CHECK;
-/* Frees the table and its strings. `intern` may be NULL. */
+/* Frees the table and its strings. */
 void intern_free(struct intern *intern);
 
 /* Returns the number of `text`, which is copied into the table if it is new. Returns 0 if the table
- * is full or memory runs out. Thread-safe. */
+ * is full. Thread-safe. */
 uint16_t intern_number(struct intern *intern, const char *text) MUST_CHECK;
 
 /* Returns the string for a number from intern_number(). To use a number in another thread, hand it

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/format/objects/version.h"
@@ -54,9 +55,7 @@ static size_t mapped_bytes(const struct key_filter *key_filter)
 
 struct key_filter *key_filter_new(size_t bytes)
 {
-    struct key_filter *key_filter = calloc(1, sizeof *key_filter);
-    if (!key_filter)
-        return NULL;
+    struct key_filter *key_filter = xcalloc(1, sizeof *key_filter);
 
     uint64_t blocks = bytes / sizeof(struct block);
     key_filter->small.count = blocks / 4 + 1;

@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/table.h"
@@ -293,9 +294,8 @@ static const char *read_entry(const struct entry *entry, const struct intern *lo
     return entry->has_meta ? at + entry->location_count * sizeof(uint16_t) : NULL;
 }
 
-/* Reads the metadata at `at`, and copies its headers to `text`. Returns false if memory runs
- * out. */
-static bool read_meta(const char *at, struct buf *text, struct meta *meta)
+/* Reads the metadata at `at`, and copies its headers to `text`. */
+static void read_meta(const char *at, struct buf *text, struct meta *meta)
 {
     memcpy(&meta->stored_size, at, sizeof meta->stored_size);
     at += sizeof meta->stored_size;
@@ -303,7 +303,6 @@ static bool read_meta(const char *at, struct buf *text, struct meta *meta)
     buf_clear(text);
     buf_adds(text, at + sizeof meta->time_ms);
     meta->headers = buf_text(text);
-    return buf_ok(text);
 }
 
 /* --- Lookups and insertions --- */
@@ -327,8 +326,9 @@ bool record_cache_find_object(struct record_cache *cache, const struct key *key,
         ticket->found = true;
         ticket->memo = entry->memo;
         const char *at = read_entry(entry, cache->locations, view);
-        if (meta && at)
-            has_meta = read_meta(at, text, meta);
+        has_meta = meta && at;
+        if (has_meta)
+            read_meta(at, text, meta);
         lookup.shard->hits++;
     } else {
         lookup.shard->misses++;
@@ -463,9 +463,7 @@ static size_t memory_size(const struct record_cache *cache)
 /* The buckets take at most an eighth of the memory, and the entries take the rest. */
 struct record_cache *record_cache_new(size_t bytes)
 {
-    struct record_cache *cache = calloc(1, sizeof *cache);
-    if (!cache)
-        return NULL;
+    struct record_cache *cache = xcalloc(1, sizeof *cache);
 
     if (bytes < BYTES_MIN)
         bytes = BYTES_MIN;
@@ -490,7 +488,7 @@ struct record_cache *record_cache_new(size_t bytes)
         empty(cache, shard);
     }
 
-    if (!cache->memory || !cache->locations) {
+    if (!cache->memory) {
         record_cache_free(cache);
         return NULL;
     }

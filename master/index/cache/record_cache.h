@@ -63,7 +63,7 @@ uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
 
 /* Caches a record that was read from the index after ticket->time, together with ticket->memo. If
  * the key is already cached, only updates its memo. Does nothing if the key may have changed since
- * that time, or if memory runs out. Thread-safe. */
+ * that time. Thread-safe. */
 void record_cache_put(struct record_cache *record_cache, const struct key *key,
                       const struct record_view *view, const struct record_cache_ticket *ticket);
 

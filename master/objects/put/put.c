@@ -99,9 +99,9 @@ enum status put_set_headers(struct put *put, const char *headers)
             bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
             clock_retention_start_ms(edit->worker->master));
     bool large_tags = stored_headers_add(&lines, PROPERTY_TAGS, put->op.tags) != ST_OK;
-    if (st || !buf_ok(&lines)) {
+    if (st) {
         buf_free(&lines);
-        return st ? st : ST_NO_MEMORY;
+        return st;
     }
 
     put->large_tags = large_tags;

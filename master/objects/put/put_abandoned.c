@@ -35,13 +35,11 @@ enum status put_want_abandoned(struct put *put)
 
 /* Gives the abandoned versions their tombstones in memory, for the commit that publishes the
  * object. */
-enum status put_entomb_abandoned(struct put *put)
+void put_entomb_abandoned(struct put *put)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < ABANDONED_MAX && !st; i++)
+    for (size_t i = 0; i < ABANDONED_MAX; i++)
         if (abandoned_id(put, i).kind)
-            st = history_entomb_abandoned(&put->edit, abandoned_id(put, i), &put->abandoned[i]);
-    return st;
+            put->abandoned[i] = history_entomb_abandoned(&put->edit, abandoned_id(put, i));
 }
 
 /* The object is stored even if this commit fails. The janitor then repeats the purge. */

@@ -1,18 +1,18 @@
 /* Gives a PUT the headers of the object that it copies (put.h). */
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/access/stored_checksum.h"
+#include "common/base/alloc.h"
 #include "common/format/objects/stored_headers.h"
 #include "master/objects/put/put.h"
 #include "master/objects/stored.h"
 
-enum status copy_object_headers(struct put_operation *put, const struct stored *original,
-                                const struct checksum_value *checksum, struct buf *text)
+void copy_object_headers(struct put_operation *put, const struct stored *original,
+                         const struct checksum_value *checksum, struct buf *text)
 {
     size_t len = 0;
     const char *type = stored_headers_find(original->meta.headers, "Content-Type", &len);
-    char *lines = strdup(original->meta.headers);
+    char *lines = xstrdup(original->meta.headers);
     char *at = lines;
     buf_clear(text);
 
@@ -27,9 +27,7 @@ enum status copy_object_headers(struct put_operation *put, const struct stored *
     buf_addc(text, 0);
     buf_add(text, type ? type : "", len);
 
-    enum status st = lines && buf_ok(text) ? ST_OK : ST_NO_MEMORY;
     free(lines);
     put->headers = buf_text(text);
-    put->type = type && !st ? text->data + text->len - len : NULL;
-    return st;
+    put->type = type ? text->data + text->len - len : NULL;
 }

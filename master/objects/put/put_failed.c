@@ -8,6 +8,7 @@
  */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "master/objects/put/put_state.h"
 #include "master/repair/locked_record.h"
 #include "master/shards/map/shards.h"
@@ -67,10 +68,7 @@ void put_release_intent(const struct put *put)
     if (now >= put->saved_due)
         return;
 
-    struct key_release *job = malloc(sizeof *job);
-    if (!job)
-        return;
-
+    struct key_release *job = xmalloc(sizeof *job);
     *job = (struct key_release){.entry = {.worker = put->edit.worker, .key = put->edit.key},
                                 .generation = put->generation,
                                 .due = put->saved_due,

@@ -20,9 +20,9 @@
  * reconciliation, that looks like a key that was deleted and written again.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "master/context.h"
 #include "master/objects/put/put_state.h"
 #include "master/objects/reader.h"
@@ -108,13 +108,12 @@ static void put_copy_staged(void *arg, enum status st)
                                      .object = put->staged,
                                      .length = put->received};
     put_move(put, PUT_COPYING_STAGED);
-    if (!st)
-        put->reader = reader_new(&spec);
-    if (st || !put->reader) {
+    if (st) {
         put_keep_staged(put);
         return;
     }
 
+    put->reader = reader_new(&spec);
     st = put_start_replicas(put);
     if (st)
         put_keep_staged(put);
@@ -141,16 +140,13 @@ static void put_hidden_purged(void *arg)
         return;
     }
 
-    enum status st = put_add_intent(put, 0);
-    if (st)
-        put_keep_staged(put);
-    else
-        edit_commit(&put->edit, false, put_copy_staged);
+    put_add_intent(put, 0);
+    edit_commit(&put->edit, false, put_copy_staged);
 }
 
 /* Describes the staged object in `put->staged`, so that a reader can fetch it. It also turns the
  * operation into an ordinary upload of those bytes. */
-static enum status describe_staged(struct put *put)
+static void describe_staged(struct put *put)
 {
     if (put->op.parts)
         put->received = (uint64_t)put->length;
@@ -160,16 +156,14 @@ static enum status describe_staged(struct put *put)
     (void)snprintf(put->op.md5, sizeof put->op.md5, "%s",
                    put->op.skip_md5 ? "" : replicate_md5(put->rep));
 
-    put->staged = calloc(1, sizeof *put->staged);
-    if (!put->staged)
-        return ST_NO_MEMORY;
+    put->staged = xcalloc(1, sizeof *put->staged);
     struct record *rec = &put->staged->rec;
     put->staged->key = put->edit.key;
     put->staged->meta.stored_size = put->received;
     rec->generation = put->generation;
     rec->naming = put->naming;
     memcpy(rec->md5, put->op.md5, sizeof rec->md5);
-    return record_copy_files(rec, &put->edit.rec);
+    record_copy_files(rec, &put->edit.rec);
 }
 
 /*
@@ -205,13 +199,12 @@ bool put_should_stage(const struct put *put)
 void put_staged(struct put *put)
 {
     struct edit *edit = &put->edit;
-    enum status st = describe_staged(put);
+    describe_staged(put);
     replicate_free(put->rep);
     put->rep = NULL;
 
-    if (!st)
-        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
-                         put_hidden_purged, put);
+    enum status st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
+                                 put_hidden_purged, put);
     if (st)
         put_keep_staged(put);
 }

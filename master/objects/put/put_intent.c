@@ -142,17 +142,14 @@ enum status put_choose_candidates(struct put *put)
 
 /* Adds every candidate to the record as garbage. The record must be committed before any file of
  * this generation is written. */
-enum status put_add_intent(struct put *put, uint64_t generation)
+void put_add_intent(struct put *put, uint64_t generation)
 {
-    enum status st = ST_OK;
     put->generation = generation;
     memset(put->asked, 0, sizeof put->asked);
     put->naming = put_is_versioned(put) ? put_versioned_naming(put)
                                         : name_choose_naming(&put->edit.key, generation);
-    for (size_t i = 0; i < put->candidate_count && !st; i++)
-        st = record_add_garbage(&put->edit.rec, generation, put->naming,
-                                replica_at(put->candidates[i]));
-    return st;
+    for (size_t i = 0; i < put->candidate_count; i++)
+        record_add_garbage(&put->edit.rec, generation, put->naming, replica_at(put->candidates[i]));
 }
 
 /* Chooses the generation and commits the intent. If `st` is an error, it ends the PUT instead. */
@@ -164,7 +161,7 @@ void put_save_intent(struct put *put, enum status st)
     if (!st)
         st = put_next_generation(put, put->time_ms, &generation);
     if (!st)
-        st = put_add_intent(put, generation);
+        put_add_intent(put, generation);
     if (rec->state == KEY_ABSENT)
         record_move(rec, KEY_PENDING);
 

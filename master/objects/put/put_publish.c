@@ -26,19 +26,17 @@ static void put_committed(void *arg, enum status st);
 /* Turns the replicas of the previous version into garbage. They are kept for the grace period,
  * because clients may already have been redirected to them. A staged PUT removes them at once
  * (put_hidden.c). */
-static enum status retire_old_version(struct put *put)
+static void retire_old_version(struct put *put)
 {
     struct record *rec = &put->edit.rec;
-    enum status st = ST_OK;
     if (rec->state != KEY_LIVE && rec->state != KEY_UNLINKED)
-        return ST_OK;
+        return;
 
     uint64_t due = loop_wall_ms() + put->edit.worker->master->config->grace_ms;
     if (put->state == PUT_STAGED || put->state == PUT_COPYING_STAGED)
         due = 0;
-    for (size_t i = 0; i < rec->location_count && !st; i++)
-        st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i), due);
-    return st;
+    for (size_t i = 0; i < rec->location_count; i++)
+        record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i), due);
 }
 
 /* Lists the locations that have stored the new version, and returns their number. */
@@ -67,15 +65,14 @@ enum status put_update_record(struct put *put)
     size_t count = list_stored(put, stored);
     size_t kept = 0;
 
-    enum status st;
+    enum status st = ST_OK;
     if (put_is_versioned(put))
         st = history_displace(&put->edit, put->naming);
     else
-        st = retire_old_version(put);
-    if (!st)
-        st = put_entomb_abandoned(put);
+        retire_old_version(put);
     if (st)
         return st;
+    put_entomb_abandoned(put);
 
     for (size_t i = 0; i < count; i++)
         kept += volumes_keeps(master->volumes, stored[i]);
@@ -172,8 +169,8 @@ static void put_publish(struct put *put)
                               .time_ms = put->time_ms,
                               .headers = buf_text(&lines)};
 
-    if (st || !buf_ok(&lines))
-        put_end(put, st ? st : ST_NO_MEMORY);
+    if (st)
+        put_end(put, st);
     else if (put->stores != OBJECT)
         publish_marker(put, &meta, was_live);
     else
@@ -241,12 +238,8 @@ static void publish_after_warning(void *arg)
         if (!put->one_machine_timer)
             put->one_machine_timer =
                 loop_timer_new(put->edit.worker->loop, publish_after_warning, put);
-        if (put->one_machine_timer) {
-            loop_timer_set(put->one_machine_timer, ONE_MACHINE_POLL_MS);
-            return;
-        }
-        st = ST_NO_MEMORY;
-        break;
+        loop_timer_set(put->one_machine_timer, ONE_MACHINE_POLL_MS);
+        return;
     case ONE_MACHINE_FAIL:
         buf_adds(&put->why, "only one machine could store the object, and it may be about to stop. "
                             "Try again, and see 'larder status'");

@@ -107,7 +107,7 @@ enum naming put_versioned_naming(const struct put *put);
 enum status put_next_generation(const struct put *put, uint64_t now_ms,
                                 uint64_t *generation) MUST_CHECK;
 enum status put_choose_candidates(struct put *put) MUST_CHECK;
-enum status put_add_intent(struct put *put, uint64_t generation) MUST_CHECK;
+void put_add_intent(struct put *put, uint64_t generation);
 void put_save_intent(struct put *put, enum status st);
 size_t put_set_due(struct put *put, uint64_t due);
 
@@ -136,7 +136,7 @@ void put_switch_to_copy(struct put *put);
 
 /* --- put_abandoned.c --- */
 enum status put_want_abandoned(struct put *put) MUST_CHECK;
-enum status put_entomb_abandoned(struct put *put) MUST_CHECK;
+void put_entomb_abandoned(struct put *put);
 void put_purge_abandoned(struct put *put);
 
 /* --- put_publish.c --- */

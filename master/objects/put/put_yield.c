@@ -77,15 +77,13 @@ static void put_paused(void *arg)
     }
 }
 
-/* Starts the next period of PAUSE_MS. If there is no memory for the timer, the PUT keeps its key
- * locked. */
+/* Starts the next period of PAUSE_MS. */
 void put_watch_pauses(struct put *put)
 {
     put->received_before = progress(put);
     if (!put->pause)
         put->pause = loop_timer_new(put->edit.worker->loop, put_paused, put);
-    if (put->pause)
-        loop_timer_set(put->pause, PAUSE_MS);
+    loop_timer_set(put->pause, PAUSE_MS);
 }
 
 void put_request_lock(struct put *put)

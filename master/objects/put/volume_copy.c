@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/format/network/scheme.h"
 #include "common/http/client/http_client.h"
@@ -71,10 +72,7 @@ struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec)
         return NULL;
 
     struct volume_copy *copy =
-        calloc(1, sizeof *copy + spec->candidate_count * sizeof *copy->targets);
-    if (!copy)
-        return NULL;
-
+        xcalloc(1, sizeof *copy + spec->candidate_count * sizeof *copy->targets);
     copy->spec = *spec;
     for (size_t i = 0; i < spec->candidate_count; i++)
         copy->targets[i].tried = unusable;
@@ -123,7 +121,7 @@ static void report_source(const struct volume_copy_spec *spec, const char *sourc
     if (shard)
         shard_client_mark_suspect(spec->worker, shard, key);
     else if (master_may_write(master))
-        (void)flag_start(spec->worker, key, FLAG_SUSPECT, NULL, NULL);
+        flag_start(spec->worker, key, FLAG_SUSPECT, NULL, NULL);
 }
 
 /* Appends the header that names the source: a path on the candidate's own server, or a URL. */
@@ -139,9 +137,8 @@ static enum status add_source_header(const struct volume_copy_spec *spec, const 
         volumes_add_address(spec->worker->master->volumes, source, line);
     }
 
-    enum status st = name_path(line, &original->key, original->rec.generation, original->rec.naming,
-                               REPLICA_LABEL);
-    return st || buf_ok(line) ? st : ST_NO_MEMORY;
+    return name_path(line, &original->key, original->rec.generation, original->rec.naming,
+                     REPLICA_LABEL);
 }
 
 static struct http_call *send_request(const struct volume_copy_spec *spec, const char *location,

@@ -27,7 +27,7 @@ struct volume_copy_spec {
 };
 
 /* Returns NULL if the bytes should pass through the master instead. That is the case if they are
- * few, if the original has no MD5, if the volumes lack the feature, or if there is no memory. */
+ * few, if the original has no MD5, or if the volumes lack the feature. */
 struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec) MUST_CHECK;
 /* Frees `copy`, which may be NULL. Its requests must have ended or been cancelled. */
 void volume_copy_free(struct volume_copy *copy);

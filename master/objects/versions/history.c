@@ -1,9 +1,9 @@
 /* This file reads the versions of a locked key, and decides how versioning affects an edit. */
 #include "master/objects/versions/history.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "master/context.h"
 
@@ -180,9 +180,7 @@ enum status history_next_generation(const struct edit *edit, enum naming naming,
 static enum status find_named(struct edit *edit)
 {
     const struct record *rec = &edit->rec;
-    edit->named = calloc(1, sizeof *edit->named);
-    if (!edit->named)
-        return ST_NO_MEMORY;
+    edit->named = xcalloc(1, sizeof *edit->named);
 
     if (!rec->location_count ||
         !version_id_equal(edit->op.version, version_id_of(rec->generation, rec->naming)))

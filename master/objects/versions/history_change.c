@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/format/objects/import_stamp.h"
 #include "master/config.h"
@@ -82,9 +83,7 @@ static enum status want(struct edit *edit, struct version_id id)
         return ST_OK;
 
     if (!edit->history)
-        edit->history = calloc(1, sizeof *edit->history);
-    if (!edit->history)
-        return ST_NO_MEMORY;
+        edit->history = xcalloc(1, sizeof *edit->history);
 
     assert(edit->history->count < SLOTS_MAX);
     struct slot *slot = &edit->history->slots[edit->history->count++];
@@ -131,8 +130,6 @@ static enum status retry_later(struct edit *edit)
 
     if (!history->timer)
         history->timer = loop_timer_new(edit->worker->loop, lock_slots, edit);
-    if (!history->timer)
-        return ST_NO_MEMORY;
     loop_timer_set(history->timer, RETRY_MS);
     return ST_OK;
 }
@@ -165,7 +162,7 @@ static void lock_slots(void *arg)
         history->locked++;
         st = index_get_all(master->index, &slot->version.key, &slot->version.rec);
         if (!st && slot->id.kind == VERSION_SIDECAR && slot->version.rec.location_count)
-            st = record_mark_deleted(&slot->version.rec);
+            record_mark_deleted(&slot->version.rec);
     }
     history->done(edit, st);
 }
@@ -201,31 +198,26 @@ static void settle(struct record *rec)
 }
 
 /* Leaves only the record's garbage and tombstone. */
-static enum status clear_version(struct record *rec)
+static void clear_version(struct record *rec)
 {
-    enum status st = record_set_replicas(rec, NULL, 0);
+    record_clear_files(rec);
     rec->generation = rec->md5_pending = rec->since = 0;
     rec->naming = NAMING_LARDER;
     rec->md5[0] = 0;
     rec->under_replicated = rec->suspect = false;
     settle(rec);
-    return st;
 }
 
-static enum status move_garbage(struct record *to, struct record *from, uint64_t generation)
+static void move_garbage(struct record *to, struct record *from, uint64_t generation)
 {
-    enum status st = ST_OK;
-    for (size_t i = from->garbage.count; i-- > 0 && !st;) {
+    for (size_t i = from->garbage.count; i-- > 0;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation != generation)
             continue;
 
-        st = record_add_late_garbage(to, file->generation, file->naming, garbage_file(file),
-                                     file->due);
-        if (!st)
-            record_drop_file(from, file);
+        record_add_late_garbage(to, file->generation, file->naming, garbage_file(file), file->due);
+        record_drop_file(from, file);
     }
-    return st;
 }
 
 /* Flags a record that has moved if it needs repair. A sweep (repair/sweep.h) that looks for the
@@ -257,14 +249,11 @@ static enum status move_version(const struct edit *edit, struct record *to, stru
     if (to->location_count || !from->location_count) /* The index violates invariant 1. */
         return ST_CORRUPT;
 
-    enum status st = record_copy_version(to, from);
-    if (!st)
-        st = move_garbage(to, from, from->generation);
-    if (st)
-        return st;
-
+    record_copy_version(to, from);
+    move_garbage(to, from, from->generation);
     flag_for_repair(edit, to);
-    return clear_version(from);
+    clear_version(from);
+    return ST_OK;
 }
 
 /* Reads the metadata of the version that is about to move to or from `slot`. */
@@ -287,31 +276,26 @@ static enum status move_to_history(struct edit *edit, struct slot *slot)
 
 /* Turns the null version in `from`, which may be edit->rec, into garbage of the object's own
  * key. */
-static enum status discard_null(struct edit *edit, struct record *from, uint64_t due)
+static void discard_null(struct edit *edit, struct record *from, uint64_t due)
 {
-    enum status st = ST_OK;
     if (from != &edit->rec)
-        st = move_garbage(&edit->rec, from, from->generation);
-    for (size_t i = 0; i < from->location_count && !st; i++)
-        st = record_add_late_garbage(&edit->rec, from->generation, from->naming,
-                                     record_file(from, i), due);
-    if (st)
-        return st;
-    return clear_version(from);
+        move_garbage(&edit->rec, from, from->generation);
+    for (size_t i = 0; i < from->location_count; i++)
+        record_add_late_garbage(&edit->rec, from->generation, from->naming, record_file(from, i),
+                                due);
+    clear_version(from);
 }
 
 /* Covers the files of all null versions with the key's tombstone, and makes them due for removal at
  * once. */
-static enum status entomb_nulls(struct record *rec)
+static void entomb_nulls(struct record *rec)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < rec->garbage.count && !st; i++)
+    for (size_t i = 0; i < rec->garbage.count; i++)
         if (naming_is_null(rec->garbage.list[i].naming)) {
             rec->garbage.list[i].due = 0;
-            st = record_entomb(rec, rec->garbage.list[i].generation);
+            record_entomb(rec, rec->garbage.list[i].generation);
         }
     settle(rec);
-    return st;
 }
 
 /* --- Adding a version --- */
@@ -355,21 +339,20 @@ enum status history_displace(struct edit *edit, enum naming naming)
     struct record *current = &edit->rec;
     struct slot *null = find_slot(edit, null_id);
     uint64_t due = loop_wall_ms() + edit->worker->master->config->grace_ms;
-    enum status st = ST_OK;
     if (null && naming_is_null(naming) && null->version.rec.location_count)
-        st = discard_null(edit, &null->version.rec, due);
-    if (st || !current->location_count)
-        return st;
+        discard_null(edit, &null->version.rec, due);
+    if (!current->location_count)
+        return ST_OK;
 
     if (!survives(current, naming)) {
-        st = discard_null(edit, current, due);
-        if (!st && !naming_is_null(naming))
-            st = entomb_nulls(current);
-        return st;
+        discard_null(edit, current, due);
+        if (!naming_is_null(naming))
+            entomb_nulls(current);
+        return ST_OK;
     }
 
     struct slot *slot = find_slot(edit, id_of(current));
-    st = read_meta(edit, slot, &edit->key, current);
+    enum status st = read_meta(edit, slot, &edit->key, current);
     if (st)
         return st;
     return move_to_history(edit, slot);
@@ -381,8 +364,6 @@ enum status history_file_marker(struct edit *edit, const struct meta *meta)
     buf_clear(&slot->text);
     if (edit->op.marker_stamp)
         buf_addf(&slot->text, IMPORT_STAMP ": %s\n", edit->op.marker_stamp);
-    if (!buf_ok(&slot->text))
-        return ST_NO_MEMORY;
 
     slot->meta = (struct meta){.time_ms = meta->time_ms, .headers = buf_text(&slot->text)};
     return move_to_history(edit, slot);
@@ -398,24 +379,21 @@ void history_lock_version_eager(struct edit *edit, struct version_id id, history
     lock_wanted_eager(edit, want(edit, id), locked);
 }
 
-enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
-                                     struct edit_version **version)
+struct edit_version *history_entomb_abandoned(struct edit *edit, struct version_id id)
 {
     struct slot *slot = find_slot(edit, id);
     struct record *rec = &slot->version.rec;
-    *version = NULL;
     /* Once the janitor has removed the files, another write may reuse the ID. */
     if (rec->location_count)
-        return ST_OK;
+        return NULL;
 
-    enum status st = move_garbage(rec, &edit->rec, id.generation);
-    if (st || !rec->garbage.count)
-        return st;
+    move_garbage(rec, &edit->rec, id.generation);
+    if (!rec->garbage.count)
+        return NULL;
 
-    st = record_entomb(rec, id.generation);
+    record_entomb(rec, id.generation);
     settle(rec);
-    *version = &slot->version;
-    return st;
+    return &slot->version;
 }
 
 /* --- Destroying a version --- */
@@ -472,22 +450,22 @@ static enum status destroy_named(struct edit *edit)
 {
     struct slot *slot = find_slot(edit, edit->op.version);
     struct record *rec = names_current(edit) ? &edit->rec : &slot->version.rec;
-    enum status st = ST_OK;
     if (!rec->location_count)
         return ST_NOT_FOUND;
 
     if (naming_is_null(rec->naming)) {
-        st = discard_null(edit, rec, 0);
-        if (st)
-            return st;
-        return entomb_nulls(&edit->rec);
+        discard_null(edit, rec, 0);
+        entomb_nulls(&edit->rec);
+        return ST_OK;
     }
 
-    if (names_current(edit))
-        st = move_to_history(edit, slot);
-    if (st)
-        return st;
-    return record_mark_deleted(&slot->version.rec);
+    if (names_current(edit)) {
+        enum status st = move_to_history(edit, slot);
+        if (st)
+            return st;
+    }
+    record_mark_deleted(&slot->version.rec);
+    return ST_OK;
 }
 
 enum status history_destroy(struct edit *edit, const struct meta **promoted)

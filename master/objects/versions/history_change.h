@@ -29,10 +29,9 @@ enum status history_want_abandoned(struct edit *edit, struct version_id id) MUST
 /* Locks only that version. */
 void history_lock_version_eager(struct edit *edit, struct version_id id, history_locked *locked);
 /* Moves that version's files from the garbage of edit->rec to its version key, and gives it a
- * tombstone. Sets *version to its record, or to NULL if it has no files. Call this after
+ * tombstone. Returns that version, or NULL if it has no files. Call this after
  * history_displace(). */
-enum status history_entomb_abandoned(struct edit *edit, struct version_id id,
-                                     struct edit_version **version) MUST_CHECK;
+struct edit_version *history_entomb_abandoned(struct edit *edit, struct version_id id);
 
 /* Locks what must change if edit->named is destroyed, or the current object if none is named. It
  * first waits until a new version can no longer get the ID of edit->named. */

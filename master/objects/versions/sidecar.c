@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
@@ -21,20 +22,15 @@ enum {
 };
 
 /* Replaces the properties in the object's headers with those among the lines in `properties`. */
-static enum status override(struct stored *object, const char *properties)
+static void override(struct stored *object, const char *properties)
 {
     struct buf lines = {};
     properties_omit(&lines, object->meta.headers);
     properties_select(&lines, properties);
-    if (!buf_ok(&lines)) {
-        buf_free(&lines);
-        return ST_NO_MEMORY;
-    }
 
     buf_free(&object->text);
     object->text = lines;
     object->meta.headers = buf_text(&object->text);
-    return ST_OK;
 }
 
 /* Replaces the import's stamp in the lines that override() has made. */
@@ -53,12 +49,12 @@ static enum status override_from_headers(struct stored *object, const struct met
 {
     SCOPED_BUF properties = {};
     properties_select(&properties, sidecar->headers);
-    enum status st = buf_ok(&properties) ? ST_NO_METADATA : ST_NO_MEMORY;
-    if (buf_ok(&properties) && properties.len == sidecar->stored_size)
-        st = override(object, buf_text(&properties));
-    if (!st)
-        override_stamp(object, sidecar);
-    return st;
+    if (properties.len != sidecar->stored_size)
+        return ST_NO_METADATA;
+
+    override(object, buf_text(&properties));
+    override_stamp(object, sidecar);
+    return ST_OK;
 }
 
 bool sidecar_lock_is_lost(const struct stored *object)
@@ -87,9 +83,8 @@ static enum status override_if_lost(const struct master *master, struct stored *
         buf_addf(&lines, PROPERTY_RETENTION ": %.*s\n", (int)len, retention);
     buf_adds(&lines, PROPERTY_LEGAL_HOLD ": " SIDECAR_LOST "\n");
     buf_adds(&lines, PROPERTY_TAGS ": " TAGS_LOST "\n");
-    if (!buf_ok(&lines))
-        return ST_NO_MEMORY;
-    return override(object, buf_text(&lines));
+    override(object, buf_text(&lines));
+    return ST_OK;
 }
 
 /* Applies the object's sidecar, if it has one, from the local index alone. Returns ST_NO_METADATA
@@ -172,7 +167,8 @@ static void body_ended(void *arg, enum status st)
 {
     struct loading *loading = arg;
     if (!st) {
-        finish(loading, override(loading->object, buf_text(&loading->body)));
+        override(loading->object, buf_text(&loading->body));
+        finish(loading, ST_OK);
         return;
     }
 
@@ -210,8 +206,6 @@ static void sidecar_found(void *arg, enum status st)
     }
     loading->reader = reader_collect(loading->worker, "-", &loading->sidecar, &loading->body,
                                      body_ended, loading);
-    if (!loading->reader)
-        finish(loading, ST_NO_MEMORY);
 }
 
 void sidecar_apply_eager(struct worker *worker, struct stored *object,
@@ -229,12 +223,7 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
         return;
     }
 
-    struct loading *loading = malloc(sizeof *loading);
-    if (!loading) {
-        done(arg, ST_NO_MEMORY);
-        return;
-    }
-
+    struct loading *loading = xmalloc(sizeof *loading);
     *loading = (struct loading){.worker = worker, .object = object, .done = done, .arg = arg};
     loading->sidecar.key = key;
     stored_find_eager(worker, &loading->sidecar, sidecar_found, loading);

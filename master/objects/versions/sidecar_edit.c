@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/properties.h"
@@ -88,15 +89,7 @@ static void add_index_headers(void *arg, struct buf *lines)
 static void store_and_end(struct edit *edit, uint64_t generation, struct buf *lines,
                           const char *stamp)
 {
-    struct storing *storing = NULL;
-    if (buf_ok(lines))
-        storing = malloc(sizeof *storing);
-    if (!storing) {
-        buf_free(lines);
-        edit_end(edit, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct storing *storing = xmalloc(sizeof *storing);
     *storing = (struct storing){edit,
                                 *lines,
                                 {.headers = lines->len <= STORED_HEADERS_MAX ? lines->data : NULL,
@@ -111,15 +104,14 @@ static void store_and_end(struct edit *edit, uint64_t generation, struct buf *li
 
     struct key key;
     enum status st = version_sidecar_key(&key, &edit->key, generation);
-    if (!st && lines->len) {
-        storing->put.source = text_source_new(edit->worker->loop, lines->data, lines->len);
-        if (!storing->put.source)
-            st = ST_NO_MEMORY;
-    }
-    if (!st)
-        st = edit_submit(edit->worker, &key, &put_flow, &op);
-    if (st)
+    if (st) {
         sidecar_stored(storing, st, NULL, NULL);
+        return;
+    }
+
+    if (lines->len)
+        storing->put.source = text_source_new(edit->worker->loop, lines->data, lines->len);
+    edit_submit(edit->worker, &key, &put_flow, &op);
 }
 
 void sidecar_add_and_end(struct edit *edit, const char *headers, const char *tags)
@@ -241,7 +233,6 @@ static void version_found(void *arg, enum status st)
         else
             properties_select(&old, sidecar->object.meta.headers);
         properties_replace(&lines, buf_text(&old), op->name, op->value);
-        st = buf_ok(&old) && buf_ok(&lines) ? ST_OK : ST_NO_MEMORY;
     }
 
     bool changes = was_lost || has_new_stamp || !buf_equal(&old, &lines);
@@ -329,12 +320,7 @@ void sidecar_check_lock_eager(struct edit *edit,
         return;
     }
 
-    struct lock_check *check = malloc(sizeof *check);
-    if (!check) {
-        done(edit, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct lock_check *check = xmalloc(sizeof *check);
     *check = (struct lock_check){edit, {.key = edit->key, .version = edit->op.version}, done};
     stored_find_eager(edit->worker, &check->object, lock_found, check);
 }

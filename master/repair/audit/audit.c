@@ -25,6 +25,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/base/alloc.h"
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
@@ -249,11 +250,10 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
     atomic_store(&audit->keys, audit->position.keys);
     atomic_store(&audit->suspects, audit->position.suspects);
 
-    bool flagging = false;
     if (bad)
-        flagging = flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
+        flag_start(audit->worker, &check->key, FLAG_SUSPECT, key_flagged, audit);
     key_check_free(check);
-    if (!flagging)
+    if (!bad)
         key_done(audit);
 }
 
@@ -263,30 +263,25 @@ static bool is_known_readable(enum volume_state state)
 }
 
 /* Sends a HEAD request for each of the key's files that is on a readable volume. Returns false, and
- * skips the key, if its record cannot be read or the requests cannot be started. */
+ * skips the key, if its record cannot be read. */
 static bool begin_key(void *arg, const struct key *key, unsigned)
 {
     struct audit *audit = arg;
     struct master *master = audit->worker->master;
-    struct key_check *check = calloc(1, sizeof *check);
-    if (!check)
-        return false;
-
+    struct key_check *check = xcalloc(1, sizeof *check);
     check->audit = audit;
     check->key = audit->position.after = *key;
 
-    enum status st = index_get(master->index, key, &check->rec);
-    if (!st) {
-        check->asked = evidence_files_on(master->volumes, &check->rec, is_known_readable);
-        st = evidence_ask(audit->worker, "audit", "HEAD", key, &check->rec, check->asked, FANOUT_MS,
-                          replicas_checked, check);
+    if (index_get(master->index, key, &check->rec)) {
+        key_check_free(check);
+        return false;
     }
 
-    if (st)
-        key_check_free(check);
-    else
-        audit->allowance--;
-    return st == ST_OK;
+    check->asked = evidence_files_on(master->volumes, &check->rec, is_known_readable);
+    evidence_ask(audit->worker, "audit", "HEAD", key, &check->rec, check->asked, FANOUT_MS,
+                 replicas_checked, check);
+    audit->allowance--;
+    return true;
 }
 
 /* --- The pace --- */
@@ -505,10 +500,8 @@ static void start_parts(struct audit *audit)
     audit->save_due_ms = audit->stepped_ms + SAVE_MS;
     audit->scanned = (struct orphans_progress){};
 
-    if (position->slice < ORPHANS_SLICES) {
+    if (position->slice < ORPHANS_SLICES)
         audit->orphans = orphans_start(audit->worker, position->slice, scan_ended, audit);
-        position->skipped += !audit->orphans;
-    }
 
     if (!position->keys_done) {
         buf_clear(&audit->start);
@@ -630,10 +623,7 @@ void audit_tick(struct audit *audit)
 
 struct audit *audit_new(struct worker *worker)
 {
-    struct audit *audit = calloc(1, sizeof *audit);
-    if (!audit)
-        return NULL;
-
+    struct audit *audit = xcalloc(1, sizeof *audit);
     audit->worker = worker;
     audit->walk = (struct key_walk){.worker = worker,
                                     .prefix = "/",
@@ -641,14 +631,9 @@ struct audit *audit_new(struct worker *worker)
                                     .start = &audit->start,
                                     .ended = walk_ended,
                                     .arg = audit};
+    key_walk_init(&audit->walk);
 
     audit->timer = loop_timer_new(worker->loop, timer_fired, audit);
-    bool has_walk = key_walk_init(&audit->walk);
-    if (!has_walk || !audit->timer) {
-        audit_free(audit);
-        return NULL;
-    }
-
     loop_timer_set(audit->timer, FIRST_PASS_MS);
     return audit;
 }

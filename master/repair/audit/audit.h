@@ -22,7 +22,7 @@ struct status_audit;
 struct worker;
 
 /* Creates the audit. A minute later, it resumes the saved pass or begins a new one. If --audit-days
- * is 0, it only resumes a pass that an operator requested. Returns NULL if out of memory. */
+ * is 0, it only resumes a pass that an operator requested. */
 struct audit *audit_new(struct worker *worker) MUST_CHECK;
 /* Returns the hours, in UTC, to which background passes are limited. They are the master's
  * --wake-hours, or otherwise those of the volumes. May be called from any thread. */

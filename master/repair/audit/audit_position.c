@@ -63,7 +63,5 @@ enum status audit_position_save(const struct audit_position *position, struct in
         key_encode(&text, p->after.bytes, p->after.len);
     }
 
-    if (!buf_ok(&text))
-        return ST_NO_MEMORY;
     return index_save_local(index, INDEX_AUDIT, "", buf_text(&text), false);
 }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
@@ -123,10 +124,9 @@ static bool find_key(const struct lister *lister, const char *file)
     const char *below = buf_text(&path);
     size_t sub = disk_length(below);
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path))
-        st = name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->found.generation,
-                        &orphans->found.naming, &orphans->found.label);
+    enum status st =
+        name_parse(below + sub, path.len - sub, &orphans->file.key, &orphans->found.generation,
+                   &orphans->found.naming, &orphans->found.label);
     orphans->counts.skipped += st && st != ST_NOT_FOUND;
 
     (void)snprintf(orphans->found.location, sizeof orphans->found.location, "%s%.*s",
@@ -207,25 +207,23 @@ void orphans_continue(struct orphans *orphans)
     check_listings(orphans);
 }
 
-/* Returns true if a DELETE of the current file was started. `header` may be NULL. The key is
- * logged, because the file may be the last trace of an upload. */
-static bool start_delete(struct orphans *orphans, const char *event, const char *header)
+/* Starts a DELETE of the current file. `header` may be NULL. The key is logged, because the file
+ * may be the last trace of an upload. */
+static void start_delete(struct orphans *orphans, const char *event, const char *header)
 {
     const struct fanout_item item = {.location = orphans->found.location,
                                      .generation = orphans->found.generation,
                                      .naming = orphans->found.naming,
                                      .label = orphans->found.label,
                                      .header = header};
-    if (fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
-                     file_done, orphans))
-        return false;
+    fanout_start(orphans->worker, "audit", "DELETE", &orphans->file.key, &item, 1, FILE_MS,
+                 file_done, orphans);
 
     orphans->counts.orphans++;
     SCOPED_BUF key = {};
     key_encode(&key, orphans->file.key.bytes, orphans->file.key.len);
     log_event(LOG_WARN, "audit", "event=%s place=%s generation=%" PRIu64 " key=%s", event,
               orphans->found.location, orphans->found.generation, buf_text(&key));
-    return true;
 }
 
 /* Returns true if a request to set the current file aside was started. A volume server without
@@ -238,7 +236,8 @@ static bool start_set_aside(struct orphans *orphans)
 
     char header[64];
     (void)snprintf(header, sizeof header, HEADER_SET_ASIDE ": %" PRIu64, orphans->began_ms);
-    return start_delete(orphans, "set-aside", header);
+    start_delete(orphans, "set-aside", header);
+    return true;
 }
 
 /* Sets the orphan aside if the volumes have confirmed the current version of its key. */
@@ -267,8 +266,9 @@ static bool remove_orphan(struct orphans *orphans)
     orphans->asked = evidence_files_on(worker->master->volumes, rec, volume_readable);
     if (!orphans->asked)
         return false;
-    return evidence_ask(worker, "audit", "HEAD", &orphans->file.key, rec, orphans->asked, FILE_MS,
-                        current_checked, orphans) == ST_OK;
+    evidence_ask(worker, "audit", "HEAD", &orphans->file.key, rec, orphans->asked, FILE_MS,
+                 current_checked, orphans);
+    return true;
 }
 
 /* Deletes an unlisted file if the removal rule allows that, and may_be_orphan() was true. */
@@ -277,10 +277,9 @@ static void unlisted_checked(void *arg, enum unlisted_result result)
     struct orphans *orphans = arg;
     orphans->counts.skipped += result == UNLISTED_FAILED;
 
-    bool has_started = false;
     if (result == UNLISTED_REMOVABLE && orphans->may_remove && !orphans->stopped)
-        has_started = start_delete(orphans, "orphan", NULL);
-    if (!has_started)
+        start_delete(orphans, "orphan", NULL);
+    else
         file_done(orphans, NULL, 0);
 }
 
@@ -358,15 +357,9 @@ static void add_branch(const struct lister *lister, unsigned long slice)
     if (slice < orphans->counts.slice)
         return;
 
-    struct branch *branches = grow_list(orphans->branches, orphans->branch_count,
-                                        &orphans->branch_capacity, sizeof *branches);
-    if (!branches) {
-        log_skipped(lister, "out of memory");
-        return;
-    }
-
-    orphans->branches = branches;
-    struct branch *branch = &branches[orphans->branch_count++];
+    orphans->branches = grow_list(orphans->branches, orphans->branch_count,
+                                  &orphans->branch_capacity, sizeof *orphans->branches);
+    struct branch *branch = &orphans->branches[orphans->branch_count++];
     *branch = (struct branch){.volume = lister->branch.volume, .slice = (unsigned char)slice};
     (void)snprintf(branch->disk, sizeof branch->disk, "%.*s", (int)lister->path.len - 1,
                    buf_text(&lister->path));
@@ -433,10 +426,6 @@ static void check_listings(struct orphans *orphans)
         json_free(lister->listing);
         lister->listing = NULL;
         lister->state = LISTER_IDLE;
-        if (!buf_ok(&lister->stack)) {
-            log_skipped(lister, "out of memory"); /* The rest of this branch is skipped. */
-            buf_clear(&lister->stack);
-        }
     }
 }
 
@@ -478,9 +467,7 @@ static void listing_arrived(void *arg, struct http_call *call, enum status st)
     if (status == 200)
         lister->listing = json_parse_names(buf_text(&lister->text), lister->text.len, NULL);
 
-    if (!buf_ok(&lister->text))
-        log_skipped(lister, "out of memory");
-    else if (!lister->listing && status != 404 && should_be_listable(lister))
+    if (!lister->listing && status != 404 && should_be_listable(lister))
         log_skipped(lister, status ? "the volume could not list it; see the volume's log"
                                    : "its listing did not arrive, or is too long");
 
@@ -498,7 +485,7 @@ static bool listing_data(void *arg, const char *data, size_t len)
     if (lister->text.len + len > LISTING_MAX)
         return false;
     buf_add(&lister->text, data, len);
-    return buf_ok(&lister->text);
+    return true;
 }
 
 /* Requests the listing of the current directory. "?meta" adds the creation time of each file.
@@ -526,15 +513,8 @@ static void list_directory(struct lister *lister)
     };
 
     orphans->allowance--;
-    const struct http_call *call = NULL;
-    if (buf_ok(&url) && buf_ok(&lister->path))
-        call = http_call_start(worker->client, &spec);
-    if (call) {
-        lister->state = LISTER_WAITING;
-    } else {
-        log_skipped(lister, "out of memory");
-        loop_timer_set(orphans->timer, 0);
-    }
+    (void)!http_call_start(worker->client, &spec);
+    lister->state = LISTER_WAITING;
 }
 
 /* Lists the directory at the top of the lister's stack. */
@@ -673,16 +653,8 @@ static void advance(void *arg)
 struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ended)(void *arg),
                               void *arg)
 {
-    struct orphans *orphans = calloc(1, sizeof *orphans);
-    if (!orphans)
-        return NULL;
-
+    struct orphans *orphans = xcalloc(1, sizeof *orphans);
     orphans->timer = loop_timer_new(worker->loop, advance, orphans);
-    if (!orphans->timer) {
-        free(orphans);
-        return NULL;
-    }
-
     orphans->worker = orphans->file.worker = orphans->version.worker = worker;
     for (size_t i = 0; i < LISTERS_MAX; i++)
         orphans->listers[i].orphans = orphans;
@@ -700,9 +672,6 @@ struct orphans *orphans_visit(struct worker *worker, const struct orphans_visito
                               void (*ended)(void *arg), void *arg)
 {
     struct orphans *orphans = orphans_start(worker, 0, ended, arg);
-    if (!orphans)
-        return NULL;
-
     orphans->visitor = *visitor;
     orphans_allow(orphans, UINT64_MAX);
     return orphans;

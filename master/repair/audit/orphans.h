@@ -39,7 +39,7 @@ struct orphans_progress {
 };
 
 /* Starts a scan at `slice`, which lists nothing until orphans_allow() is called. `ended` is called
- * once, and the scan is freed afterwards. Returns NULL if out of memory. */
+ * once, and the scan is freed afterwards. */
 struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ended)(void *arg),
                               void *arg) MUST_CHECK;
 

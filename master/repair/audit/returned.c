@@ -127,9 +127,7 @@ static void ask_volume(struct returned *job, const char *method, const char *hea
     const struct replica_file *file = &job->file;
     const struct fanout_item item = {file->location, file->generation, file->naming, file->label,
                                      header};
-    if (fanout_start(job->timed.worker, "returned", method, &job->key, &item, 1, FILE_MS, done,
-                     job))
-        end_entry(job, true);
+    fanout_start(job->timed.worker, "returned", method, &job->key, &item, 1, FILE_MS, done, job);
 }
 
 /* Logs the key, because this is the last trace of a change that a client may have seen succeed. */
@@ -289,7 +287,7 @@ static void visit_disk(void *arg, const char *disk)
 static void scan_ended(void *arg)
 {
     struct returned *job = arg;
-    job->failures += orphans_progress(job->scan).skipped + !buf_ok(&job->disks);
+    job->failures += orphans_progress(job->scan).skipped;
     job->scan = NULL;
     next_tombstone(job);
 }
@@ -346,7 +344,7 @@ static bool tombstones_data(void *arg, const char *data, size_t len)
     if (job->text.len + len > TOMBSTONES_MAX)
         return false;
     buf_add(&job->text, data, len);
-    return buf_ok(&job->text);
+    return true;
 }
 
 static void tombstones_arrived(void *arg, struct http_call *call, enum status st)
@@ -381,10 +379,6 @@ static void list_tombstones(struct returned *job)
                                         .arg = job,
                                         .timeout_ms = TOMBSTONES_MS};
     job->call = volume_request(job->timed.worker, job->change.name, path, &spec);
-    if (!job->call) {
-        job->failures++;
-        end_check(job);
-    }
 }
 
 /* Sets the current key to that of a tombstone. Returns false if it has none of this shard's. */
@@ -446,8 +440,6 @@ static void begin_check(struct returned *job, const char *name)
 
     const struct orphans_visitor visitor = {name, visit_disk, visit_file};
     job->scan = orphans_visit(job->timed.worker, &visitor, scan_ended, job);
-    if (!job->scan)
-        check_ended(job, ST_NO_MEMORY);
 }
 
 static void tick(void *arg)
@@ -475,16 +467,9 @@ static void tick(void *arg)
 struct returned *returned_new(struct worker *worker)
 {
     struct returned *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
-    if (!job)
-        return NULL;
-
     job->own.worker = job->version.worker = worker;
     job->entry_timer = loop_timer_new(worker->loop, correct_entry, job);
-    if (job->entry_timer)
-        return job;
-
-    returned_free(job);
-    return NULL;
+    return job;
 }
 
 void returned_stop(void *arg)

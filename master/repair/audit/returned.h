@@ -20,7 +20,7 @@
 struct returned;
 struct worker;
 
-/* Returns a timed job (timed_job.h), or NULL if out of memory. */
+/* Returns a timed job (timed_job.h). */
 struct returned *returned_new(struct worker *worker) MUST_CHECK;
 void returned_stop(void *arg);
 void returned_free(void *arg);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "master/repair/locked_record.h"
 #include "master/replicas/evidence.h"
@@ -69,23 +70,22 @@ static void replicas_checked(void *arg, const struct fanout_response *response, 
     const struct fanout_item item = {job->file.location, job->file.generation, job->file.naming,
                                      job->file.label, NULL};
 
-    enum status st = ST_CONFLICT;
     if (superseded_confirms_current(&job->entry.rec, job->asked, response))
-        st = fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1,
-                          TIMEOUT_MS, deleted, job);
-    if (st)
-        finish(job, st);
+        fanout_start(job->entry.worker, "audit", "DELETE", &job->entry.key, &item, 1, TIMEOUT_MS,
+                     deleted, job);
+    else
+        finish(job, ST_CONFLICT);
 }
 
 /* Asks the volumes for the files of the current version, except for those known to be corrupt. */
-static enum status check_replicas(struct removal *job)
+static void check_replicas(struct removal *job)
 {
     struct worker *worker = job->entry.worker;
     const struct record *rec = &job->entry.rec;
     job->asked =
         evidence_files_on(worker->master->volumes, rec, volume_readable) & ~rec->bad.corrupt;
-    return evidence_ask(worker, "audit", "HEAD", &job->entry.key, rec, job->asked, TIMEOUT_MS,
-                        replicas_checked, job);
+    evidence_ask(worker, "audit", "HEAD", &job->entry.key, rec, job->asked, TIMEOUT_MS,
+                 replicas_checked, job);
 }
 
 /* Returns true if the file may be superseded. This test takes no lock, and rules out most files. It
@@ -110,9 +110,7 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
     if (!is_candidate(worker->master, key, file, written_ms))
         return ST_CONFLICT;
 
-    struct removal *job = malloc(sizeof *job);
-    if (!job)
-        return ST_NO_MEMORY;
+    struct removal *job = xmalloc(sizeof *job);
     *job = (struct removal){{.worker = worker, .key = *key}, *file, 0, done, arg};
 
     /* Lock the key, and repeat the test with a record that can no longer change. */
@@ -121,12 +119,12 @@ enum status superseded_remove(struct worker *worker, const struct key *key,
         st = ST_NOT_LEADER;
     if (!st && !supersedes(&job->entry.rec, file, written_ms))
         st = ST_CONFLICT;
-    if (!st)
-        st = check_replicas(job);
-
     if (st) {
         locked_record_close(&job->entry);
         free(job);
+        return st;
     }
-    return st;
+
+    check_replicas(job);
+    return ST_OK;
 }

@@ -51,11 +51,10 @@ static void try_lock(void *arg)
         return;
     }
 
-    if (!st)
-        st = surplus_check(entry->worker, "audit", &entry->key, &entry->rec, job->file, 1, checked,
-                           job);
     if (st)
         job->done(job->arg, UNLISTED_FAILED);
+    else
+        surplus_check(entry->worker, "audit", &entry->key, &entry->rec, job->file, 1, checked, job);
 }
 
 /* Classifies the file by a record that was read with the result `st`, and frees the record. */

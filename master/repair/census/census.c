@@ -153,7 +153,7 @@ static bool seek_entry(struct census *census, struct index_cursor *cursor, const
     buf_adds(key, prefix);
     buf_add(key, entry->key, entry->key_len);
 
-    return buf_ok(key) && index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
+    return index_cursor_seek(cursor, key) && cursor->key_len == key->len &&
            memcmp(cursor->key, key->data, key->len) == 0;
 }
 
@@ -366,13 +366,7 @@ static void begin_count(struct census *census, uint64_t reach, uint64_t list)
         .sets = replica_sets_new(master->volumes, master->config->replicas, SETS_BYTES),
         .reach = reach,
         .state = census_index_version(master->index)};
-    census->new_totals = NULL;
-    if (census->tally.sets)
-        census->new_totals = folder_totals_new();
-    if (!census->new_totals) { /* The next tick tries again. */
-        tally_free(&census->tally);
-        return;
-    }
+    census->new_totals = folder_totals_new();
 
     census->rechecked = false;
     (void)pthread_mutex_lock(&census->lock);
@@ -412,19 +406,19 @@ static void publish_count(struct census *census)
     census->new_totals = previous;
 }
 
-/* Publishes the count. If some records could not be read, or memory ran out for the work entries,
- * keeps the previous report instead. A later tick then counts again. */
+/* Publishes the count. If some records could not be read, keeps the previous report instead. A
+ * later tick then counts again. */
 static void count_finished(void *arg, enum status st)
 {
     struct census *census = arg;
     uint64_t now = loop_now_ms();
     uint64_t took = now - census->latest.ms;
     (void)!index_cursor_end(&census->metas); /* On error, the affected sizes count as unknown. */
-    enum status work = index_cursor_end(&census->work);
+    (void)!index_cursor_end(&census->work);
 
     if (!census->walk.stopped && !census->tally.lost) {
         census->next_ms = now + (took > INTERVAL_MIN_MS ? took : INTERVAL_MIN_MS);
-        census->failed = st || work == ST_NO_MEMORY;
+        census->failed = st != ST_OK;
         if (!census->failed)
             publish_count(census);
     }
@@ -540,21 +534,14 @@ static void census_tick(void *arg)
 struct census *census_new(struct worker *worker)
 {
     struct census *census = timed_job_new(sizeof *census, worker, census_tick, CHECK_MS);
-    if (!census)
-        return NULL;
-
     census->walk = (struct key_walk){.worker = worker,
                                      .prefix = "/",
                                      .select = count_key,
                                      .page_ended = page_counted,
                                      .ended = count_finished,
                                      .arg = census};
+    key_walk_init(&census->walk);
     (void)pthread_mutex_init(&census->lock, NULL);
-
-    if (!key_walk_init(&census->walk)) {
-        census_free(census);
-        return NULL;
-    }
     return census;
 }
 
@@ -698,6 +685,6 @@ void census_fill_status(const struct census_report *report, unsigned wanted,
     while (last > wanted && !count->replicas[last])
         last--;
     census->copies = wire_allocate(&status->memory, last + 1, sizeof *census->copies);
-    for (unsigned i = 0; census->copies && i <= last; i++)
+    for (unsigned i = 0; i <= last; i++)
         census->copies[census->copy_count++] = count->replicas[i];
 }

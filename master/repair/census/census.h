@@ -77,8 +77,7 @@ static inline uint64_t census_confined(const struct census_report *report)
     return report->count.confined + report->internal.confined;
 }
 
-/* Creates the census, which runs on `worker`'s event loop and on the thread pool. Returns NULL if
- * out of memory. */
+/* Creates the census, which runs on `worker`'s event loop and on the thread pool. */
 struct census *census_new(struct worker *worker) MUST_CHECK;
 /* Stops counting after the current page. Call it on the worker's event loop. */
 void census_stop(void *job);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/meta.h"
@@ -30,7 +31,6 @@ struct level {
     struct folder *list; /* In the order of the prefixes' numbers, until the table is finished. */
     size_t count, capacity;
     size_t last, last_len; /* The index of the folder that was found last, and its prefix length. */
-    bool full;             /* Memory ran out, so no folder may be added. */
 };
 
 struct folder_totals {
@@ -55,22 +55,18 @@ static struct folder *find_folder(struct level *level, struct folder *parent, co
     if (len <= TOTALS_PREFIX_MAX) {
         *(char *)mempcpy(prefix, key, len) = 0;
         number = intern_number(level->prefixes, prefix);
-        level->full |= !number;
     }
 
-    if (number > level->count && !level->full) {
-        struct folder *list = grow_list(level->list, level->count, &level->capacity, sizeof *list);
-        level->full = !list;
-        if (list) {
-            level->list = list;
-            list[level->count++] = (struct folder){.prefix = intern_text(level->prefixes, number)};
-            parent->children++;
-        }
-    }
-
-    if (!number || number > level->count) {
+    if (!number) {
         parent->unlisted = true;
         return NULL;
+    }
+
+    if (number > level->count) {
+        level->list = grow_list(level->list, level->count, &level->capacity, sizeof *level->list);
+        level->list[level->count++] =
+            (struct folder){.prefix = intern_text(level->prefixes, number)};
+        parent->children++;
     }
 
     level->last = number - 1U;
@@ -239,17 +235,9 @@ void folder_totals_read(const struct folder_totals *totals, struct totals_page *
 
 struct folder_totals *folder_totals_new(void)
 {
-    struct folder_totals *totals = calloc(1, sizeof *totals);
-    if (!totals)
-        return NULL;
-
+    struct folder_totals *totals = xcalloc(1, sizeof *totals);
     totals->buckets.prefixes = intern_new();
-    if (totals->buckets.prefixes)
-        totals->folders.prefixes = intern_new();
-    if (!totals->folders.prefixes) {
-        folder_totals_free(totals);
-        return NULL;
-    }
+    totals->folders.prefixes = intern_new();
     return totals;
 }
 

@@ -51,7 +51,6 @@ struct totals_page {
     uint64_t age_ms; /* The time since the figures were last known to be accurate. */
 };
 
-/* Returns NULL if out of memory. */
 struct folder_totals *folder_totals_new(void) MUST_CHECK;
 /* Accepts NULL. */
 void folder_totals_free(struct folder_totals *totals);

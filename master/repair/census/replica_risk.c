@@ -475,9 +475,9 @@ void risk_search_tick(struct risk_search *search, const char *own_address, enum 
     key_walk_start(&search->walk);
 }
 
-bool risk_search_init(struct risk_search *search, struct worker *worker)
+void risk_search_init(struct risk_search *search, struct worker *worker)
 {
     search->walk = (struct key_walk){
         .worker = worker, .select = examine_key, .ended = search_ended, .arg = search};
-    return key_walk_init(&search->walk);
+    key_walk_init(&search->walk);
 }

@@ -66,8 +66,7 @@ struct risk_search {
     _Atomic enum replica_risk found;
 };
 
-/* Returns false if out of memory. */
-bool risk_search_init(struct risk_search *search, struct worker *worker) MUST_CHECK;
+void risk_search_init(struct risk_search *search, struct worker *worker);
 /* Starts a search if one is due, or ends one that need not continue. Call it regularly.
  * `own_address` names this machine, and must outlive the search. */
 void risk_search_tick(struct risk_search *search, const char *own_address, enum risk_scope scope);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "common/format/erasure/form.h"
 #include "common/format/objects/record.h"
@@ -114,39 +115,29 @@ static struct set *table_find(const struct set_table *table, const struct set *s
     return slot ? set_at(table, slot - 1) : NULL;
 }
 
-static bool grow_slots(struct set_table *table)
+static void grow_slots(struct set_table *table)
 {
     size_t count = table->slot_count ? 2 * table->slot_count : SLOTS_MIN;
-    uint32_t *slots = calloc(count, sizeof *slots);
-    if (!slots)
-        return false;
-
     free(table->slots);
-    table->slots = slots;
+    table->slots = xcalloc(count, sizeof *table->slots);
     table->slot_count = count;
     for (size_t at = 0; at < table->used; at += size_of(set_at(table, at)))
         *slot_of(table, set_at(table, at)) = (uint32_t)at + 1;
-    return true;
 }
 
-/* Adds a copy of a new set. Returns NULL if the table is full or memory runs out. */
+/* Adds a copy of a new set. Returns NULL if the table is full. */
 static struct set *table_add(struct set_table *table, const struct set *set, size_t max_bytes)
 {
     size_t size = size_of(set);
     if (table->used + size > max_bytes)
         return NULL;
-    if (2 * table->count == table->slot_count) {
-        if (!grow_slots(table))
-            return NULL;
-    }
+    if (2 * table->count == table->slot_count)
+        grow_slots(table);
 
     if (!table->sets || table->used + size > table->capacity) {
         size_t capacity = 2 * (table->used + size);
         capacity = capacity < max_bytes ? capacity : max_bytes;
-        char *sets = realloc(table->sets, capacity);
-        if (!sets)
-            return NULL;
-        table->sets = sets;
+        table->sets = xreallocarray(table->sets, capacity, 1);
         table->capacity = capacity;
     }
 
@@ -179,19 +170,16 @@ static void merge_location(struct replica_sets *sets, size_t i)
     sets->locations[i].merged_into = (uint16_t)(first + 1);
 }
 
-/* Returns the location's number, or 0 if there are too many or memory runs out. */
+/* Returns the location's number, or 0 if there are too many. */
 static uint16_t number_of(struct replica_sets *sets, const char *location)
 {
     size_t count = sets->location_count;
-    struct known_location *list =
-        grow_list(sets->locations, count, &sets->location_capacity, sizeof *list);
-    if (!list)
-        return 0;
-    sets->locations = list;
+    sets->locations =
+        grow_list(sets->locations, count, &sets->location_capacity, sizeof *sets->locations);
 
     uint16_t number = intern_number(sets->names, location);
     if (number > count) {
-        list[sets->location_count++] = (struct known_location){
+        sets->locations[sets->location_count++] = (struct known_location){
             .condition = redundancy_condition(sets->volumes, location), .merged_into = number};
         if (sets->merged)
             merge_location(sets, count);
@@ -414,19 +402,12 @@ bool replica_sets_update(struct replica_sets *sets, struct census_count counts[K
 
 struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted, size_t max_bytes)
 {
-    struct replica_sets *sets = malloc(sizeof *sets);
-    if (!sets)
-        return NULL;
-
+    struct replica_sets *sets = xmalloc(sizeof *sets);
     *sets = (struct replica_sets){.volumes = volumes,
                                   .wanted = wanted,
                                   .max_bytes = max_bytes,
                                   .sweeps = redundancy_sweep_fingerprint(volumes),
                                   .names = intern_new()};
-    if (!sets->names) {
-        free(sets);
-        return NULL;
-    }
     return sets;
 }
 

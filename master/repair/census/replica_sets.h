@@ -31,7 +31,7 @@ struct volumes;
 enum key_kind { KEYS_OF_CLIENTS, KEYS_INTERNAL, KEY_KINDS };
 
 /* Creates an empty table, whose sets take at most `max_bytes`. A set of three takes 28 bytes.
- * `wanted` is --replicas. Returns NULL if out of memory. */
+ * `wanted` is --replicas. */
 struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted,
                                       size_t max_bytes) MUST_CHECK;
 /* Accepts NULL. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -31,10 +32,7 @@ struct conversion {
 
 struct conversion *conversion_new(struct master *master)
 {
-    struct conversion *conversion = calloc(1, sizeof *conversion);
-    if (!conversion)
-        return NULL;
-
+    struct conversion *conversion = xcalloc(1, sizeof *conversion);
     conversion->master = master;
     (void)pthread_mutex_init(&conversion->lock, NULL);
     return conversion;

@@ -76,7 +76,7 @@ static bool read_meta(struct conversion_job *job, const struct index_cursor *ent
     struct buf *key = &job->meta_key;
     buf_clear(key);
     buf_addf(key, INDEX_META "%.*s", (int)entry->key_len, entry->key);
-    return buf_ok(key) && index_cursor_seek(&job->metas, key) &&
+    return index_cursor_seek(&job->metas, key) &&
            !key_order(job->metas.key, job->metas.key_len, key->data, key->len) &&
            meta_decode(meta, job->metas.value, view->generation, view->md5);
 }
@@ -188,9 +188,8 @@ static bool begin_key(void *arg, const struct key *key, unsigned)
 {
     struct conversion_job *job = arg;
     charge(job, loop_now_ms());
-    bool begun = convert_key_start(job->timed.worker, "conversion", key, key_ended, job);
-    job->pass.setbacks += !begun;
-    return begun;
+    convert_key_start(job->timed.worker, "conversion", key, key_ended, job);
+    return true;
 }
 
 static void end_pass(void *arg, enum status st)
@@ -265,9 +264,6 @@ struct conversion_job *conversion_job_new(struct worker *worker)
 {
     const struct config *config = worker->master->config;
     struct conversion_job *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
-    if (!job)
-        return NULL;
-
     job->master = worker->master;
     job->ended_ms = loop_now_ms();
     job->pause_ms = config->erasure_pause_ms;
@@ -278,12 +274,10 @@ struct conversion_job *conversion_job_new(struct worker *worker)
                                   .ended = end_pass,
                                   .arg = job};
 
-    if (!config->converts) {
+    if (config->converts)
+        key_walk_init(&job->walk);
+    else
         timed_job_stop(job);
-    } else if (!key_walk_init(&job->walk)) {
-        conversion_job_free(job);
-        return NULL;
-    }
     return job;
 }
 

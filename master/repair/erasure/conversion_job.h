@@ -7,7 +7,7 @@
 struct conversion_job;
 struct worker;
 
-/* Returns NULL if out of memory. Without --erasure, the job never runs. */
+/* Without --erasure, the job never runs. */
 struct conversion_job *conversion_job_new(struct worker *worker) MUST_CHECK;
 /* Stops the job, and also ends the conversions that REBALANCE has started. */
 void conversion_job_stop(void *arg);

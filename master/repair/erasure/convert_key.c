@@ -26,6 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/meta.h"
 #include "master/config.h"
 #include "master/index/keylock.h"
@@ -323,9 +324,7 @@ static enum status replace_files(struct convert *convert)
         files[i] = convert->targets[i].file;
 
     place_result_flags(rec, false, false);
-    enum status st = record_set_manifest(rec, &plan->manifest);
-    if (st)
-        return st;
+    record_set_manifest(rec, &plan->manifest);
     return place_result_files(rec, files, plan->count, convert->master->config->grace_ms);
 }
 
@@ -413,19 +412,15 @@ static void begin_form(struct convert *convert)
         return;
     }
 
-    enum status st = ST_OK;
-    for (size_t i = 0; i < plan->count && !st; i++) {
+    for (size_t i = 0; i < plan->count; i++) {
         struct object_file file = conversion_plan_file(plan, i);
         convert->targets[i] = (struct target){.convert = convert, .file = file};
         if (!record_has_file(rec, file)) /* A record with several forms may have it already. */
-            st = record_add_garbage(rec, rec->generation, rec->naming, file);
+            record_add_garbage(rec, rec->generation, rec->naming, file);
     }
 
     convert->step = INTENT;
-    if (st)
-        finish(convert, st);
-    else
-        locked_record_commit(entry, false, intent_saved, convert);
+    locked_record_commit(entry, false, intent_saved, convert);
 }
 
 static void try_lock(void *arg)
@@ -454,19 +449,11 @@ static void try_lock(void *arg)
         begin_form(convert);
 }
 
-bool convert_key_start(struct worker *worker, const char *request, const struct key *key,
+void convert_key_start(struct worker *worker, const char *request, const struct key *key,
                        convert_key_done *done, void *arg)
 {
-    struct convert *convert = calloc(1, sizeof *convert);
-    if (!convert)
-        return false;
-
+    struct convert *convert = xcalloc(1, sizeof *convert);
     convert->watch = loop_timer_new(worker->loop, watch, convert);
-    if (!convert->watch) {
-        free(convert);
-        return false;
-    }
-
     convert->entry.worker = worker;
     convert->entry.key = *key;
     convert->master = worker->master;
@@ -476,5 +463,4 @@ bool convert_key_start(struct worker *worker, const char *request, const struct 
 
     convert->start = (struct loop_message){.fn = try_lock, .arg = convert};
     loop_post(worker->loop, &convert->start);
-    return true;
 }

@@ -12,8 +12,7 @@ typedef void convert_key_done(void *arg, const struct conversion_result *result)
  * Converts the object if it awaits conversion. The caller must not hold the key's lock. The key is
  * copied, but `request`, which is for the log, must stay valid.
  *
- * `done` is called once, from the worker's event loop, after the key has been unlocked. Returns
- * false, and never calls `done`, if memory runs out.
+ * `done` is called once, from the worker's event loop, after the key has been unlocked.
  */
-bool convert_key_start(struct worker *worker, const char *request, const struct key *key,
-                       convert_key_done *done, void *arg) MUST_CHECK;
+void convert_key_start(struct worker *worker, const char *request, const struct key *key,
+                       convert_key_done *done, void *arg);

@@ -21,7 +21,7 @@ static void add_list(struct s3 *s3, const char *header, const struct xml *rule, 
     SCOPED_BUF list = {};
     for (const struct xml *item = xml_child(rule, element); item; item = xml_next(item))
         buf_addf(&list, "%s%s", list.len ? ", " : "", item->text);
-    if (list.len && buf_ok(&list))
+    if (list.len)
         http_reply_header(s3->req, header, list.data);
 }
 

@@ -12,6 +12,7 @@
 
 #include "common/access/accounts/restore_key.h"
 #include "common/access/payload.h"
+#include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
 #include "common/format/xml.h"
@@ -63,14 +64,12 @@ void s3_refuse_setting(struct s3 *s3, const struct setting_error *error)
 
 /* --- Changing settings --- */
 
-bool s3_start_settings_change(struct s3 *s3, const struct settings_change *change,
+void s3_start_settings_change(struct s3 *s3, const struct settings_change *change,
                               settings_changed *done, void *arg)
 {
     char bucket[KEY_BUCKET_MAX + 1];
     s3_bucket_name(s3, bucket);
-    enum status st =
-        settings_change(s3->worker, http_request_id(s3->req), bucket, change, done, arg);
-    return s3_check(s3, st, NULL);
+    settings_change(s3->worker, http_request_id(s3->req), bucket, change, done, arg);
 }
 
 bool s3_check_settings_change(struct s3 *s3, enum status st, const struct setting_error *error)
@@ -126,15 +125,9 @@ void s3_change_settings_then(struct s3 *s3, const struct settings_change *change
     if (!s3_check_quota_change(s3, change))
         return;
 
-    struct pending *pending = malloc(sizeof *pending);
-    if (!pending) {
-        s3_fail(s3, ST_NO_MEMORY, NULL);
-        return;
-    }
-
+    struct pending *pending = xmalloc(sizeof *pending);
     *pending = (struct pending){s3, then};
-    if (!s3_start_settings_change(s3, change, changed, pending))
-        free(pending);
+    s3_start_settings_change(s3, change, changed, pending);
 }
 
 static void respond(struct s3 *s3)
@@ -220,7 +213,7 @@ static enum status normalize(const struct reading *reading, struct buf *text)
     SCOPED_XML *root = NULL;
     enum status st = ST_OK;
     if (reading->setting == SETTING_NOTIFICATION && !body->len)
-        return buf_ok(body) ? ST_OK : ST_NO_MEMORY; /* An empty body removes the rules. */
+        return ST_OK; /* An empty body removes the rules. */
 
     if (reading->setting != SETTING_POLICY)
         st = xml_parse(&root, buf_text(body), body->len);
@@ -228,7 +221,7 @@ static enum status normalize(const struct reading *reading, struct buf *text)
         st = ST_BAD_REQUEST;
     if (root)
         xml_add_element(text, root);
-    return buf_ok(text) && buf_ok(body) ? st : ST_NO_MEMORY;
+    return st;
 }
 
 static void body_ended(void *arg, enum status st)
@@ -258,7 +251,7 @@ void s3_read_setting(struct s3 *s3, enum setting setting,
 {
     static const struct http_body_sink sink = {body_received, body_ended};
     struct reading *reading = s3_state(s3, sizeof *reading, reading_clear);
-    if (!reading || !s3_open_payload(s3, true))
+    if (!s3_open_payload(s3, true))
         return;
 
     struct http_source *source = payload_source(s3->payload);
@@ -319,10 +312,8 @@ void s3_send_setting(struct s3 *s3, enum setting setting)
     if (setting == SETTING_POLICY && !policy_etag(text, etag))
         http_reply_header(s3->req, "ETag", etag);
 
-    if (s3_check(s3, buf_ok(&body) ? ST_OK : ST_NO_MEMORY, NULL)) {
-        http_reply_header(s3->req, "Content-Type",
-                          setting == SETTING_POLICY ? "application/json" : "application/xml");
-        http_reply(s3->req, 200, body.data, body.len);
-        s3_free(s3);
-    }
+    http_reply_header(s3->req, "Content-Type",
+                      setting == SETTING_POLICY ? "application/json" : "application/xml");
+    http_reply(s3->req, 200, body.data, body.len);
+    s3_free(s3);
 }

@@ -40,9 +40,8 @@ void s3_change_settings(struct s3 *s3, const struct settings_change *change, int
  * request is refused. */
 void s3_change_settings_then(struct s3 *s3, const struct settings_change *change,
                              void (*then)(struct s3 *s3));
-/* Calls settings_change() for the request's bucket. If that fails, refuses the request and returns
- * false. */
-bool s3_start_settings_change(struct s3 *s3, const struct settings_change *change,
+/* Calls settings_change() for the request's bucket. */
+void s3_start_settings_change(struct s3 *s3, const struct settings_change *change,
                               settings_changed *done, void *arg);
 /* Returns false if it has refused the request, because a change has ended with an error. */
 bool s3_check_settings_change(struct s3 *s3, enum status st,

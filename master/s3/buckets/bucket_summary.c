@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json_writer.h"
 #include "common/http/server/allow_list.h"
 #include "common/http/server/http_text.h"
@@ -231,9 +232,8 @@ static void read_totals(struct summary *summary);
 /* `all` is NULL to read the totals of this master. */
 static void totals_arrived(struct summary *summary, const struct shard_responses *all)
 {
-    if (!totals_page_read(summary->s3->worker->master, all, &summary->page))
-        s3_fail(summary->s3, ST_NO_MEMORY, NULL);
-    else if (add_totals(summary))
+    totals_page_read(summary->s3->worker->master, all, &summary->page);
+    if (add_totals(summary))
         read_totals(summary);
     else
         respond(summary);
@@ -242,10 +242,7 @@ static void totals_arrived(struct summary *summary, const struct shard_responses
 static void shards_responded(void *arg, const struct shard_responses *all)
 {
     struct summary *summary = arg;
-    if (all)
-        totals_arrived(summary, all->map->self ? all : NULL);
-    else
-        s3_fail(summary->s3, ST_NO_MEMORY, NULL);
+    totals_arrived(summary, all->map->self ? all : NULL);
 }
 
 /* The census has at most 66 pages, which bounds the recursion. */
@@ -269,16 +266,16 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
                           bool truncated)
 {
     struct summary first = {.s3 = s3,
-                            .rows = calloc(count + 1, sizeof *first.rows),
+                            .rows = xcalloc(count + 1, sizeof *first.rows),
                             .count = count,
                             .truncated = truncated,
                             .last_prefix = "",
-                            .page.rows = malloc(PAGE * sizeof *first.page.rows),
+                            .page.rows = xmalloc(PAGE * sizeof *first.page.rows),
                             .complete = true,
                             .listed = true,
                             .current = true};
 
-    for (size_t i = 0; first.rows && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         struct row *row = &first.rows[i];
         row->bucket = buckets[i];
         (void)snprintf(row->prefix, sizeof row->prefix, "/%s/", buckets[i].name);
@@ -287,16 +284,8 @@ static void buckets_found(struct s3 *s3, const struct listed_bucket *buckets, si
     }
     (void)snprintf(first.start, sizeof first.start, "/%s", count ? buckets[0].name : "");
 
-    struct summary *summary = NULL;
-    if (first.rows && first.page.rows)
-        summary = s3_state(s3, sizeof *summary, summary_clear);
-    else
-        s3_fail(s3, ST_NO_MEMORY, NULL);
-    if (!summary) {
-        summary_clear(&first);
-        return;
-    }
-
+    /* This frees `buckets`, which belong to the previous state. */
+    struct summary *summary = s3_state(s3, sizeof *summary, summary_clear);
     *summary = first;
     read_totals(summary);
 }

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/bucket_name.h"
 #include "common/format/xml.h"
 #include "master/buckets/deletion_mark.h"
@@ -115,33 +116,26 @@ static size_t prefix_len(const char *key)
     return strcspn(key + 1, "/") + 2;
 }
 
-/* Prepares a search for any key in the bucket of `key`. If memory runs out, calls `found` with the
- * error and returns NULL. */
+/* Prepares a search for any key in the bucket of `key`. */
 static struct search *search_new(struct s3 *s3, const struct key *key, bool will_mark,
                                  void (*found)(struct s3 *s3, enum status st))
 {
-    struct search *search = malloc(sizeof *search);
-    if (!search) {
-        found(s3, ST_NO_MEMORY);
-        return NULL;
-    }
-
+    struct search *search = xmalloc(sizeof *search);
     *search =
         (struct search){.s3 = s3, .page.names_only = true, .will_mark = will_mark, .found = found};
     buf_add(&search->page.prefix, key->bytes, prefix_len(key->bytes));
     return search;
 }
 
-/* Returns the cache slot for the witness of a key's bucket, or NULL if memory runs out. Several
- * buckets may share a slot. */
+/* Returns the cache slot for the witness of a key's bucket. Several buckets may share a slot. */
 static struct key *witness_of(struct worker *worker, const char *key)
 {
     size_t hash = 0;
     for (size_t i = prefix_len(key); i-- > 0;)
         hash = (hash * 31 + (unsigned char)key[i]) % WITNESSES;
     if (!worker->witnesses)
-        worker->witnesses = calloc(WITNESSES, sizeof *worker->witnesses);
-    return worker->witnesses ? &worker->witnesses[hash] : NULL;
+        worker->witnesses = xcalloc(WITNESSES, sizeof *worker->witnesses);
+    return &worker->witnesses[hash];
 }
 
 /* Returns true if the cached witness belongs to the key's bucket, and still exists. stored_exists()
@@ -149,7 +143,7 @@ static struct key *witness_of(struct worker *worker, const char *key)
 static bool has_witness(struct worker *worker, const struct key *key)
 {
     const struct key *witness = witness_of(worker, key->bytes);
-    return witness && !strncmp(witness->bytes, key->bytes, prefix_len(key->bytes)) &&
+    return !strncmp(witness->bytes, key->bytes, prefix_len(key->bytes)) &&
            !stored_exists(worker, witness);
 }
 
@@ -165,11 +159,8 @@ static void witness_searched(void *arg, enum status st)
     bool found = !st && first->len && !key_from_bytes(&key, first->data, first->len);
 
     /* `search->marker` is ST_OK if the marker exists, and otherwise the error of its lookup. */
-    if (found && !search->marker) {
-        struct key *witness = witness_of(search->s3->worker, key.bytes);
-        if (witness)
-            *witness = key;
-    }
+    if (found && !search->marker)
+        *witness_of(search->s3->worker, key.bytes) = key;
 
     search_end(search, found ? ST_OK : search->marker);
 }
@@ -211,8 +202,6 @@ static void find_bucket(struct s3 *s3, const struct key *key, const struct key *
     }
 
     struct search *search = search_new(s3, key, will_mark, found);
-    if (!search)
-        return;
     search->bucket = *key;
     if (st == ST_WRONG_SHARD)
         stored_check_eager(s3->worker, marker, marker_checked, search);
@@ -243,14 +232,12 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
     names_bucket_marker(&marker, key);
 
     const struct index_lookup lookup = {.key = &marker, .kind = INDEX_LOOKUP_RECORD};
-    struct prefetching *waiting = NULL;
-    if (index_should_prefetch(index, &lookup))
-        waiting = malloc(sizeof *waiting);
-    if (!waiting) {
+    if (!index_should_prefetch(index, &lookup)) {
         find_bucket(s3, key, &marker, will_mark, found);
         return;
     }
 
+    struct prefetching *waiting = xmalloc(sizeof *waiting);
     *waiting = (struct prefetching){s3, *key, marker, will_mark, found};
     if (!index_prefetch(index, &lookup, s3->worker->loop, marker_prefetched, waiting))
         marker_prefetched(waiting);
@@ -259,8 +246,7 @@ void s3_find_bucket_eager(struct s3 *s3, const struct key *key, bool will_mark,
 void s3_search_contents(struct s3 *s3, void (*found)(struct s3 *s3, enum status st))
 {
     struct search *search = search_new(s3, &s3->key, false, found);
-    if (search)
-        catalog_start(&search->page, s3->worker, searched, search);
+    catalog_start(&search->page, s3->worker, searched, search);
 }
 
 static void refuse_missing(struct s3 *s3, enum status st)
@@ -459,7 +445,6 @@ static bool configuration_element(void *state, const char *name, const char *tex
     } else if (!strcmp(name, "Tag")) {
         buf_addf(&creation->tags, "%s<Tag>%s</Tag>", creation->tags.len ? "" : "<Tagging><TagSet>",
                  buf_text(&creation->tag));
-        creation->tags.failed |= !buf_ok(&creation->tag);
         buf_clear(&creation->tag);
     } else if (strcmp(name, "CreateBucketConfiguration") != 0 &&
                strcmp(name, "LocationConstraint") != 0 && text[strspn(text, " \t\r\n")]) {
@@ -484,7 +469,7 @@ static void configuration_read(void *state)
              !s3_allows(s3, ACTION_PutBucketTagging, s3->key.bytes, s3->key.len))
         s3_deny_extra(s3, ACTION_PutBucketTagging,
                       "creating a bucket with tags needs the admin permission");
-    else if (s3_check(s3, buf_ok(&creation->tags) ? ST_OK : ST_NO_MEMORY, NULL))
+    else
         s3_find_bucket_eager(s3, &s3->key, s3_may(s3, RIGHT_WRITE, &s3->key), create_missing);
 }
 
@@ -509,8 +494,6 @@ void s3_create_bucket(struct s3 *s3)
         .done = configuration_read};
 
     struct creation *creation = s3_state(s3, sizeof *creation, creation_clear);
-    if (!creation)
-        return;
     if (!s3_collect_bucket_access(s3, &creation->settings, &creation->acl))
         return;
     if (!s3_initial_lock(s3, &creation->settings))

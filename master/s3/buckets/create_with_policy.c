@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/access/accounts/restore_key.h"
+#include "common/base/alloc.h"
 #include "master/buckets/access_settings.h"
 #include "master/context.h"
 #include "master/s3/allows.h"
@@ -127,13 +128,9 @@ static void opening_read(struct s3 *s3, const char *text)
         return;
 
     struct opening *opening = s3_state(s3, sizeof *opening, opening_clear);
-    if (!opening)
-        return;
-
     opening->leftovers.needs_number = true;
-    opening->policy = strdup(text);
-    if (s3_check(s3, opening->policy ? ST_OK : ST_NO_MEMORY, NULL))
-        s3_find_bucket_eager(s3, &s3->key, false, open_missing);
+    opening->policy = xstrdup(text);
+    s3_find_bucket_eager(s3, &s3->key, false, open_missing);
 }
 
 void s3_create_with_policy(struct s3 *s3)

@@ -61,11 +61,11 @@ static bool has_settings(const struct s3 *s3)
     return !settings_change_is_void(&clear_all, s3_settings(s3));
 }
 
-static enum status replace_mark(struct deletion *deletion, uint64_t from, uint64_t to,
-                                settings_changed *done)
+static void replace_mark(struct deletion *deletion, uint64_t from, uint64_t to,
+                         settings_changed *done)
 {
-    return settings_replace_mark(deletion->s3->worker, http_request_id(deletion->s3->req),
-                                 deletion->bucket, from, to, done, deletion);
+    settings_replace_mark(deletion->s3->worker, http_request_id(deletion->s3->req),
+                          deletion->bucket, from, to, done, deletion);
 }
 
 /* --- Giving up --- */
@@ -105,10 +105,9 @@ static void give_up(struct deletion *deletion, enum status st, const char *why)
             from = DELETION_MARK_NONE;
     }
 
-    bool is_withdrawing = false;
     if (deletion->mark)
-        is_withdrawing = replace_mark(deletion, from, to, refuse) == ST_OK;
-    if (!is_withdrawing)
+        replace_mark(deletion, from, to, refuse);
+    else
         refuse(deletion, st, NULL);
 }
 
@@ -146,10 +145,8 @@ static void marker_deleted(void *arg, enum status st, const char *why, const cha
         return;
     }
 
-    st = settings_change(s3->worker, http_request_id(s3->req), deletion->bucket, &change,
-                         settings_cleared, deletion);
-    if (st)
-        give_up(deletion, st, NULL);
+    settings_change(s3->worker, http_request_id(s3->req), deletion->bucket, &change,
+                    settings_cleared, deletion);
 }
 
 static void store_mark(struct deletion *deletion);
@@ -277,19 +274,15 @@ static void store_mark(struct deletion *deletion)
 {
     uint64_t now_ms = loop_wall_ms();
     deletion->mark = now_ms > DELETION_MARK_CANCELLED ? now_ms : DELETION_MARK_CANCELLED + 1;
-    enum status st = replace_mark(deletion, DELETION_MARK_NONE, deletion->mark, mark_stored);
-    if (st)
-        s3_fail(deletion->s3, st, NULL);
+    replace_mark(deletion, DELETION_MARK_NONE, deletion->mark, mark_stored);
 }
 
 void s3_delete_bucket(struct s3 *s3)
 {
     if (!s3_check_quota_change(s3, &clear_all))
         return;
-    struct deletion *deletion = s3_state(s3, sizeof *deletion, deletion_clear);
-    if (!deletion)
-        return;
 
+    struct deletion *deletion = s3_state(s3, sizeof *deletion, deletion_clear);
     s3_bucket_name(s3, deletion->bucket);
     deletion->removal = (struct removal){.worker = s3->worker,
                                          .request = http_request_id(s3->req),
@@ -331,7 +324,5 @@ void s3_delete_missing_bucket(struct s3 *s3)
                                       .arg = s3};
     struct key marker;
     names_bucket_marker(&marker, &s3->key);
-    enum status st = shard_edit_submit(s3->worker, &marker, &op);
-    if (st)
-        s3_fail(s3, st, NULL);
+    shard_edit_submit(s3->worker, &marker, &op);
 }

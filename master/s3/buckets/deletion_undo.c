@@ -49,10 +49,10 @@ static void mark_removed(void *arg, enum status st, const struct setting_error *
     step_ended(arg, st, error);
 }
 
-static enum status remove_mark(struct deletion_undo *undo)
+static void remove_mark(struct deletion_undo *undo)
 {
-    return settings_replace_mark(undo->timed.worker, REQUEST_ID, undo->bucket,
-                                 DELETION_MARK_CANCELLED, DELETION_MARK_NONE, mark_removed, undo);
+    settings_replace_mark(undo->timed.worker, REQUEST_ID, undo->bucket, DELETION_MARK_CANCELLED,
+                          DELETION_MARK_NONE, mark_removed, undo);
 }
 
 /*
@@ -63,12 +63,12 @@ static void marker_written(void *arg, enum status st, const char *, const char *
 {
     struct deletion_undo *undo = arg;
     if (!st || st == ST_EXISTS || st == ST_NO_SPACE)
-        st = remove_mark(undo);
-    if (st)
+        remove_mark(undo);
+    else
         step_ended(undo, st, NULL);
 }
 
-static enum status write_marker(struct deletion_undo *undo)
+static void write_marker(struct deletion_undo *undo)
 {
     static struct put_operation empty;
     const struct edit_operation op = {
@@ -76,7 +76,7 @@ static enum status write_marker(struct deletion_undo *undo)
     struct key path, marker;
     path.len = (size_t)snprintf(path.bytes, sizeof path.bytes, "/%s/", undo->bucket);
     names_bucket_marker(&marker, &path);
-    return shard_edit_submit(undo->timed.worker, &marker, &op);
+    shard_edit_submit(undo->timed.worker, &marker, &op);
 }
 
 /* Starts the next step for a bucket. Returns false if there is none. A mark without other settings
@@ -93,17 +93,16 @@ static bool start_step(struct deletion_undo *undo, const struct bucket_settings 
     if (shards_other(worker->master->shards, &key))
         return false;
 
-    enum status st;
     if (mark == DELETION_MARK_CANCELLED && settings_change_is_void(&only_mark, settings))
-        st = remove_mark(undo);
+        remove_mark(undo);
     else if (mark == DELETION_MARK_CANCELLED)
-        st = write_marker(undo);
+        write_marker(undo);
     else if (deletion_mark_is_stale(mark, undo->leading_ms, loop_wall_ms()))
-        st = settings_replace_mark(worker, REQUEST_ID, undo->bucket, mark, DELETION_MARK_CANCELLED,
-                                   step_ended, undo);
+        settings_replace_mark(worker, REQUEST_ID, undo->bucket, mark, DELETION_MARK_CANCELLED,
+                              step_ended, undo);
     else
         return false;
-    return st == ST_OK;
+    return true;
 }
 
 static void tick(void *arg)

@@ -8,5 +8,5 @@
 
 struct worker;
 
-/* Creates the job (timed_job.h) on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job (timed_job.h) on `worker`'s event loop. */
 struct deletion_undo *deletion_undo_new(struct worker *worker) MUST_CHECK;

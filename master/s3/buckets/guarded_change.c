@@ -90,7 +90,7 @@ static void store_if_found(struct s3 *s3, enum status st)
     if (st == ST_NOT_FOUND)
         s3_refuse(s3, S3_NoSuchBucket, NULL);
     else if (s3_check(s3, st, NULL))
-        (void)s3_start_settings_change(s3, &guarded->change, stored, guarded);
+        s3_start_settings_change(s3, &guarded->change, stored, guarded);
 }
 
 static void attempt(struct guarded *guarded)
@@ -121,23 +121,18 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
 {
     static const struct settings_change nothing = {.is_conditional = true};
     const struct bucket_settings *settings = s3_settings(s3);
-    struct settings_change copy; /* The strings of `change` may belong to the current state. */
-    struct guarded *guarded = NULL;
     if (!s3_check_quota_change(s3, change))
         return;
 
-    if (s3_check(s3, settings_change_copy(&copy, change), NULL))
-        guarded = s3_state(s3, sizeof *guarded, guarded_clear);
-    if (!guarded) {
-        settings_change_free(&copy);
-        return;
-    }
+    struct settings_change copy; /* The strings of `change` may belong to the current state. */
+    settings_change_copy(&copy, change);
 
+    struct guarded *guarded = s3_state(s3, sizeof *guarded, guarded_clear);
     guarded->change = copy;
     guarded->required = required;
     guarded->then = then;
     if (copy.is_conditional) {
-        (void)s3_start_settings_change(s3, &copy, stored, guarded);
+        s3_start_settings_change(s3, &copy, stored, guarded);
         return;
     }
 
@@ -145,7 +140,7 @@ static void start(struct s3 *s3, const struct settings_change *change, unsigned 
     guarded->change.is_conditional = true;
     /* Step 1 is needed only if the change stores a document. */
     if (!settings->unknown && settings_change_stores(&copy))
-        (void)s3_start_settings_change(s3, &nothing, numbered, guarded);
+        s3_start_settings_change(s3, &nothing, numbered, guarded);
     else
         attempt(guarded);
 }

@@ -41,7 +41,7 @@ static void remove_if_missing(struct s3 *s3, enum status st)
 
     leftovers->only_advances = leftovers->ends_deletion && !change.clear;
     if (st == ST_NOT_FOUND)
-        (void)s3_start_settings_change(s3, &change, removed, leftovers);
+        s3_start_settings_change(s3, &change, removed, leftovers);
     else
         leftovers->done(s3, st);
 }
@@ -66,8 +66,6 @@ void s3_remove_leftovers(struct s3 *s3, leftovers_done *done)
 void s3_end_without_leftovers(struct s3 *s3, leftovers_done *done)
 {
     struct leftovers *leftovers = s3_state(s3, sizeof *leftovers, NULL);
-    if (!leftovers)
-        return;
     leftovers->ends_deletion = true;
     s3_remove_leftovers(s3, done);
 }

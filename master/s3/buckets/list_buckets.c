@@ -130,9 +130,7 @@ static void finish(struct listing *listing)
             all[distinct++] = all[i];
 
     bool truncated = distinct > listing->max_buckets;
-    if (s3_check(listing->s3, buf_ok(&listing->found) ? ST_OK : ST_NO_MEMORY, NULL))
-        listing->done(listing->s3, all, truncated ? (size_t)listing->max_buckets : distinct,
-                      truncated);
+    listing->done(listing->s3, all, truncated ? (size_t)listing->max_buckets : distinct, truncated);
 }
 
 static void page_read(void *arg, enum status st);
@@ -235,8 +233,6 @@ void s3_find_buckets_eager(struct s3 *s3, const char *prefix, const char *after,
                            s3_buckets_found *found)
 {
     struct listing *listing = s3_state(s3, sizeof *listing, listing_clear);
-    if (!listing)
-        return;
     listing->max_buckets = max;
     listing->done = found;
 

@@ -309,8 +309,6 @@ static void start_versions(struct list *list)
 static void list_begin(struct s3 *s3, enum kind kind)
 {
     struct list *list = s3_state(s3, sizeof *list, list_clear);
-    if (!list)
-        return;
 
     struct catalog *page = &list->page;
     list->kind = kind;

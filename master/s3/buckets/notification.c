@@ -41,7 +41,7 @@ static void refuse_target(struct s3 *s3, const char *target)
     else
         buf_adds(&why, "The operator names the targets with --webhooks; see "
                        "larder-notifications(7)");
-    s3_refuse(s3, S3_InvalidArgument, buf_ok(&why) ? why.data : NULL);
+    s3_refuse(s3, S3_InvalidArgument, why.data);
 }
 
 /* Returns false if it has refused the request. */
@@ -83,9 +83,7 @@ static void document_read(struct s3 *s3, const char *text)
         notification_drop_repeats(&rules, text);
 
     const struct settings_change change = {.text[SETTING_NOTIFICATION] = buf_text(&rules)};
-    if (!buf_ok(&rules)) {
-        s3_fail(s3, ST_NO_MEMORY, NULL);
-    } else if (s3_allows_fully(s3)) {
+    if (s3_allows_fully(s3)) {
         if (!rules.len || check_rules(s3, rules.data))
             s3_change_settings(s3, &change, 200);
     } else if (is_stored(s3, buf_text(&rules)) || is_stored(s3, text)) {

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/base/log_notice.h"
@@ -73,16 +74,14 @@ static void forget_buckets(struct lifecycle_job *job)
 }
 
 /* Brings the list up to date, and keeps the visits that are in progress. Buckets with new settings
- * become due, and so do all others if `all_due` is set. Returns false if out of memory. */
-static bool update_buckets(struct lifecycle_job *job, bool all_due)
+ * become due, and so do all others if `all_due` is set. */
+static void update_buckets(struct lifecycle_job *job, bool all_due)
 {
     const struct buckets *table = job->page.worker->master->buckets;
     uint64_t changes = table->changes; /* This is read before the list, so it misses no change. */
     const struct bucket_list *list = table->list;
-    struct bucket *buckets = calloc(list->count + 1, sizeof *buckets);
+    struct bucket *buckets = xcalloc(list->count + 1, sizeof *buckets);
     size_t count = 0, old = 0;
-    if (!buckets)
-        return false;
 
     /* Both lists are sorted by name, so they can be merged. */
     for (size_t i = 0; i < list->count; i++) {
@@ -108,7 +107,6 @@ static bool update_buckets(struct lifecycle_job *job, bool all_due)
     job->buckets = buckets;
     job->count = count;
     job->changes = changes;
-    return true;
 }
 
 /* --- Pages --- */
@@ -191,7 +189,7 @@ static bool start_page(struct lifecycle_job *job)
     return false;
 }
 
-/* Notes where the listing continues. If memory runs out, the rest waits for the next visit. */
+/* Notes where the listing continues. */
 static void set_bookmark(struct lifecycle_page *page, struct bucket *bucket)
 {
     const struct buf *next = &page->catalog.next;
@@ -200,13 +198,7 @@ static void set_bookmark(struct lifecycle_page *page, struct bucket *bucket)
         return;
     }
 
-    struct bookmark *bookmark = malloc(sizeof *bookmark + next->len);
-    if (!bookmark) {
-        page->counts.failed++;
-        next_stage(bucket);
-        return;
-    }
-
+    struct bookmark *bookmark = xmalloc(sizeof *bookmark + next->len);
     bookmark->history = page->after;
     bookmark->len = next->len;
     memcpy(bookmark->start, next->data, next->len);
@@ -258,9 +250,8 @@ static void plan(struct lifecycle_job *job)
     bool all_due = now >= job->due_ms;
     if (!all_due && job->changes == master->buckets->changes)
         return;
-    if (!update_buckets(job, all_due))
-        return;
 
+    update_buckets(job, all_due);
     if (all_due) {
         end_pass(job, "pass");
         job->due_ms = now + master->config->lifecycle_day_ms / PASSES_PER_DAY;
@@ -292,11 +283,10 @@ static void tick(void *arg)
 struct lifecycle_job *lifecycle_job_new(struct worker *worker)
 {
     struct lifecycle_job *job = timed_job_new(sizeof *job, worker, tick, TICK_MS);
-    if (job)
-        job->page = (struct lifecycle_page){.worker = worker,
-                                            .done = page_done,
-                                            .arg = job,
-                                            .catalog = {.limit = LIFECYCLE_PAGE, .local = true}};
+    job->page = (struct lifecycle_page){.worker = worker,
+                                        .done = page_done,
+                                        .arg = job,
+                                        .catalog = {.limit = LIFECYCLE_PAGE, .local = true}};
     return job;
 }
 

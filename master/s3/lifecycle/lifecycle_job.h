@@ -6,7 +6,7 @@
 struct lifecycle_job;
 struct worker;
 
-/* Creates the job, which runs on `worker`'s event loop. Returns NULL if out of memory. */
+/* Creates the job, which runs on `worker`'s event loop. */
 struct lifecycle_job *lifecycle_job_new(struct worker *worker) MUST_CHECK;
 /* These take the place of their counterparts in timed_job.h. */
 void lifecycle_job_stop(void *arg);

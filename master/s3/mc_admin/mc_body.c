@@ -91,7 +91,7 @@ static bool read_policies(struct buf *list, const struct json *value)
         return false;
     for (size_t i = 0; i < json_count(value); i++)
         buf_addf(list, "%s%s", i ? "," : "", json_text(json_item(value, i)));
-    return buf_ok(list);
+    return true;
 }
 
 static void note_content(void *arg, const char *, const struct json *value)
@@ -108,7 +108,7 @@ static bool read_document(struct mc_body *body, const struct json *value)
     body->has_document = true;
     if (has_content)
         json_add_value(&body->document, value);
-    return json_is_map(value) && buf_ok(&body->document);
+    return json_is_map(value);
 }
 
 /* Parses an expiry time. The start of 1970 and the start of the year 1 both mean "never". */

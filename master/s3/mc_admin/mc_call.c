@@ -52,6 +52,7 @@ static void forget_result(struct mc_call *call)
     call->group_change = (struct group_change){};
     buf_free(&call->names);
     buf_free(&call->out);
+    call->is_corrupt = false;
 }
 
 static void run_clear(void *state)
@@ -82,7 +83,7 @@ static void respond(struct run *run, enum status st, const char *why)
 
     buf_clear(&run->encrypted);
     if (!st && encrypts && !mc_encrypt(&run->key, &run->call.out, &run->encrypted))
-        st = ST_NO_MEMORY;
+        st = ST_INTERNAL;
 
     if (st == ST_BAD_REQUEST && run->error) {
         s3_refuse(s3, run->error, run->call.why);
@@ -121,9 +122,10 @@ static enum status translate(struct run *run, struct buf *why)
     }
 
     run->error = run->command->translate(call);
-    if (!buf_ok(&call->out) || !buf_ok(&call->change.name) ||
-        !account_text_ok(&call->change.wanted))
-        return ST_NO_MEMORY;
+    if (call->is_corrupt) {
+        buf_adds(why, ACCOUNTS_INVALID);
+        return ST_CORRUPT;
+    }
     return run->error ? ST_BAD_REQUEST : ST_OK;
 }
 
@@ -197,9 +199,7 @@ static void perform(struct run *run)
                                                 .edit = edit,
                                                 .done = stored,
                                                 .arg = run};
-        enum status st = accounts_change(&run->storing);
-        if (st)
-            respond(run, st, NULL);
+        accounts_change(&run->storing);
         return;
     }
 
@@ -232,7 +232,7 @@ static void derive(void *arg)
 static void derived(void *arg)
 {
     struct run *run = arg;
-    if (!run->has_key)
+    if (!run->has_key) /* Argon2 needs 64 MiB, and may not get them. */
         respond(run, ST_NO_MEMORY, NULL);
     else if (run->command->flags & MC_DECRYPTS &&
              !mc_decrypt(&run->key, &run->encrypted, &run->call.text))
@@ -264,8 +264,8 @@ static void body_ended(void *arg, enum status st)
     const struct worker *worker = run->call.s3->worker;
     run->job = (struct pool_job){.run = derive, .done = derived, .arg = run, .loop = worker->loop};
 
-    if (st || !buf_ok(received(run)))
-        respond(run, st ? st : ST_NO_MEMORY, NULL);
+    if (st)
+        respond(run, st, NULL);
     else if (!(run->command->flags & (MC_DECRYPTS | MC_ENCRYPTS)))
         perform(run);
     else if (run->command->flags & MC_DECRYPTS && !mc_key_read(&run->key, &run->encrypted))
@@ -317,9 +317,6 @@ static void begin(struct s3 *s3)
 {
     static const struct http_body_sink sink = {body_received, body_ended};
     struct run *run = s3_state(s3, sizeof *run, run_clear);
-    if (!run)
-        return;
-
     run->command = (const struct mc_command *)s3->operation;
     if (s3->operation->target == ON_STORE && !check_sender(s3, run->command->flags & MC_STATUS))
         return;

@@ -24,8 +24,9 @@ struct mc_call {
     /* If this has a name, it is applied instead of `change`, which then serves only the logs. */
     struct group_change group_change;
     struct buf names; /* The array behind the list in `group_change`. */
-    struct buf out;   /* The response. If memory runs out, a translation marks it as failed. */
+    struct buf out;   /* The response. */
     const char *why;  /* A static text that replaces the error's default message, or NULL. */
+    bool is_corrupt;  /* A stored entry is invalid, so the result must not be used. */
 };
 
 /* A translation fills in the result, but neither stores anything nor responds. It runs again if

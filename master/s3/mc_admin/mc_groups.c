@@ -10,7 +10,6 @@ enum s3_error mc_find_group(struct mc_call *call, const char *name)
 {
     SCOPED_BUF entry = {};
     buf_addf(&entry, GROUP_ENTRY "%s", name);
-    call->out.failed |= !buf_ok(&entry);
     return mc_find_entry(call, buf_text(&entry)) ? S3_OK : S3_XMinioAdminNoSuchGroup;
 }
 
@@ -18,7 +17,7 @@ const struct group_list *mc_read_groups(struct mc_call *call)
 {
     if (!account_groups_list(&call->table, &call->groups)) {
         call->groups.count = 0;
-        call->out.failed = true;
+        call->is_corrupt = true;
     }
     return &call->groups;
 }
@@ -38,7 +37,6 @@ static enum s3_error change_group(struct mc_call *call, enum group_action action
 static void add_to(struct mc_call *call, struct group_names *list, const char *name)
 {
     buf_add(&call->names, (const void *)&name, sizeof name);
-    call->out.failed |= !buf_ok(&call->names);
     list->names = (const char **)(void *)call->names.data;
     list->count = call->names.len / sizeof name;
 }

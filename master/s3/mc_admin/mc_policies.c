@@ -29,7 +29,6 @@ static const char *find_policy(struct mc_call *call, const char *name)
     SCOPED_BUF entry = {};
     char alias[POLICY_ALIAS_SIZE];
     buf_addf(&entry, POLICY_ENTRY "%s", stored_name(name, alias));
-    call->out.failed |= !buf_ok(&entry);
 
     /* Groups and the sign-in secret also have the names of policy entries, but are no policies. */
     bool exists = strcmp(buf_text(&entry), WEB_SECRET_ENTRY) != 0 &&
@@ -122,7 +121,6 @@ static void each_name(struct mc_call *call, const char *list,
         if (*name)
             visit(call, stored_name(name, alias), result);
     }
-    call->out.failed |= !buf_ok(&copy) || !buf_ok(result);
 }
 
 static void add_statements(struct mc_call *call, const char *name, struct buf *out)
@@ -131,7 +129,7 @@ static void add_statements(struct mc_call *call, const char *name, struct buf *o
     SCOPED_JSON *policy = document ? json_parse(document, strlen(document), NULL) : NULL;
     const struct json *statements = json_member(policy, "Statement");
     bool is_single = json_is_map(statements);
-    out->failed |= document && !policy;
+    call->is_corrupt |= document && !policy;
 
     for (size_t i = 0; i < (is_single ? 1 : json_count(statements)); i++) {
         json_put_raw(out, NULL, ""); /* This adds the comma. */
@@ -171,8 +169,9 @@ void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out)
     json_open_array(out, "Statement");
     if (mc_find_key(call, user) == MC_USER)
         add_statements_of_user(call, out);
-    else
-        permissions_add_statements(out, call->found.permissions, buf_text(&call->found.prefixes));
+    else if (!permissions_add_statements(out, call->found.permissions,
+                                         buf_text(&call->found.prefixes)))
+        call->is_corrupt = true;
     json_close_array(out);
     json_close_object(out);
 }
@@ -205,7 +204,6 @@ static enum s3_error find_holder(struct mc_call *call, struct holder holder)
 static enum s3_error assign(struct mc_call *call, struct holder holder, struct buf *list)
 {
     account_text_set(&call->change.wanted, DETAIL_POLICIES, buf_text(list));
-    call->change.wanted.failed |= !buf_ok(list);
     buf_free(list);
     if (holder.is_group)
         return mc_change_group_policies(call, holder.name);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/access/web_session.h"
+#include "common/base/alloc.h"
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "common/format/network/query.h"
@@ -20,13 +21,8 @@ struct pair {
 /* `pairs` holds an array of struct pair. `rest` has the new pair's other fields. */
 static void add_pair(struct buf *pairs, const char *owner, const char *member, struct pair rest)
 {
-    buf_add(pairs, &(struct pair){}, sizeof(struct pair));
-    if (!buf_ok(pairs))
-        return;
-
-    struct pair *pair = (void *)(pairs->data + pairs->len - sizeof *pair);
-    *pair = (struct pair){strdup(owner), strdup(member), rest.expires_ms, rest.is_group};
-    pairs->failed = !pair->owner || !pair->member;
+    const struct pair pair = {xstrdup(owner), xstrdup(member), rest.expires_ms, rest.is_group};
+    buf_add(pairs, &pair, sizeof pair);
 }
 
 static int by_names(const void *left, const void *right)
@@ -43,10 +39,10 @@ static void put_owners(struct mc_call *call, struct buf *pairs, owner_writer *pu
 {
     struct pair *all = (void *)pairs->data;
     size_t count = pairs->len / sizeof *all;
-    if (count && buf_ok(pairs))
+    if (count)
         qsort(all, count, sizeof *all, by_names);
 
-    for (size_t first = 0, end = 1; buf_ok(pairs) && end <= count; end++)
+    for (size_t first = 0, end = 1; end <= count; end++)
         if (end == count || strcmp(all[first].owner, all[end].owner) != 0) {
             put(call, all + first, end - first);
             first = end;
@@ -56,7 +52,6 @@ static void put_owners(struct mc_call *call, struct buf *pairs, owner_writer *pu
         free(all[i].owner);
         free(all[i].member);
     }
-    call->out.failed |= !buf_ok(pairs);
     buf_free(pairs);
 }
 
@@ -179,7 +174,7 @@ static void put_user(struct mc_call *call, const struct pair *pairs, size_t coun
     json_open_object(&call->out, NULL);
     json_put_text(&call->out, "user", pairs->owner);
     put_members(&call->out, "policies", false, pairs, count);
-    if (groups.len || !buf_ok(&groups))
+    if (groups.len)
         put_mappings(call, "memberOfMappings", &groups, put_group);
     json_close_object(&call->out);
 }

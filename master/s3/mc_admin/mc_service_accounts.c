@@ -124,7 +124,6 @@ enum s3_error mc_show_service(struct mc_call *call)
         mc_merge_policies(call, call->found.details[DETAIL_PARENT], &policy);
     json_put_text(&call->out, "policy", buf_text(&policy));
     json_close_object(&call->out);
-    call->out.failed |= !buf_ok(&policy);
     return S3_OK;
 }
 

@@ -15,7 +15,7 @@ bool mc_find_entry(struct mc_call *call, const char *name)
     enum status st = account_request_find(&call->table, name, &found);
     account_text_free(&call->found);
     call->found = found;
-    call->out.failed |= st == ST_NO_MEMORY;
+    call->is_corrupt |= st == ST_CORRUPT;
     return !st;
 }
 

@@ -20,16 +20,19 @@ static const struct {
     {RIGHT_WRITE, "s3:DeleteObject"},        {RIGHT_WRITE, "s3:DeleteObjectVersion"},
     {RIGHT_WRITE, "s3:AbortMultipartUpload"}};
 
-/* Appends the pattern "BUCKET/FOLDER*" for a percent-encoded prefix, "/BUCKET/FOLDER". */
-static void add_pattern(struct buf *out, const char *prefix, size_t len)
+/* Appends the pattern "BUCKET/FOLDER*" for a percent-encoded prefix, "/BUCKET/FOLDER". Returns
+ * false if the prefix is invalid. */
+static bool add_pattern(struct buf *out, const char *prefix, size_t len)
 {
     char decoded[KEY_CAPACITY + 1];
     long count = key_decode(decoded, KEY_CAPACITY, prefix, len);
-    out->failed |= count < 0;
+    if (count < 0)
+        return false;
 
     for (long i = 1; i < count; i++)
         buf_addf(out, strchr("*?$", decoded[i]) ? "${%c}" : "%c", decoded[i]);
     buf_addc(out, '*');
+    return true;
 }
 
 /* Opens a statement for the first `len` bytes of the pattern, and its list of actions. */
@@ -37,7 +40,6 @@ static void open_statement(struct buf *out, const char *pattern, size_t len)
 {
     SCOPED_BUF resource = {};
     buf_addf(&resource, "arn:aws:s3:::%.*s", (int)len, pattern);
-    out->failed |= !buf_ok(&resource);
 
     json_open_object(out, NULL);
     json_put_text(out, "Effect", "Allow");
@@ -80,10 +82,10 @@ static void add_listing_statement(struct buf *out, const char *pattern)
     json_close_object(out);
 }
 
-void permissions_add_statements(struct buf *out, unsigned permissions, const char *prefixes)
+bool permissions_add_statements(struct buf *out, unsigned permissions, const char *prefixes)
 {
     if (!(permissions & (RIGHT_READ | RIGHT_WRITE)))
-        return;
+        return true;
 
     /* Each prefix follows a space. Without any, the permissions apply to the whole store. */
     for (const char *at = *prefixes ? prefixes : " /"; *at;) {
@@ -91,11 +93,12 @@ void permissions_add_statements(struct buf *out, unsigned permissions, const cha
         at = prefix + strcspn(prefix, " ");
 
         SCOPED_BUF pattern = {};
-        add_pattern(&pattern, prefix, (size_t)(at - prefix));
-        out->failed |= !buf_ok(&pattern);
+        if (!add_pattern(&pattern, prefix, (size_t)(at - prefix)))
+            return false;
 
         add_object_statement(out, permissions, buf_text(&pattern));
         if (permissions & RIGHT_LIST)
             add_listing_statement(out, buf_text(&pattern));
     }
+    return true;
 }

@@ -172,7 +172,7 @@ static bool take_ended(struct expiry *expiry)
     expiry->taken_at = 0;
 
     (void)pthread_mutex_lock(&expiry->lock);
-    bool complete = !expiry->overflowed && buf_ok(&expiry->ended);
+    bool complete = !expiry->overflowed;
     expiry->taken = expiry->ended;
     expiry->ended = (struct buf){};
     expiry->overflowed = false;
@@ -217,9 +217,6 @@ static void tick(void *arg)
 struct expiry *expiry_new(struct worker *worker)
 {
     struct expiry *expiry = timed_job_new(sizeof *expiry, worker, tick, TICK_MS);
-    if (!expiry)
-        return NULL;
-
     expiry->page = (struct catalog){.limit = PAGE, .names_only = true, .internal = true};
     expiry->removal = (struct removal){.worker = worker,
                                        .request = "expiry",

@@ -92,7 +92,6 @@ static void restore_lines(struct buf *lines)
         else if (strcmp(name, RCLONE_MD5) != 0 && strcmp(name, STORED_CHECKSUM) != 0)
             buf_addf(&restored, "%s: %s\n", strcmp(name, PLAIN_MD5) ? name : RCLONE_MD5, value);
 
-    restored.failed |= !buf_ok(lines);
     buf_free(lines);
     *lines = restored;
 }
@@ -136,8 +135,6 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
         return refusal(S3_InvalidArgument, "its size is not declared, or does not match " LABEL);
     if (size)
         restore_lines(lines);
-    if (!buf_ok(lines))
-        return refusal(S3_InternalError, status_text(ST_NO_MEMORY));
     return (struct restore){.is_restore = true};
 }
 

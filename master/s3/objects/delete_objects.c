@@ -124,8 +124,7 @@ static bool add_object(struct deleting *deleting)
 
     if (deleting->has_size && !size_tag_add(&deleting->match, deleting->size))
         deleting->error = S3_PreconditionFailed;
-    if (key->len <= s3->bucket_len || !buf_ok(key) || !buf_ok(&deleting->match) ||
-        !buf_ok(&deleting->version))
+    if (key->len <= s3->bucket_len)
         return false;
     deleting->count++;
     if (deleting->count > OBJECTS_MAX)
@@ -269,9 +268,6 @@ void s3_delete_objects(struct s3 *s3)
         .done = document_read};
 
     struct deleting *deleting = s3_state(s3, sizeof *deleting, deleting_clear);
-    if (!deleting)
-        return;
-
     deleting->removal = (struct removal){.worker = s3->worker,
                                          .request = http_request_id(s3->req),
                                          .each = each_deleted,

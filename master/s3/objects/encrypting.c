@@ -70,7 +70,7 @@ enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct
     put->arrived = &encrypting->arrived;
     put->source = encrypting->source = cipher_source_encrypting(&spec);
     put->md5[0] = 0;
-    return put->source ? ST_OK : ST_NO_MEMORY;
+    return put->source ? ST_OK : ST_INTERNAL;
 }
 
 /*

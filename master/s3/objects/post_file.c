@@ -19,9 +19,6 @@ void post_file_explain(struct post_file *file, enum multipart_result result)
     } else if (result == MULTIPART_FILE_COUNT) {
         file->error = S3_IncorrectNumberOfFilesInPostRequest;
         why = "A form must contain exactly one field named 'file'";
-    } else if (result == MULTIPART_NO_MEMORY) {
-        file->error = S3_InternalError;
-        why = status_text(ST_NO_MEMORY);
     }
 
     (void)snprintf(file->why, sizeof file->why, "%s", why);

@@ -18,6 +18,7 @@
 #include <strings.h>
 
 #include "common/access/post_policy.h"
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/network/scheme.h"
 #include "common/format/xml.h"
@@ -68,11 +69,6 @@ static bool refuse_field(struct s3 *s3, enum s3_error error, const char *name, c
     return false;
 }
 
-static bool check_memory(struct s3 *s3, const struct buf *buf)
-{
-    return s3_check(s3, buf_ok(buf) ? ST_OK : ST_NO_MEMORY, NULL);
-}
-
 /* --- The fields. Each step returns false if it has refused the request. --- */
 
 static void add_field(struct buf *list, const char *name, const char *value, size_t len)
@@ -109,8 +105,6 @@ static bool expand_fields(struct s3 *s3)
     for (size_t at = 0; multipart_next_field(&parser->fields, &at, &name, &value);) {
         if (!strncasecmp(name, "x-ignore-", strlen("x-ignore-")))
             continue;
-        if (!check_memory(s3, &post->fields))
-            return false;
         if (strcmp(multipart_field(&parser->fields, name), value) != 0)
             return refuse_field(s3, S3_InvalidArgument, name, "has two values. Send it only once");
         if (!strcasecmp(name, "bucket") && strcmp(field(s3, name), value) != 0)
@@ -125,8 +119,6 @@ static bool expand_fields(struct s3 *s3)
                                 "is too long with the file's name in it");
     }
 
-    if (!check_memory(s3, &post->fields))
-        return false;
     const char *key = field(s3, "key");
     if (!key || !*key)
         return refuse_field(s3, S3_InvalidArgument, "key",
@@ -246,8 +238,6 @@ static bool add_tagging(struct s3 *s3, const char *document)
     }
     buf_addc(headers, 0);
 
-    if (st == ST_NO_MEMORY)
-        return s3_check(s3, st, NULL);
     if (!good)
         return refuse_field(s3, S3_MalformedXML, "tagging",
                             "must be a <Tagging> document with a <TagSet> of <Tag> elements");
@@ -331,8 +321,6 @@ static bool build_put(struct s3 *s3)
     /* If the host name has the bucket, the path begins only with the slash. */
     key_encode(&post->path, s3->key.bytes, s3->host_bucket[0] ? 1 : s3->bucket_len);
     key_encode(&post->path, key, strlen(key));
-    if (!check_memory(s3, &post->headers) || !check_memory(s3, &post->path))
-        return false;
 
     post->head = (struct http_head){.method = HTTP_PUT,
                                     .method_name = s3->sent->method_name,
@@ -377,9 +365,8 @@ static size_t fields_received(void *arg, const char *data, size_t len)
     size_t before = body->len, file_at = 0;
     buf_add(body, data, len < MULTIPART_FIELDS_MAX ? len : MULTIPART_FIELDS_MAX);
 
-    enum multipart_result result = MULTIPART_NO_MEMORY;
-    if (buf_ok(body))
-        result = multipart_read_fields(&s3->post->file.parser, body->data, body->len, &file_at);
+    enum multipart_result result =
+        multipart_read_fields(&s3->post->file.parser, body->data, body->len, &file_at);
     if (result) {
         if (result != MULTIPART_MORE)
             refuse_body(s3, result);
@@ -435,11 +422,7 @@ void s3_read_post_object(struct s3 *s3, void (*ready)(void *s3))
         return;
     }
 
-    s3->post = calloc(1, sizeof *s3->post);
-    if (!s3->post) {
-        s3_fail(s3, ST_NO_MEMORY, NULL);
-        return;
-    }
+    s3->post = xcalloc(1, sizeof *s3->post);
     if (!multipart_begin(&s3->post->file.parser, type)) {
         s3_refuse(s3, S3_MalformedPOSTRequest,
                   "The Content-Type has no valid boundary. Let the HTTP client set that header");
@@ -537,7 +520,6 @@ int s3_post_result(struct s3 *s3, const char *md5)
         buf_addf(&s3->xml, "<ETag>\"%s\"</ETag>", md5);
     }
 
-    if (buf_ok(&location))
-        http_reply_header(s3->req, "Location", location.data);
+    http_reply_header(s3->req, "Location", location.data);
     return status;
 }

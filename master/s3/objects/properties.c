@@ -49,8 +49,6 @@ void s3_find_properties_eager(struct s3 *s3,
                               void (*found)(struct s3 *s3, const struct stored *object))
 {
     struct property_request *request = s3_state(s3, sizeof *request, request_clear);
-    if (!request)
-        return;
     request->found = found;
     s3_find_version_eager(s3, &request->object, looked_up, request);
 }
@@ -127,10 +125,8 @@ static void submit_change(struct s3 *s3, const struct stored *object)
         return;
     }
 
-    if (!check_sidecar_support(s3))
-        return;
-    if (edit_submit(s3->worker, &s3->key, &sidecar_flow, &op))
-        s3_fail(s3, ST_NO_MEMORY, NULL);
+    if (check_sidecar_support(s3))
+        edit_submit(s3->worker, &s3->key, &sidecar_flow, &op);
 }
 
 void s3_change_property(struct s3 *s3, const char *name, const char *value, int status)
@@ -138,11 +134,6 @@ void s3_change_property(struct s3 *s3, const char *name, const char *value, int 
     struct buf copy = {};
     buf_adds(&copy, value); /* The value may belong to the state that is about to be replaced. */
     struct property_request *request = s3_state(s3, sizeof *request, request_clear);
-    if (!request) {
-        buf_free(&copy);
-        return;
-    }
-
     request->value = copy;
     request->change = (struct sidecar_operation){name, buf_text(&request->value),
                                                  s3_nonempty_header(s3, IMPORT_HEADER)};
@@ -151,7 +142,7 @@ void s3_change_property(struct s3 *s3, const char *name, const char *value, int 
 
     if (request->change.import && !s3_may_import(s3))
         s3_fail(s3, ST_DENIED, NULL);
-    else if (s3_check(s3, buf_ok(&copy) ? ST_OK : ST_NO_MEMORY, NULL))
+    else
         s3_find_version_eager(s3, &request->object, looked_up, request);
 }
 
@@ -173,13 +164,9 @@ static void document_read(void *state)
     const struct property_document *document = state;
     struct s3 *s3 = document->s3;
     SCOPED_XML *root = NULL;
-    enum status st = buf_ok(&s3->document) ? ST_OK : ST_NO_MEMORY;
-    if (!st && s3->document.len)
-        st = xml_parse(&root, s3->document.data, s3->document.len);
-
-    if (st == ST_BAD_REQUEST)
+    if (s3->document.len && xml_parse(&root, s3->document.data, s3->document.len))
         s3_refuse(s3, S3_MalformedXML, NULL);
-    else if (s3_check(s3, st, NULL))
+    else
         document->parsed(s3, root);
 }
 
@@ -187,9 +174,6 @@ static void read_property(struct s3 *s3, const char *root, bool may_be_empty,
                           void (*parsed)(struct s3 *s3, const struct xml *root))
 {
     struct property_document *document = s3_state(s3, sizeof *document, NULL);
-    if (!document)
-        return;
-
     document->parsed = parsed;
     document->kind = (struct s3_document){.root = root,
                                           .may_be_empty = may_be_empty,

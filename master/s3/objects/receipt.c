@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
@@ -64,9 +65,9 @@ static bool read_members(struct receipt *receipt, const struct json *json)
 
 struct receipt *receipt_parse(const char *text)
 {
-    struct receipt *receipt = calloc(1, sizeof *receipt);
+    struct receipt *receipt = xcalloc(1, sizeof *receipt);
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
-    if (receipt && !read_members(receipt, json)) {
+    if (!read_members(receipt, json)) {
         receipt_free(receipt);
         receipt = NULL;
     }

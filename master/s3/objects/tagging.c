@@ -55,8 +55,7 @@ static void tagging_parsed(struct s3 *s3, const struct xml *root)
                   "the body must have a TagSet, in which each Tag has a Key and a Value");
     else if (why)
         s3_refuse(s3, S3_InvalidTag, why);
-    else if (s3_check(s3, buf_ok(&tags) ? ST_OK : ST_NO_MEMORY, NULL) &&
-             s3_check_new_tags(s3, buf_text(&tags)))
+    else if (s3_check_new_tags(s3, buf_text(&tags)))
         s3_change_property(s3, PROPERTY_TAGS, buf_text(&tags), 200);
 }
 
@@ -98,5 +97,5 @@ bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *t
         s3_refuse(s3, S3_InvalidTag, why);
         return false;
     }
-    return s3_check(s3, buf_ok(tags) ? ST_OK : ST_NO_MEMORY, NULL);
+    return true;
 }

@@ -9,22 +9,17 @@
 #include "master/shards/map/shards.h"
 
 struct http_call *shards_call(struct worker *worker, unsigned shard,
-                              const struct http_call_spec *spec, enum status *st)
+                              const struct http_call_spec *spec)
 {
     char address[SHARD_ADDRESS];
     SCOPED_BUF url = {};
     struct http_call_spec absolute = *spec;
-    *st = ST_SHARD_UNAVAILABLE;
     if (!shards_address(worker->master->shards, shard, address))
         return NULL;
 
     buf_addf(&url, "%s%s%s", url_scheme(), address, spec->url);
     absolute.url = buf_text(&url);
-    struct http_call *call = NULL;
-    if (buf_ok(&url))
-        call = http_call_start(worker->client, &absolute);
-    *st = call ? ST_OK : ST_NO_MEMORY;
-    return call;
+    return http_call_start(worker->client, &absolute);
 }
 
 uint64_t shards_response_version(const struct http_call *call, unsigned shard)

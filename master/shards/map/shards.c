@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "master/index/trust.h"
@@ -78,7 +79,7 @@ bool shards_keep_volumes(struct shards *shards)
 
 /* --- updates from the index --- */
 
-/* Parses the index's entry. Returns NULL if it is invalid or memory runs out. */
+/* Parses the index's entry. Returns NULL if it is invalid. */
 static struct shard_map *read_map(const struct shards *shards, const char *text)
 {
     if (*text) {
@@ -88,11 +89,9 @@ static struct shard_map *read_map(const struct shards *shards, const char *text)
 
     /* The index has no map, so this store has a single shard, or this master has yet to join. */
     struct shard_map *map = shard_map_new(1);
-    if (map) {
-        map->count = map->last = 1;
-        map->self = !shards->wants_to_join; /* This is shard 1, or has no name yet (0). */
-        map->shards[0] = (struct shard){.name = 1};
-    }
+    map->count = map->last = 1;
+    map->self = !shards->wants_to_join; /* This is shard 1, or has no name yet (0). */
+    map->shards[0] = (struct shard){.name = 1};
     return map;
 }
 
@@ -134,21 +133,18 @@ bool shards_load_map(void *arg, const char *text, bool restored)
 {
     struct shards *shards = arg;
     struct shard_map *map = text ? read_map(shards, text) : NULL;
-    struct peer *peers = map ? calloc(map->count, sizeof *peers) : NULL;
 
-    /* `peers` is NULL if the entry is unreadable or invalid, or if memory has run out. The old map
-     * then stays, but `map_unreadable` keeps this shard from serving keys. */
+    /* If the entry is unreadable or invalid, the old map stays, but `map_unreadable` keeps this
+     * shard from serving keys. */
     (void)pthread_rwlock_wrlock(&shards->lock);
-    if (peers)
-        replace(shards, map, peers);
-    else
-        free(map);
-    shards->map_unreadable = !peers;
+    if (map)
+        replace(shards, map, xcalloc(map->count, sizeof *shards->peers));
+    shards->map_unreadable = !map;
     shards->restored = restored;
     if (text && *text)
         shards->active = true;
     shards_release(shards);
-    return peers != NULL;
+    return map != NULL;
 }
 
 /* --- keys --- */

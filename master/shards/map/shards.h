@@ -110,7 +110,7 @@ const char *shards_why(struct shards *shards, unsigned shard, char text[SHARDS_W
 enum { SHARDS_WAIT_MS = 2000 };
 
 /* Receives the shard to ask for a key, or 0 for this shard. The other shard may redirect again. On
- * failure, `st` is ST_SHARD_UNAVAILABLE, ST_LAGGING or ST_NO_MEMORY. */
+ * failure, `st` is ST_SHARD_UNAVAILABLE or ST_LAGGING. */
 typedef void shards_located(void *arg, enum status st, unsigned shard);
 
 /* Finds the shard for a key, waiting if the key is in flight. Calls `located` once, usually before
@@ -129,8 +129,7 @@ void shards_await_trust_eager(struct worker *worker, void (*done)(void *arg, enu
  * of keys in flight, it first waits until that batch has been handed over. The destination may
  * already have changed those keys, so the scan would see outdated records.
  *
- * If the job cannot run, `refused` is called with the job's `arg`, and `why` may be NULL. If there
- * is no memory to post the refusal, `refused` is called at once.
+ * If the job cannot run, `refused` is called with the job's `arg`, and `why` may be NULL.
  */
 typedef void shards_refused(void *arg, enum status st, const char *why);
 void shards_submit(struct worker *worker, struct pool_job *job, shards_refused *refused);
@@ -141,10 +140,10 @@ void shards_submit_list(struct worker *worker, struct pool_job *job, shards_refu
 
 /* --- requests to any shard, including this one (call.c) --- */
 
-/* Starts a request to a shard. `spec->url` is only the path and query. On failure, returns NULL and
- * sets *st to ST_SHARD_UNAVAILABLE if the shard is down, or to ST_NO_MEMORY. */
+/* Starts a request to a shard. `spec->url` is only the path and query. Returns NULL if the shard
+ * is down. */
 struct http_call *shards_call(struct worker *worker, unsigned shard,
-                              const struct http_call_spec *spec, enum status *st) MUST_CHECK;
+                              const struct http_call_spec *spec) MUST_CHECK;
 
 /* Returns the version of the list that the shard had when it began its response. Returns 0 if the
  * response did not come from that shard. */

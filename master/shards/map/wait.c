@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/pool.h"
 #include "master/index/trust.h"
 #include "master/shards/map/state.h"
@@ -79,17 +80,9 @@ static void wait_start(struct wait *first)
     if (wait_check(first))
         return;
 
-    struct wait *wait = malloc(sizeof *wait);
-    first->timer = NULL;
-    if (wait)
-        first->timer = loop_timer_new(first->worker->loop, wait_due, wait);
-    if (!first->timer) {
-        free(wait);
-        (void)first->check(first, ST_NO_MEMORY);
-        return;
-    }
-
+    struct wait *wait = xmalloc(sizeof *wait);
     *wait = *first;
+    wait->timer = loop_timer_new(wait->worker->loop, wait_due, wait);
     loop_timer_set(wait->timer, POLL_MS);
 }
 
@@ -158,12 +151,7 @@ static void deliver_refusal(void *arg)
 static void refuse(struct worker *worker, shards_refused *refused, void *arg, enum status st,
                    const char *why)
 {
-    struct refusal *refusal = malloc(sizeof *refusal + SHARDS_WHY);
-    if (!refusal) {
-        refused(arg, st, why);
-        return;
-    }
-
+    struct refusal *refusal = xmalloc(sizeof *refusal + SHARDS_WHY);
     *refusal = (struct refusal){{.fn = deliver_refusal, .arg = refusal}, refused, arg, st};
     (void)snprintf(refusal->why, SHARDS_WHY, "%s", why ? why : "");
     loop_post(worker->loop, &refusal->message);

@@ -1,6 +1,7 @@
 /* Tells index/clock.h what time it is on the volume servers, by the Date of their responses. */
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/http/client/http_client.h"
 #include "common/http/conditions.h"
 #include "master/index/clock.h"
@@ -28,9 +29,9 @@ static int compare_times(const void *a, const void *b)
 void check_report_dates(const struct health_check *health)
 {
     struct master *master = health->worker->master;
-    uint64_t *times = malloc((health->count + 1) * sizeof *times);
+    uint64_t *times = xmalloc((health->count + 1) * sizeof *times);
     size_t count = 0;
-    for (size_t i = 0; times && i < health->count; i++) {
+    for (size_t i = 0; i < health->count; i++) {
         const struct check *check = health->checks[i];
         if (check->date_ms && !volumes_is_removed(master->volumes, check_volume_name(check)))
             times[count++] = check->date_ms;

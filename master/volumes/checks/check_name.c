@@ -58,6 +58,5 @@ void check_send_name(struct check *check, const struct volume_report *report)
                                         .timeout_ms = NAME_TIMEOUT_MS};
 
     check->name_sent_ms = now;
-    if (buf_ok(&url))
-        check->name_call = http_call_start(worker->client, &spec);
+    check->name_call = http_call_start(worker->client, &spec);
 }

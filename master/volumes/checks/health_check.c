@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/base/loop.h"
@@ -81,7 +82,7 @@ static void check_finished(void *arg, struct http_call *call, enum status st)
     report_completion(check);
 }
 
-/* Sends a check to the volume's current address. If out of memory, a later tick tries again. */
+/* Sends a check to the volume's current address. */
 static void send_check(struct check *check)
 {
     struct worker *worker = check->health->worker;
@@ -94,8 +95,7 @@ static void send_check(struct check *check)
     check->needs_repeat = true;
     check->call = webdav_owner_request(check->webdav, check->address, facts.id[0] ? facts.id : NULL,
                                        check_finished, check);
-    if (check->call)
-        volumes_check_started(worker->master->volumes, check->volume);
+    volumes_check_started(worker->master->volumes, check->volume);
 }
 
 /* Checks the volume again after claims have succeeded or the volume has accepted the shard list, so
@@ -110,25 +110,14 @@ static void claims_settled(void *arg)
 /* Creates the check state for any volumes that have been added since the last tick. */
 static void add_checks(struct health_check *health, size_t count)
 {
-    struct check **more = realloc(health->checks, (count + 1) * sizeof(struct check *));
-    if (!more)
-        return;
-    health->checks = more;
+    health->checks = xreallocarray(health->checks, count + 1, sizeof(struct check *));
 
     while (health->count < count) {
-        struct check *check = calloc(1, sizeof *check);
-        if (!check)
-            return;
+        struct check *check = xcalloc(1, sizeof *check);
         check->health = health;
         check->volume = health->count;
         check->webdav = webdav_owner_new(health->worker);
-        if (check->webdav)
-            check->claims = claims_new(health->worker, check->webdav, claims_settled, check);
-        if (!check->claims) {
-            webdav_owner_free(check->webdav);
-            free(check);
-            return;
-        }
+        check->claims = claims_new(health->worker, check->webdav, claims_settled, check);
         health->checks[health->count++] = check;
     }
 }
@@ -211,19 +200,11 @@ static void health_tick(void *arg)
 
 struct health_check *health_check_new(struct worker *worker)
 {
-    struct health_check *health = calloc(1, sizeof *health);
-    if (!health)
-        return NULL;
-
+    struct health_check *health = xcalloc(1, sizeof *health);
     health->worker = worker;
     health->timer = loop_timer_new(worker->loop, health_tick, health);
     health->votes = votes_new(worker->master);
     health->members = member_list_new(worker);
-    if (!health->timer || !health->votes || !health->members) {
-        health_check_free(health);
-        return NULL;
-    }
-
     loop_timer_set(health->timer, 0);
     return health;
 }
@@ -233,9 +214,6 @@ struct health_check *health_check_new(struct worker *worker)
 void health_check_free(void *job)
 {
     struct health_check *health = job;
-    if (!health)
-        return;
-
     loop_timer_free(health->timer);
     for (size_t i = 0; i < health->count; i++) {
         if (health->checks[i]->call)

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
@@ -87,20 +88,17 @@ static void copy_owner(struct disk_owner *to, const struct disk_health *disk)
     (void)!owner_parse(&to->owner, to->other_shard ? disk->other : disk->owner);
 }
 
-/* A volume server reports owners either for all of its disks or for none. If memory runs out, the
- * disks or their owners are left out of the report. */
+/* A volume server reports owners either for all of its disks or for none. */
 static void copy_disks(struct volume_report *report, const struct volume_health *health)
 {
     size_t count = health->disk_count;
     if (!count)
         return;
 
-    report->subvolumes = calloc(count, sizeof *report->subvolumes);
-    if (!report->subvolumes)
-        return;
+    report->subvolumes = xcalloc(count, sizeof *report->subvolumes);
     report->subvolume_count = count;
     if (health->disks[0].has_owners)
-        report->owners = calloc(count, sizeof *report->owners);
+        report->owners = xcalloc(count, sizeof *report->owners);
 
     for (size_t i = 0; i < count; i++) {
         copy_disk(&report->subvolumes[i], &health->disks[i]);
@@ -131,8 +129,6 @@ void probe_parse(struct volume_report *report, const char *text, size_t len)
 {
     SCOPED_VOLUME_HEALTH health = {};
     enum status st = volume_health_read(&health, json_parse(text, len, NULL));
-    if (st == ST_NO_MEMORY)
-        return;
 
     report->release = st ? RELEASE_CURRENT : release_of_version(health.version);
     if (report->release == RELEASE_REFUSED) {

@@ -15,7 +15,7 @@ struct worker;
 
 /*
  * Starts a health check on the worker's event loop, with a timeout of --voltimeout. `done` is
- * called as for http_call_start(). Returns NULL, and calls nothing, if memory runs out.
+ * called as for http_call_start().
  *
  * `id` is the identity of the volume that is expected at `address`, or NULL if any server may
  * respond. The request carries this master's epoch only if `id` is set.

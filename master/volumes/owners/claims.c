@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -92,9 +93,7 @@ struct claims {
 struct claims *claims_new(struct worker *worker, struct webdav_owner *webdav,
                           void (*settled)(void *arg), void *arg)
 {
-    struct claims *claims = calloc(1, sizeof *claims);
-    if (!claims)
-        return NULL;
+    struct claims *claims = xcalloc(1, sizeof *claims);
     claims->worker = worker;
     claims->webdav = webdav;
     claims->settled = settled;
@@ -104,9 +103,6 @@ struct claims *claims_new(struct worker *worker, struct webdav_owner *webdav,
 
 void claims_free(struct claims *claims)
 {
-    if (!claims)
-        return;
-
     for (size_t i = 0; i < claims->count; i++)
         if (claims->disks[i].call)
             http_call_cancel(claims->disks[i].call);
@@ -123,8 +119,8 @@ void claims_free(struct claims *claims)
 /* --- Requests --- */
 
 /* Starts a POST that sets the owner of a disk. `owner` is an owner line, "gone" or "none". `saw` is
- * the epoch to be replaced, and may be NULL. If `if_empty` is set, the disk must have no objects.
- * Returns NULL if memory runs out. */
+ * the epoch to be replaced, and may be NULL. If `if_empty` is set, the disk must have no
+ * objects. */
 static struct http_call *post(struct claims *claims, const char *disk, const char *owner,
                               const struct epoch *saw, bool if_empty,
                               void (*done)(void *arg, struct http_call *call, enum status st),
@@ -152,10 +148,7 @@ static struct http_call *post(struct claims *claims, const char *disk, const cha
         .done = done,
         .arg = arg,
         .timeout_ms = CLAIM_MS + volumes_spin_up_ms(claims->worker->master->volumes, NULL)};
-    struct http_call *call = NULL;
-    if (buf_ok(&line))
-        call = volume_request_at(claims->worker, claims->address, path, SEND_AS_SHARD, &spec);
-    return call;
+    return volume_request_at(claims->worker, claims->address, path, SEND_AS_SHARD, &spec);
 }
 
 static void claim_done(void *arg, struct http_call *call, enum status st);
@@ -180,10 +173,9 @@ static void claim_next(struct claims *claims)
             continue;
 
         owner_write(&claims->owner, &line);
-        if (buf_ok(&line))
-            disk->call = post(claims, disk->name, buf_text(&line), &disk->saw, disk->if_empty,
-                              claim_done, disk);
-        claims->in_progress += disk->call != NULL;
+        disk->call =
+            post(claims, disk->name, buf_text(&line), &disk->saw, disk->if_empty, claim_done, disk);
+        claims->in_progress++;
     }
 }
 
@@ -249,9 +241,8 @@ static void send_list(struct claims *claims, const char *list)
                                         .done = list_sent,
                                         .arg = claims,
                                         .timeout_ms = CLAIM_MS};
-    if (buf_ok(&claims->list))
-        claims->list_call =
-            volume_request_at(claims->worker, claims->address, ROUTE_SHARDS, SEND_AS_OWNER, &spec);
+    claims->list_call =
+        volume_request_at(claims->worker, claims->address, ROUTE_SHARDS, SEND_AS_OWNER, &spec);
 }
 
 /* --- Checking the owners of all disks --- */
@@ -266,13 +257,11 @@ static struct disk *disk_at(struct claims *claims, size_t i, const char *name)
  * claim may be in progress. */
 static void reset_disks(struct claims *claims, const struct volume_report *report)
 {
-    struct disk *more = realloc(claims->disks, (report->subvolume_count + 1) * sizeof *more);
-    if (!more)
-        return; /* A later health check tries again. */
-    claims->disks = more;
+    claims->disks =
+        xreallocarray(claims->disks, report->subvolume_count + 1, sizeof *claims->disks);
 
     for (size_t i = 0; i < report->subvolume_count; i++) {
-        struct disk *disk = &more[i];
+        struct disk *disk = &claims->disks[i];
         const char *name = report->subvolumes[i].name;
         int refused = disk_at(claims, i, name) ? disk->refused : 0;
         *disk = (struct disk){.claims = claims, .refused = refused};
@@ -330,7 +319,7 @@ static enum ownership check_shards(struct claims *claims, struct volume_report *
 {
     SCOPED_BUF list = {};
     enum ownership best = sharing_judge(claims->worker->master, claims->name, report, root, &list);
-    if (!list.len || !buf_ok(&list))
+    if (!list.len)
         return best;
 
     if (report->kind == VOLUME_WEBDAV)

@@ -14,11 +14,10 @@ struct worker;
 
 /* Creates the claim state for one volume. `webdav` belongs to the caller, and is used to write the
  * owner if the volume is a WebDAV volume. `settled(arg)` is called when the volume should be
- * checked again, because claims have succeeded or the volume has accepted the shard list. Returns
- * NULL if memory runs out. */
+ * checked again, because claims have succeeded or the volume has accepted the shard list. */
 struct claims *claims_new(struct worker *worker, struct webdav_owner *webdav,
                           void (*settled)(void *arg), void *arg) MUST_CHECK;
-/* Cancels the requests in progress and frees `claims`, which may be NULL. */
+/* Cancels the requests in progress and frees `claims`. */
 void claims_free(struct claims *claims);
 
 /*

@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/format/placement/shard_map.h"
 #include "master/context.h"
 #include "master/index/index.h"
@@ -32,13 +33,9 @@ void sharing_add_other(struct sharing *sharing, const char *line, bool active)
         return;
     other.active = active && !owner_has_released(&other.owner);
 
-    struct disk_owner *more = realloc(sharing->others, (sharing->other_count + 1) * sizeof *more);
-    if (!more) {
-        sharing->failed = true;
-        return;
-    }
-    sharing->others = more;
-    more[sharing->other_count++] = other;
+    sharing->others =
+        xreallocarray(sharing->others, sharing->other_count + 1, sizeof *sharing->others);
+    sharing->others[sharing->other_count++] = other;
 }
 
 void sharing_free(struct sharing *sharing)
@@ -57,7 +54,7 @@ bool sharing_applies(const struct master *master, struct volume_report *report)
     unsigned self = shards_self(master->shards);
     if (!report->responded || report->foreign)
         return true;
-    if (self == (found->shard ? found->shard : 1) && !found->failed && buf_ok(&found->list))
+    if (self == (found->shard ? found->shard : 1))
         return true;
 
     report->claims = 1; /* This makes writes wait for the next check. */

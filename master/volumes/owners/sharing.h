@@ -24,7 +24,6 @@ struct sharing {
      * shards. (webdav_shards.c also uses this array to hold shard 1's owner during a round.) */
     struct disk_owner *others;
     size_t other_count;
-    bool failed; /* Memory ran out, so the information is incomplete. */
 };
 /* Parses an owner line and adds it to `others`. A NULL or invalid line is ignored. */
 void sharing_add_other(struct sharing *sharing, const char *line, bool active);

@@ -39,6 +39,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -274,16 +275,12 @@ void votes_update(struct votes *votes)
     trust_set_voted(votes->master, state);
 }
 
-/* If memory runs out, the volume counts as unchecked until its next check. */
 bool votes_record(struct votes *votes, size_t volume, enum vote vote)
 {
     if (volume >= votes->count) {
-        enum vote *more = realloc(votes->of, (volume + 1) * sizeof *more);
-        if (!more)
-            return false;
-        votes->of = more;
+        votes->of = xreallocarray(votes->of, volume + 1, sizeof *votes->of);
         while (votes->count <= volume)
-            more[votes->count++] = VOTE_UNCHECKED;
+            votes->of[votes->count++] = VOTE_UNCHECKED;
     }
 
     /* A volume of another store keeps that vote while it is offline, and while the master tries to
@@ -306,9 +303,7 @@ const char *votes_hold(const struct votes *votes)
 
 struct votes *votes_new(struct master *master)
 {
-    struct votes *votes = calloc(1, sizeof *votes);
-    if (!votes)
-        return NULL;
+    struct votes *votes = xcalloc(1, sizeof *votes);
     votes->master = master;
     votes->started_ms = loop_now_ms();
     votes_update(votes);
@@ -317,7 +312,6 @@ struct votes *votes_new(struct master *master)
 
 void votes_free(struct votes *votes)
 {
-    if (votes)
-        free(votes->of);
+    free(votes->of);
     free(votes);
 }

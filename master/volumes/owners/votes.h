@@ -28,7 +28,6 @@ enum vote {
     VOTES
 };
 
-/* Returns NULL if memory runs out. */
 struct votes *votes_new(struct master *master) MUST_CHECK;
 void votes_free(struct votes *votes);
 

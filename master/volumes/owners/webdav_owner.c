@@ -30,6 +30,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -118,16 +119,13 @@ struct webdav_owner {
 
 struct webdav_owner *webdav_owner_new(struct worker *worker)
 {
-    struct webdav_owner *webdav = calloc(1, sizeof *webdav);
-    if (webdav)
-        webdav->worker = worker;
+    struct webdav_owner *webdav = xcalloc(1, sizeof *webdav);
+    webdav->worker = worker;
     return webdav;
 }
 
 void webdav_owner_free(struct webdav_owner *webdav)
 {
-    if (!webdav)
-        return;
     if (webdav->release.call)
         http_call_cancel(webdav->release.call);
     webdav_shards_free(&webdav->shards);
@@ -171,7 +169,7 @@ static void write_body(struct webdav_owner *webdav)
 }
 
 /* Starts a request for a file in the volume's /.larder/. A PUT writes the owner line if the file is
- * an owner file, and otherwise the new shard list. Returns NULL if memory runs out. */
+ * an owner file, and otherwise the new shard list. */
 static struct http_call *start(struct webdav_owner *webdav, const char *method, const char *address,
                                const char *file,
                                void (*done)(void *arg, struct http_call *call, enum status st),
@@ -194,8 +192,6 @@ static struct http_call *start(struct webdav_owner *webdav, const char *method, 
         spec.body = buf_text(body);
         spec.body_length = (int64_t)body->len;
     }
-    if (!buf_ok(&webdav->body))
-        return NULL;
 
     webdav->sent_ms = loop_now_ms();
     return volume_request_at(webdav->worker, address, path, SEND_ANONYMOUSLY, &spec);
@@ -377,13 +373,8 @@ static void read_owner(struct webdav_owner *webdav, int status, const char *text
 /* Reports the volume as one disk, with the owner that was last read. */
 static void report_owner(const struct webdav_owner *webdav, struct volume_report *report)
 {
-    report->subvolumes = calloc(1, sizeof *report->subvolumes);
-    report->owners = calloc(1, sizeof *report->owners);
-    if (!report->subvolumes || !report->owners) {
-        report->waits = true;
-        return;
-    }
-
+    report->subvolumes = xcalloc(1, sizeof *report->subvolumes);
+    report->owners = xcalloc(1, sizeof *report->owners);
     report->recent = loop_now_ms() - webdav->claimed_ms < CLEAN_MS;
     report->subvolume_count = 1;
     report->subvolumes->state = VOLUME_UP;

@@ -17,9 +17,8 @@ struct webdav_owner;
 struct volume_report;
 struct worker;
 
-/* Returns NULL if memory runs out. */
 struct webdav_owner *webdav_owner_new(struct worker *worker) MUST_CHECK;
-/* Cancels a release that is in progress and frees `webdav`, which may be NULL. */
+/* Cancels a release that is in progress and frees `webdav`. */
 void webdav_owner_free(struct webdav_owner *webdav);
 
 /* Starts the next request to the volume at `address`. This is a health check or, for a WebDAV

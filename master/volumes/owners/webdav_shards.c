@@ -75,8 +75,7 @@ void webdav_shards_begin(struct webdav_shards *shards, unsigned self)
     shards->current = 1;
     shards->step = WEBDAV_LIST;
 
-    if (shards->new_list.len && buf_ok(&shards->new_list) &&
-        loop_now_ms() - shards->read_ms < WEBDAV_INACTIVE_MS)
+    if (shards->new_list.len && loop_now_ms() - shards->read_ms < WEBDAV_INACTIVE_MS)
         remove_next(shards);
 }
 
@@ -145,12 +144,10 @@ void webdav_shards_report(const struct webdav_shards *shards, struct volume_repo
     bool heard = loop_now_ms() - shards->changed_ms < WEBDAV_INACTIVE_MS;
 
     buf_adds(&sharing->list, buf_text(&found->list));
-    sharing->failed = found->failed || !buf_ok(&found->list);
     for (size_t i = 0; !shards->self && i < found->other_count; i++) {
         SCOPED_BUF line = {};
         owner_write(&found->others[i].owner, &line);
         sharing_add_other(sharing, buf_text(&line), heard);
-        sharing->failed = sharing->failed || !buf_ok(&line);
     }
 
     if (shards->self > 1 && !first)

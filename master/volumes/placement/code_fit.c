@@ -130,8 +130,7 @@ static bool has_enough(struct volumes *volumes, enum fragment_volumes which, str
         zone_sizes_advise(&usable, &all, code, replicas, &text);
     }
 
-    (void)snprintf(why, CODE_FIT_WHY, "%s",
-                   buf_ok(&text) ? buf_text(&text) : "too few volumes accept fragments");
+    (void)snprintf(why, CODE_FIT_WHY, "%s", buf_text(&text));
     return false;
 }
 

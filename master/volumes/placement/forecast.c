@@ -8,6 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/format/erasure/fragment.h"
 #include "master/volumes/layout.h"
 #include "master/volumes/volumes_state.h"
@@ -83,14 +84,12 @@ static bool build(struct model *model, const struct volumes *volumes)
     for (size_t i = 0; i < volumes->count; i++)
         disks += volumes->list[i]->subvolume_count;
 
-    *model = (struct model){.volumes = calloc(size, sizeof *model->volumes),
-                            .zones = calloc(size, sizeof *model->zones),
-                            .weights = calloc(size, sizeof *model->weights),
-                            .zone_starts = calloc(size, sizeof *model->zone_starts),
-                            .disks = calloc(disks, sizeof *model->disks),
+    *model = (struct model){.volumes = xcalloc(size, sizeof *model->volumes),
+                            .zones = xcalloc(size, sizeof *model->zones),
+                            .weights = xcalloc(size, sizeof *model->weights),
+                            .zone_starts = xcalloc(size, sizeof *model->zone_starts),
+                            .disks = xcalloc(disks, sizeof *model->disks),
                             .replicas = volumes->replicas};
-    if (!model->volumes || !model->zones || !model->weights || !model->zone_starts || !model->disks)
-        return false;
 
     for (size_t zone = 0; zone < volumes->count; zone++) {
         for (size_t i = zone; i < volumes->count; i++) {

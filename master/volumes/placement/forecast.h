@@ -23,8 +23,8 @@ struct forecast {
 };
 
 /* `replicas` and `min_replicas` are the master's options of those names. Returns false if a volume
- * that accepts objects has not reported its file systems, or if memory runs out. The function does
- * its own locking, and may be called on any thread. */
+ * that accepts objects has not reported its file systems. The function does its own locking, and
+ * may be called on any thread. */
 bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_replicas,
                     struct forecast *forecast) MUST_CHECK;
 

@@ -153,3 +153,11 @@ class BadResponses(unittest.TestCase):
         message = self.wait_for_stuck_repair(volume_states=["up", "slow", "full"])
 
         self.assertIn("only 2 volumes are writable", message)
+
+    def test_watch_refuses_an_event_that_keeps_growing(self):
+        data_line = b"data: " + b"x" * 1000 + b"\n"
+        master = self.start_master({"/": Response(200, data_line * 20)})
+
+        result = run_larder("watch", "-m", master.address, exit_status=1)
+
+        self.assertIn("not an event stream", result.stderr)

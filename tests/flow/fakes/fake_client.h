@@ -2,6 +2,7 @@
  * end. */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_congestion.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -24,17 +25,18 @@ struct http_call {
 static struct {
     struct http_call *first; /* The calls in progress, oldest first. */
     unsigned count;          /* The number of calls so far. */
-    unsigned fail_at;        /* The call that cannot be started, counted from 1, or 0 for none. */
+    /* The call for which volume_request() returns NULL, as it does for a write on a follower. It is
+     * counted from 1, or 0 for none. */
+    unsigned fail_at;
     bool fail_all;
 } calls;
 
 struct http_call *http_call_start(struct http_client *, const struct http_call_spec *spec)
 {
     calls.count++;
-    if (calls.fail_all || calls.count == calls.fail_at || memory_is_short())
+    if (calls.fail_all || calls.count == calls.fail_at)
         return NULL;
-    struct http_call *call = __real_calloc(1, sizeof *call);
-    ck_assert_ptr_nonnull(call);
+    struct http_call *call = xcalloc(1, sizeof *call);
     call->spec = *spec;
     call->spec.url = call->spec.method = NULL; /* These must not be used after the start. */
     call->spec.headers = NULL;
@@ -136,8 +138,7 @@ static inline size_t call_reads(struct http_call *call, size_t max)
 {
     if (call->got_len + max > call->got_cap) {
         call->got_cap = 2 * (call->got_len + max);
-        call->got = __real_realloc(call->got, call->got_cap);
-        ck_assert_ptr_nonnull(call->got);
+        call->got = xreallocarray(call->got, call->got_cap, 1);
     }
     size_t n = call->spec.read(call->spec.arg, call->got + call->got_len, max);
     if (n != HTTP_READ_PAUSE && n != HTTP_READ_ABORT) {

@@ -42,7 +42,6 @@ bool index_cursor_next(struct index_cursor *cursor)
     static char value[256];
     size_t i = cursor->at++;
     cursor->st = fake_cursor.fails && i == fake_cursor.fails_at ? fake_cursor.fails : cursor->st;
-    cursor->st = buf_ok(&cursor->prefix) ? cursor->st : ST_NO_MEMORY;
     if (fake_cursor.work && strcmp(buf_text(&cursor->prefix), INDEX_WORK "/") == 0) {
         cursor->value = value;
         cursor->value_len = (size_t)snprintf(value, sizeof value, "%s", fake_cursor.work);

@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "master/cluster/etcd.h"
 #include "master/cluster/oplog.h"
@@ -80,7 +81,7 @@ static inline void fake_put(const char *key, const void *value, size_t len, int6
     free(at->before);
     at->before = at->value;
     at->before_len = at->len;
-    at->value = __real_malloc(len + 1);
+    at->value = xmalloc(len + 1);
     memcpy(at->value, value, len);
     at->value[len] = 0;
     at->len = len;

@@ -8,8 +8,7 @@
 enum { ASKED_MAX = 80 };
 
 static struct {
-    unsigned fail_at; /* The fanout that cannot be started, counted from 1, or 0 for none. */
-    unsigned count;   /* The number of fanouts so far. */
+    unsigned count; /* The number of fanouts so far. */
     bool pending;
     size_t items;
     struct label label; /* The label of the first item. */
@@ -18,19 +17,17 @@ static struct {
 } questions;
 
 /* Traces "ask:METHOD(location@generation,…)". An item's header follows it in brackets. */
-enum status fanout_start(struct worker *, const char *, const char *method, const struct key *,
-                         const struct fanout_item *items, size_t count, unsigned timeout_ms,
-                         void (*done)(void *arg, const struct fanout_response *answers,
-                                      size_t count),
-                         void *arg)
+void fanout_start(struct worker *, const char *, const char *method, const struct key *,
+                  const struct fanout_item *items, size_t count, unsigned timeout_ms,
+                  void (*done)(void *arg, const struct fanout_response *answers, size_t count),
+                  void *arg)
 {
     char text[2048];
     size_t len = 0;
     ck_assert_uint_le(count, ASKED_MAX);
     ck_assert_uint_gt(timeout_ms, 0);
     ck_assert(!questions.pending);
-    if (++questions.count == questions.fail_at || memory_is_short())
-        return ST_NO_MEMORY;
+    questions.count++;
     text[0] = 0;
     for (size_t i = 0; i < count; i++)
         len +=
@@ -44,7 +41,6 @@ enum status fanout_start(struct worker *, const char *, const char *method, cons
     questions.label = count ? items->label : REPLICA_LABEL;
     questions.answered = done;
     questions.arg = arg;
-    return ST_OK;
 }
 
 /* Responds to all items, as in "204 404 - 200=MD5". Each word is a status with an optional MD5, or

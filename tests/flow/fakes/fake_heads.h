@@ -20,21 +20,17 @@ static struct {
     unsigned count, asked;
 } asks;
 
-enum status fanout_start(struct worker *, const char *, const char *method, const struct key *,
-                         const struct fanout_item *items, size_t count, unsigned,
-                         void (*done)(void *arg, const struct fanout_response *answers,
-                                      size_t count),
-                         void *arg)
+void fanout_start(struct worker *, const char *, const char *method, const struct key *,
+                  const struct fanout_item *items, size_t count, unsigned,
+                  void (*done)(void *arg, const struct fanout_response *answers, size_t count),
+                  void *arg)
 {
     ck_assert_str_eq(method, "HEAD");
     ck_assert_uint_lt(asks.count, QUESTIONS_MAX);
-    if (memory_is_short())
-        return ST_NO_MEMORY;
     if (asks.asked++ == 0) /* Only the first key's locations are traced. */
         for (size_t i = 0; i < count; i++)
             note("%s", items[i].location);
     asks.list[asks.count++] = (struct question){count, done, arg};
-    return ST_OK;
 }
 
 /* Responds with `first` for the first replica, and with 200 for the others. */

@@ -93,9 +93,9 @@ void history_lock_version_eager(struct edit *edit, struct version_id, history_lo
     locked(edit, ST_INTERNAL);
 }
 
-enum status history_entomb_abandoned(struct edit *, struct version_id, struct edit_version **)
+struct edit_version *history_entomb_abandoned(struct edit *, struct version_id)
 {
-    return ST_INTERNAL;
+    return NULL;
 }
 
 struct edit_version *history_record(const struct edit *, size_t)

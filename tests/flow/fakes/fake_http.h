@@ -4,6 +4,7 @@
  */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_server.h"
@@ -43,8 +44,7 @@ static struct {
 static inline struct http_request *client_asks(void)
 {
     ck_assert_ptr_null(client.req);
-    client.req = __real_malloc(sizeof *client.req);
-    ck_assert_ptr_nonnull(client.req);
+    client.req = xmalloc(sizeof *client.req);
     memcpy(client.req->id, "7-1", 4);
     client.sink = NULL;
     client.full = client.started = client.whole = false;
@@ -101,8 +101,7 @@ static inline void add_body(const void *data, size_t len)
 {
     if (client.body_len + len + 1 > client.body_cap) {
         client.body_cap = 2 * (client.body_len + len + 1);
-        client.body = __real_realloc(client.body, client.body_cap);
-        ck_assert_ptr_nonnull(client.body);
+        client.body = xreallocarray(client.body, client.body_cap, 1);
     }
     if (len)
         memcpy(client.body + client.body_len, data, len);

@@ -104,7 +104,7 @@ enum status index_get_view(struct index *, const struct key *, struct buf *text,
     buf_adds(text, fake_index.value);
     if (fake_index.read_fails || !fake_index.value[0])
         return fake_index.read_fails ? fake_index.read_fails : ST_NOT_FOUND;
-    return buf_ok(text) ? record_view_decode(view, text->data, text->len) : ST_NO_MEMORY;
+    return record_view_decode(view, text->data, text->len);
 }
 
 void index_cache_view(struct index *, const struct key *, const struct record_view *view,
@@ -156,8 +156,6 @@ enum status index_get_meta(struct index *, const struct key *key, const struct r
     if (!fake_index.meta ||
         (fake_index.meta_is_of_version && !key_is_internal(key->bytes, key->len)))
         return ST_NOT_FOUND;
-    if (memory_is_short())
-        return ST_NO_MEMORY;
     *meta = *fake_index.meta;
     return ST_OK;
 }
@@ -248,7 +246,7 @@ static inline void index_commits(void)
 {
     struct index_change *change = fake_index.pending;
     ck_assert_ptr_nonnull(change);
-    enum status st = buf_ok(&change->ops) ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
     if (++fake_index.commits == fake_index.fail_at)
         st = fake_index.fail_with;
     if (!st && change->ops.len) {

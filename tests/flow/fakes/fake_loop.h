@@ -1,6 +1,7 @@
 /* A fake event loop, whose clock advances only when the test says so. */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "tests/flow/fakes/fake_base.h"
 
@@ -40,9 +41,7 @@ uint64_t loop_wall_ms(void)
 
 struct loop_timer *loop_timer_new(struct loop *, void (*fn)(void *arg), void *arg)
 {
-    struct loop_timer *timer = calloc(1, sizeof *timer);
-    if (!timer)
-        return NULL;
+    struct loop_timer *timer = xcalloc(1, sizeof *timer);
     timer->fn = fn;
     timer->arg = arg;
     timer->next = fake_timers;

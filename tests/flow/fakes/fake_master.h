@@ -53,7 +53,6 @@ void late_md5_wait_eager(struct worker *, const struct key *,
 static inline void master_is_new(void)
 {
     be_quiet();
-    memory_arm(0);
     trace[0] = 0;
     fake_config = (struct config){
         .replicas = 3, .min_replicas = 2, .subvolumes = 1, .md5sum = true, .grace_ms = 3000};

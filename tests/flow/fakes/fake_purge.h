@@ -16,8 +16,8 @@ enum status purge_start(struct worker *, const char *, const struct key *, struc
                         bool careful, void (*done)(void *arg), void *arg)
 {
     ck_assert_ptr_null(burial.rec);
-    if (burial.cannot_start || memory_is_short())
-        return ST_NO_MEMORY;
+    if (burial.cannot_start)
+        return ST_INTERNAL;
     burial.careful = careful;
     burial.rec = rec;
     burial.buried = done;

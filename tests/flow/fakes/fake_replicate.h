@@ -1,6 +1,7 @@
 /* A fake of the upload of one object to several locations. The test decides how it proceeds. */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "master/repair/erasure/conversion.h"
 #include "master/replicas/replicate.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -25,9 +26,10 @@ static struct {
 struct replicate *replicate_start(const struct replicate_spec *spec)
 {
     ck_assert_ptr_null(uploads.rep);
-    struct replicate *rep = uploads.cannot_start ? NULL : calloc(1, sizeof *rep);
-    if (!rep)
+    if (uploads.cannot_start)
         return NULL;
+
+    struct replicate *rep = xcalloc(1, sizeof *rep);
     rep->spec = *spec;
     (void)snprintf(rep->path, sizeof rep->path, "%s", spec->path);
     (void)snprintf(rep->type, sizeof rep->type, "%s", spec->type ? spec->type : "");

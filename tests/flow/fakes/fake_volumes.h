@@ -2,6 +2,7 @@
  * states. */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "master/volumes/placement/code_fit.h"
 #include "master/volumes/placement/redundancy.h"
@@ -52,9 +53,7 @@ static inline struct fake_volume *volume_at(const char *location)
 enum status volumes_rank(struct volumes *, const struct key *, struct ranked **list, size_t *count)
 {
     *count = fake_volume_count;
-    *list = calloc(fake_volume_count + 1, sizeof **list);
-    if (!*list)
-        return ST_NO_MEMORY;
+    *list = xcalloc(fake_volume_count + 1, sizeof **list);
     for (size_t i = 0; i < fake_volume_count; i++) {
         (void)snprintf((*list)[i].location, sizeof(*list)[i].location, "v%zu:1", i + 1);
         (*list)[i].state = fake_volumes[i].state;

@@ -215,10 +215,9 @@ void volumes_read(struct volume_facts *facts, const char *)
     memset(facts, 0, sizeof *facts);
 }
 
-enum status volumes_set(struct volumes *, const char *, const struct volume_facts *facts)
+void volumes_set(struct volumes *, const char *, const struct volume_facts *facts)
 {
     db.volumes_set += facts->forgets_id;
-    return ST_OK;
 }
 
 void config_settings(const struct config *config, char *text, size_t size)

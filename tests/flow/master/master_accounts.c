@@ -115,13 +115,12 @@ void read_index_pass(struct cluster *, struct read_index_wait *wait, uint64_t)
     wait->done(wait->arg, ST_OK);
 }
 
-enum status settings_change(struct worker *, const char *, const char *,
-                            const struct settings_change *change, settings_changed *done, void *arg)
+void settings_change(struct worker *, const char *, const char *,
+                     const struct settings_change *change, settings_changed *done, void *arg)
 {
     pending.done = done;
     pending.arg = arg;
     pending.after.text[SETTING_ACCOUNTS] = strdup(change->text[SETTING_ACCOUNTS]);
-    return ST_OK;
 }
 
 /* A parsed policy is only its text. */
@@ -471,8 +470,8 @@ TEST(a_revocation_succeeds_only_if_it_is_stored)
         {.name = "a failed write",
          .table = TABLE,
          .in_force = "a b own",
-         .store_result = ST_NO_MEMORY,
-         .st = ST_NO_MEMORY},
+         .store_result = ST_IO,
+         .st = ST_IO},
         {.name = "a restored table",
          .table = TABLE,
          .in_force = "own",
@@ -513,7 +512,7 @@ TEST(a_revocation_succeeds_only_if_it_is_stored)
                                          .arg = &st};
         restart_master(row->table, row->flaw, OWN_FILE, SOURCE_SEPARATE);
 
-        ck_assert(!accounts_change(&change));
+        accounts_change(&change);
         loop_turns();
         if (row->rival)
             set_table(row->rival);
@@ -545,6 +544,16 @@ static enum status rotate_all(void *, struct account_table *table, struct buf *)
     return ST_OK;
 }
 
+/* The master would otherwise use the file's accounts while its index is restored. */
+TEST(no_account_is_in_force_if_the_file_cannot_be_merged)
+{
+    const char *table = TABLE "50 0 0 c 4 download /admin/policy #+iam later=1 parent=a\n";
+
+    restart_master(table, RESTORED, OWN_FILE, SOURCE_IMPORT);
+
+    assert_in_force("a line of a later release", "");
+}
+
 /* The reserve is space for a table beyond ACCOUNTS_TABLE_MAX. */
 TEST(a_rotation_or_a_removal_may_use_the_reserve)
 {
@@ -571,7 +580,7 @@ TEST(a_rotation_or_a_removal_may_use_the_reserve)
         uint64_t number_before = settings.number;
         struct accounts_change change = {
             .worker = &fake_worker, .edit = row->edit, .done = record_result, .arg = &st};
-        ck_assert(!accounts_change(&change));
+        accounts_change(&change);
         for (int turn = 0; turn < 3; turn++) {
             time_passes(1);
             complete_change(ST_OK);

@@ -93,21 +93,17 @@ void census_get_report(struct census *, struct census_report *report)
 
 static struct {
     unsigned started;
-    bool cannot_start;
     void (*flagged)(void *arg, enum status st);
     void *arg;
 } flags;
 
-bool flag_start(struct worker *, const struct key *, enum flag_reason reason,
+void flag_start(struct worker *, const struct key *, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
     ck_assert_int_eq(reason, FLAG_SUSPECT);
-    if (flags.cannot_start || memory_is_short())
-        return false;
     flags.started++;
     flags.flagged = flagged;
     flags.arg = arg;
-    return true;
 }
 
 static void flag_is_set(void)
@@ -118,7 +114,8 @@ static void flag_is_set(void)
 }
 
 static struct {
-    bool under_way, cannot_start, stopped;
+    bool under_way, stopped;
+    bool skips; /* The scan skips a directory, so the pass is incomplete. */
     uint64_t allowed;
     struct orphans_progress progress;
     void (*ended)(void *arg);
@@ -127,8 +124,6 @@ static struct {
 
 struct orphans *orphans_start(struct worker *, uint64_t slice, void (*ended)(void *arg), void *arg)
 {
-    if (walk.cannot_start || memory_is_short())
-        return NULL;
     walk.under_way = true;
     walk.stopped = false;
     walk.progress = (struct orphans_progress){.slice = slice};
@@ -155,8 +150,8 @@ void orphans_stop(struct orphans *)
 static void walk_ends(void)
 {
     if (!walk.stopped)
-        walk.progress =
-            (struct orphans_progress){.slice = ORPHANS_SLICES, .files = 9, .orphans = 4};
+        walk.progress = (struct orphans_progress){
+            .slice = ORPHANS_SLICES, .files = 9, .orphans = 4, .skipped = walk.skips};
     ck_assert(walk.under_way);
     walk.under_way = false;
     walk.ended(walk.arg);
@@ -285,17 +280,19 @@ TEST(a_round)
 
 TEST(incomplete_passes_become_rare)
 {
-    walk.cannot_start = true;
+    walk.skips = true;
     keys_are(0, "v1:1");
     time_passes(FIRST_MS);
     for (uint64_t hours = 1; hours < 4096; hours *= 2) {
         pool_runs();
+        walk_ends();
         time_passes((hours < 720 ? hours : 720) * ROUND_MS - 1);
         ck_assert(!report().running);
         time_passes(1);
         ck_assert(report().running);
     }
     pool_runs();
+    walk_ends();
 }
 
 TEST(zero_days_means_only_on_request)
@@ -531,13 +528,13 @@ LOOP_TEST(demanded_meanwhile, 2)
     walk_ends();
     ck_assert(report().running && report().rounds == (unsigned)_i);
 
-    /* The requested pass then runs, and counts a suspect even if it cannot be flagged. */
+    /* The requested pass then runs, and counts its own suspects. */
     time_passes(0);
     pool_runs();
     copies_are(missing);
-    flags.cannot_start = true;
     flag_is_set();
     copies_are(missing);
+    flag_is_set();
     walk_ends();
     ck_assert(!report().running && report().rounds == 1 + (unsigned)_i && report().suspects == 2);
 }
@@ -561,12 +558,11 @@ LOOP_TEST(a_round_breaks_off, 2)
     fake_cursor.count = PAGE + 1;
     fake_cursor.fails = _i ? ST_OK : ST_IO;
     fake_cursor.fails_at = PAGE;
-    walk.cannot_start = _i;
+    walk.skips = _i;
 
     is_demanded();
     keys_are_checked(well);
-    if (walk.under_way)
-        walk_ends();
+    walk_ends();
     ck_assert(report().rounds == 0 && report().keys == PAGE + (unsigned)_i);
 
     /* The audit tries again later. */
@@ -599,34 +595,6 @@ LOOP_TEST(stopped, 6)
     is_demanded();
     time_passes(ROUND_MS + FIRST_MS);
     ck_assert(audit_idle(audit) && !pool.count && !asks.count && report().rounds == 0);
-}
-
-static void play_without_memory(unsigned k)
-{
-    setup();
-    audit_free(audit);
-    fake_cursor.count = PAGE + 1;
-    keys.vanish = true;
-    memory_arm(k);
-    audit = audit_new(&fake_worker);
-    if (audit) {
-        is_demanded();
-        keys_are_checked(missing);
-        if (walk.under_way)
-            walk_ends();
-        ck_assert(audit_idle(audit) && !report().running);
-        /* A round that counts has read the whole index. */
-        ck_assert(report().rounds == 0 || fake_cursor.read == PAGE + 1);
-    }
-    memory.left = 0;
-    audit_free(audit);
-    audit = NULL;
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    audit_free(audit);
-    memory_sweep(play_without_memory);
 }
 
 int main(void)

@@ -524,25 +524,6 @@ TEST(a_stop_waits_for_the_page_in_progress)
     ck_assert_ptr_null(jobs[0]);
 }
 
-/* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
-static void run_with_a_failing_allocation(unsigned failing_allocation)
-{
-    memory_arm(failing_allocation);
-    census = census_new(&fake_worker);
-    if (census)
-        run_for(COUNT_MS);
-    memory.left = 0; /* No further allocation fails. */
-    census_free(census);
-    census = NULL;
-    memset(jobs, 0, sizeof jobs);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    census_free(census);
-    memory_sweep(run_with_a_failing_allocation);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

@@ -1,5 +1,6 @@
 /* Tests the serving of checkpoints: complete streams, clients that disconnect and resume, snapshots
  * that are held and released, and a failing index. The table of snapshots is the real one. */
+#include "common/base/alloc.h"
 #include "common/checkpoint/checkpoint.h"
 #include "master/admin/admin.h"
 #include "master/admin/snapshots.h"
@@ -30,9 +31,7 @@ enum status index_snapshot_take(struct index *, struct index_snapshot **taken, u
 {
     if (fake.take_fails)
         return fake.take_fails;
-    *taken = calloc(1, sizeof **taken);
-    if (!*taken)
-        return ST_NO_MEMORY;
+    *taken = xcalloc(1, sizeof **taken);
     (*taken)->keys = fake.keys;
     *sequence = 7;
     fake.open++;
@@ -357,25 +356,6 @@ LOOP_TEST(a_reader_that_takes_next_to_nothing_is_cut_off, 2)
     ck_assert_uint_eq(fake.open, 1);
     time_goes_by(SNAPSHOTS_HELD_MS / 1000 + 10);
     ck_assert_uint_eq(fake.open, 0);
-}
-
-static void play_without_memory(unsigned k)
-{
-    checkpoint_reader_reset(reader);
-    fake_pool.job = NULL;
-    memory_arm(k);
-    ask("");
-    finish();
-    memory.left = 0;
-    if (client.status == 200 && client.whole)
-        check_whole();
-    else
-        ck_assert(client.status == 500 || !client.whole);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
 }
 
 int main(void)

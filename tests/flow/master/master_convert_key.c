@@ -20,6 +20,7 @@
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_no_history.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 
 #define MD5 "00000000000000000000000000000001"
@@ -44,7 +45,8 @@ static struct {
     unsigned succeeded[FRAGMENT_DECODE + 1]; /* The successful requests, by task. */
     unsigned files;                          /* The number of files that may exist. */
     bool is_contended;                       /* An edit waits for the key's lock. */
-    uint64_t losses; /* A test raises this to report that a volume was lost. */
+    uint64_t losses;        /* A test raises this to report that a volume was lost. */
+    enum status meta_error; /* The result of reading the metadata from the index. */
     bool has_finished;
     enum conversion_outcome outcome;
 } progress;
@@ -94,6 +96,18 @@ bool fragment_headers_fit(const struct meta *, struct code)
     return true;
 }
 
+FAKE(enum status, index_get_meta, struct index *, const struct key *, const struct record *,
+     struct buf *, struct meta *meta)
+{
+    if (progress.meta_error)
+        return progress.meta_error;
+    if (!fake_index.meta)
+        return ST_NOT_FOUND;
+
+    *meta = *fake_index.meta;
+    return ST_OK;
+}
+
 static const char *const tasks[] = {[FRAGMENT_CUT] = "cut",
                                     [FRAGMENT_ENCODE] = "encode",
                                     [FRAGMENT_PROVE] = "prove",
@@ -103,8 +117,6 @@ static const char *const tasks[] = {[FRAGMENT_CUT] = "cut",
 /* Traces "TASK:SOURCES>TARGET", with a digit for each volume, as in "encode:123>4". */
 enum status fragment_call_start(const struct fragment_call_spec *spec, struct fragment_call **call)
 {
-    if (memory_is_short())
-        return ST_NO_MEMORY;
     ck_assert_uint_lt(progress.started, CALLS);
     if (spec->task == FRAGMENT_SEAL)
         ck_assert_uint_gt(progress.succeeded[FRAGMENT_PROVE], 0);
@@ -162,9 +174,9 @@ static void finished(void *, const struct conversion_result *result)
     progress.outcome = result->outcome;
 }
 
-static bool start_conversion(void)
+static void start_conversion(void)
 {
-    return convert_key_start(&fake_worker, "test", &fake_key, finished, NULL);
+    convert_key_start(&fake_worker, "test", &fake_key, finished, NULL);
 }
 
 enum event_result { SUCCEEDS, FAILS };
@@ -191,7 +203,7 @@ static void end_next_event(enum event_result event_result)
 
 static void start_and_advance(int events)
 {
-    ck_assert(start_conversion());
+    start_conversion();
     for (int i = 0; i < events; i++)
         end_next_event(SUCCEEDS);
 }
@@ -201,7 +213,6 @@ static void finish_and_check_the_index(void)
 {
     while (!progress.has_finished)
         end_next_event(SUCCEEDS);
-    memory.left = 0; /* No further allocation fails. */
 
     /* The index must know of every file that may exist. */
     struct record rec;
@@ -268,26 +279,10 @@ LOOP_TEST(a_replaced_disk_is_left_to_repairs, NEW_FILES)
     const int volume = _i; /* The test runs once for each volume. */
     fake_volumes[volume].replaced = true;
 
-    ck_assert(start_conversion());
+    start_conversion();
     finish_and_check_the_index();
     ck_assert_int_eq(progress.outcome, CONVERSION_REFUSED);
     ck_assert_uint_eq(progress.succeeded[FRAGMENT_CUT], 0);
-}
-
-/* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
-static void run_with_a_failing_allocation(unsigned failing_allocation)
-{
-    setup();
-    memory_arm(failing_allocation);
-    if (start_conversion())
-        finish_and_check_the_index();
-    ck_assert(memory.failed || progress.outcome == CONVERSION_DONE);
-    teardown();
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(run_with_a_failing_allocation);
 }
 
 /* The index has this object's size only in its metadata. */
@@ -296,10 +291,9 @@ static const struct record one_replica = {
 
 TEST(an_object_stays_a_candidate_if_its_metadata_cannot_be_read)
 {
-    memory_arm(1); /* The next allocation fails, and so does the reading of the metadata. */
+    progress.meta_error = ST_IO;
 
     ck_assert(conversion_wants(&fake_master, &fake_key, &one_replica));
-    ck_assert(memory.failed);
 }
 
 TEST(an_object_without_metadata_is_no_candidate)
@@ -317,7 +311,7 @@ TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
     index_holds("L1 live 7 larder " MD5 " v1:1,v2:1", "W1;corrupt 1;");
     fake_index.meta = meta; /* index_holds() has reset it. */
     progress.files = 2;
-    ck_assert(start_conversion());
+    start_conversion();
     finish_and_check_the_index();
     ck_trace("lock commit cut:2>1 cut:2>2 cut:2>3 encode:123>4 prove:234>4 "
              "seal:>1 seal:>2 seal:>3 seal:>4 commit unlock ");
@@ -355,7 +349,7 @@ TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
         fake_index.has_hidden_write = row->is_outdated;
         fake_volumes[NEW_FILES - 1] = row->fourth_volume;
 
-        ck_assert(start_conversion());
+        start_conversion();
 
         ck_row(progress.has_finished);
         ck_assert_msg(progress.outcome == row->outcome, "%s: %s", row->name, trace);

@@ -229,13 +229,6 @@ LOOP_TEST(no_source_is_good, 3)
     ck_assert_uint_eq(copied, 0);
 }
 
-TEST(calls_cannot_be_started)
-{
-    calls.fail_at = 1;
-    ck_assert_int_eq(copy_from(2), ST_NO_MEMORY);
-    ends = 1; /* The callback must not have run. */
-}
-
 TEST(the_upload_cannot_be_started)
 {
     struct http_call *call = start_copy();
@@ -245,37 +238,6 @@ TEST(the_upload_cannot_be_started)
     uploads.cannot_start = false;
     ck_trace("GET:v2:1 ");
     second_source_is_good();
-}
-
-static void play_without_memory(unsigned k)
-{
-    setup();
-    memory_arm(k);
-    enum status st = copy_from(2);
-    loop_turns();
-    for (int i = 0; i < 2; i++) {
-        struct http_call *call = call_to(sources[i]);
-        if (!call)
-            continue;
-        call->status = 200;
-        bool good = call_brings(call, "");
-        uploads.room = 2;
-        good = good && call_brings(call, "value");
-        call_ends(call, good ? ST_OK : ST_CLOSED, 200);
-        if (good)
-            upload_has_room(10);
-        if (good)
-            upload_ends(ST_OK, "SS");
-    }
-    memory.left = 0;
-    ck_assert_uint_eq(ends, st == ST_OK);
-    ck_assert(st != ST_OK || ended != ST_OK || copied == 5);
-    ends = 1;
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
 }
 
 int main(void)

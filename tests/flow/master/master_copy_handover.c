@@ -84,29 +84,6 @@ LOOP_TEST(other_kinds_of_volumes_fetch_nothing, 2)
     ck_assert_int_eq(ended, ST_NOT_FOUND);
 }
 
-static void play_handover_without_memory(unsigned k)
-{
-    setup();
-    memory_arm(k);
-    enum status st = copy_from_length(1, LARGE);
-    loop_turns();
-    for (int i = 0; i < 2; i++)
-        if (call_to(targets[i]))
-            answers(targets[i], ST_OK, 201, FAKE_MD5);
-    loop_turns();
-    if (call_to("v1:1"))
-        call_ends(call_to("v1:1"), ST_OK, 404);
-    memory.left = 0;
-    ck_assert_uint_eq(ends, st == ST_OK);
-    ck_assert(st != ST_OK || ended != ST_OK || stored[0] || stored[1]);
-    ends = 1;
-}
-
-TEST(memory_may_run_out_in_a_handover)
-{
-    memory_sweep(play_handover_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

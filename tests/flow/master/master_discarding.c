@@ -150,7 +150,7 @@ void recover_files_start(struct worker *, struct http_request *, const struct ke
     ck_abort_msg("no case reports an arrival");
 }
 
-bool flag_bad_replicas(struct worker *, const struct key *, uint64_t, const char *,
+void flag_bad_replicas(struct worker *, const struct key *, uint64_t, const char *,
                        const struct bad_replicas *, void (*)(void *arg, enum status st), void *)
 {
     ck_abort_msg("no case reports a bad replica");

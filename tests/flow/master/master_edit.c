@@ -239,31 +239,6 @@ TEST(if_match_fails_for_a_missing_key_without_a_head_request)
     ck_assert(!questions.pending);
 }
 
-/* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
-static void run_with_a_failing_allocation(unsigned failing_allocation)
-{
-    setup();
-    set_janitor_has_lock(true);
-    client.match = "\"a\"";
-
-    memory_arm(failing_allocation);
-    write_arrives();
-    set_janitor_has_lock(false);
-    time_passes(RETRY_MS);
-    if (questions.pending)
-        volumes_all_answer("200");
-    memory.left = 0; /* No further allocation fails. */
-
-    ck_assert_uint_eq(client.answers, 1);
-    ck_assert(client.status == 204 || client.status == 500);
-    ck_assert_ptr_null(fake_timers);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(run_with_a_failing_allocation);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

@@ -270,10 +270,22 @@ enum status history_properties_revision(struct index *, const struct key *, uint
 
 const struct edit_flow delete_flow;
 
+static void note_result(void *result, enum status st, const char *, const char *)
+{
+    *(enum status *)result = st;
+}
+
 void delete_batch_start_eager(struct delete_batch *batch)
 {
-    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++)
-        batch->each(batch->arg, item, batch->submit(batch->arg, &item->op), NULL);
+    for (struct batch_item *item = batch->items; item < batch->items + batch->count; item++) {
+        enum status result = ST_OK;
+        struct edit_operation op = item->op;
+        op.done = note_result;
+        op.arg = &result;
+
+        enum status refusal = batch->submit(batch->arg, &op);
+        batch->each(batch->arg, item, refusal ? refusal : result, NULL);
+    }
     batch->done(batch->arg);
 }
 
@@ -298,11 +310,9 @@ static const char *check_role(const struct edit_operation *op, size_t i)
     return seen->alone ? "marker" : "current";
 }
 
-enum status edit_submit_eager(struct worker *, const struct key *key, const struct edit_flow *flow,
-                              const struct edit_operation *op)
+static enum status delete_item(const struct key *key, const struct edit_operation *op)
 {
     size_t i = find_item(key->bytes, op->version);
-    ck_assert(flow == &delete_flow);
     ck_assert(op->exclusive);
     ck_assert(op->is_expiry);
     ck_assert(!op->bypass_governance);
@@ -321,6 +331,13 @@ enum status edit_submit_eager(struct worker *, const struct key *key, const stru
     if (row->later_obstacle != NONE)
         obstacle = row->later_obstacle;
     return ST_OK;
+}
+
+void edit_submit_eager(struct worker *, const struct key *key, const struct edit_flow *flow,
+                       const struct edit_operation *op)
+{
+    ck_assert(flow == &delete_flow);
+    op->done(op->arg, delete_item(key, op), NULL, "");
 }
 
 void access_log_add(const struct access_entry *)

@@ -437,6 +437,18 @@ TEST(an_edit_reports_only_what_it_newly_allows)
     }
 }
 
+/* Each star needs a sample, and the samples grow with the stars that follow. */
+TEST(a_pattern_that_needs_too_many_samples_is_refused)
+{
+    char stars[2000 + 1] = "";
+    SCOPED_BUF statement = {}, gains = {};
+    memset(stars, '*', sizeof stars - 1);
+    buf_addf(&statement, READ("b/%s"), stars);
+
+    ck_assert_int_eq(find_gains(without_deadline, READ("c/*"), statement.data, &gains),
+                     ST_TOO_LARGE);
+}
+
 TEST(a_report_ends_at_its_deadline)
 {
     SCOPED_BUF gains = {};

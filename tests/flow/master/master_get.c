@@ -14,13 +14,12 @@
 
 static unsigned flags; /* How often the key was flagged as suspect. */
 
-bool flag_start(struct worker *, const struct key *, enum flag_reason reason,
+void flag_start(struct worker *, const struct key *, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *)
 {
     ck_assert_int_eq(reason, FLAG_SUSPECT);
     ck_assert_ptr_null(flagged);
     flags++;
-    return true;
 }
 
 uint64_t http_request_started_ms(const struct http_request *)
@@ -34,10 +33,9 @@ bool index_may_be_suspect(const struct index *, const struct key *)
 }
 
 /* Only a restored index or a replica in doubt needs it. */
-enum status confirm_start(struct worker *, const struct key *, confirm_done *, void *)
+void confirm_start(struct worker *, const struct key *, confirm_done *, void *)
 {
     ck_abort();
-    return ST_OK;
 }
 
 static void setup(void)
@@ -231,35 +229,6 @@ TEST(damage_is_no_absence)
     fake_index.read_fails = ST_UNAVAILABLE;
     get();
     ck_trace("reply:503 ");
-}
-
-static void play_without_memory(unsigned k)
-{
-    setup();
-    client.query = "avoid=v1:1";
-    memory_arm(k);
-    get();
-    memory.left = 0;
-    ck_assert(client.status == 500 || client.status == 302);
-    if (client.status == 302)
-        ck_assert(strstr(client.fields, "/54/a9/L2s=?avoid=v1%3A1\n") != NULL);
-}
-
-static void play_fallback_without_memory(unsigned k)
-{
-    setup();
-    index_holds("", "");
-    strcpy(fake_config.fallback_url, "http://other:3000");
-    memory_arm(k);
-    get();
-    memory.left = 0;
-    ck_assert(client.status == 500 || answer_has("Location: http://other:3000/k"));
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-    memory_sweep(play_fallback_without_memory);
 }
 
 int main(void)

@@ -21,7 +21,6 @@ enum { AT_ONCE = 32, AT_ONCE_BUSY = 4, SMALL_AT_ONCE = 1024, PAGE = 256 };
 /* --- A fake for the repair of one key --- */
 
 static struct {
-    bool cannot_start;
     unsigned started, under_way, repairs;
     struct {
         void (*done)(void *arg, enum repair_key_result end);
@@ -30,22 +29,19 @@ static struct {
     char last[KEY_MAX + 1];
 } repairs;
 
-bool repair_key_start(struct worker *worker, struct loop *home, struct attempts *,
+void repair_key_start(struct worker *worker, struct loop *home, struct attempts *,
                       const struct key *key, bool copies,
                       void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
     ck_assert_ptr_eq(worker, &fake_worker);
     ck_assert_ptr_eq(home, fake_worker.loop);
     repairs.repairs += copies;
-    if (repairs.cannot_start)
-        return false;
     ck_assert_int_gt(strcmp(key->bytes, repairs.last), 0); /* Each key comes once, in order. */
     memcpy(repairs.last, key->bytes, key->len + 1);
     repairs.started++;
     ck_assert_uint_lt(repairs.under_way, SMALL_AT_ONCE);
     repairs.calls[repairs.under_way].done = done;
     repairs.calls[repairs.under_way++].arg = arg;
-    return true;
 }
 
 static void one_is_done(enum repair_key_result end)
@@ -647,18 +643,14 @@ TEST(a_broken_index_is_tried_again)
     fake_probe = NULL;
 }
 
-TEST(failures_only_delay)
+TEST(a_full_thread_pool_only_delays_a_round)
 {
     fake_pool.full = true;
     time_passes(600);
     fake_pool.full = false;
-    repairs.cannot_start = true;
     time_passes(200);
     round_ends(REPAIR_KEY_DONE);
     ck_assert(janitor_idle(janitor));
-    repairs.cannot_start = false;
-    time_passes(1000);
-    round_ends(REPAIR_KEY_DONE);
     ck_assert_uint_eq(repairs.started, 10);
 }
 

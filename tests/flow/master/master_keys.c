@@ -142,22 +142,6 @@ TEST(gives_one_record)
     ck_assert_int_eq(client.status, 500);
 }
 
-static void play_without_memory(unsigned k)
-{
-    memory_arm(k);
-    fanout_keys("start=/k00002&limit=7");
-    memory.left = 0;
-    if (client.status == 200)
-        check_page("/k00002 /k00003 /k00004 /k00005 /k00006 /k00007 /k00008 ", "/k00009");
-    else
-        ck_assert_int_eq(client.status, 500);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

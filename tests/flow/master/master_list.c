@@ -212,29 +212,6 @@ TEST(the_index_fails_in_the_middle)
     ck_assert(!client.whole);             /* The client can tell that the body is incomplete. */
 }
 
-static const char *question;
-
-static void play_without_memory(unsigned k)
-{
-    scan_is(12000);
-    fake_pool.job = NULL;
-    memory_arm(k);
-    list("/k", question);
-    memory.left = 0;
-    if (client.status == 200 && client.whole && strcmp(question, "list") == 0)
-        check_long_list(12000);
-    else if (client.status == 200 && client.whole)
-        ck_assert_int_eq(memcmp(client.body, "{\"next\":\"/k05001\"", 17), 0);
-    else
-        ck_assert(client.status == 500 || !client.whole);
-}
-
-LOOP_TEST(memory_may_run_out_anywhere, 2)
-{
-    question = _i ? "list&limit=3334" : "list";
-    memory_sweep(play_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

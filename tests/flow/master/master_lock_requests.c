@@ -158,14 +158,13 @@ FAKE(void, stored_find_eager, struct worker *, struct stored *object,
     found(arg, ST_OK);
 }
 
-FAKE(enum status, edit_submit, struct worker *, const struct key *, const struct edit_flow *flow,
+FAKE(void, edit_submit, struct worker *, const struct key *, const struct edit_flow *flow,
      const struct edit_operation *op)
 {
     ck_assert(flow == &sidecar_flow);
     ck_assert(op->version.generation == GENERATION);
     note("%s=%s%s", op->sidecar->name, op->sidecar->value, op->bypass_governance ? " bypass" : "");
     op->done(op->arg, row->edit_error, NULL, "");
-    return ST_OK;
 }
 
 /* --- Responses --- */

@@ -52,7 +52,7 @@ static void setup(void)
         struct volume_facts facts;
         ck_assert(!volumes_facts(volumes, names[i], &facts));
         facts.zoning.zone[0] = names[i][0]; /* The zone is the name of the machine. */
-        ck_assert_int_eq(volumes_set(volumes, names[i], &facts), ST_OK);
+        volumes_set(volumes, names[i], &facts);
         (void)checked(i, ""); /* The volume passes a health check. */
     }
 }
@@ -138,7 +138,7 @@ TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
         struct volume_facts facts;
         ck_assert(volumes_facts(volumes, on_a[i], &facts));
         facts.replaced_ms = loop_wall_ms();
-        ck_assert_int_eq(volumes_set(volumes, on_a[i], &facts), ST_OK);
+        volumes_set(volumes, on_a[i], &facts);
         ck_state(on_a[i], VOLUME_UP);
     }
 

@@ -581,43 +581,6 @@ LOOP_TEST(stopped, 3)
     ck_assert_uint_eq(counts.orphans, _i == 2);
 }
 
-static void play_without_memory(unsigned k)
-{
-    setup();
-    memory_arm(k);
-    orphans = orphans_start(&fake_worker, 0, has_ended, &ends);
-    bool started = orphans != NULL;
-    if (started)
-        orphans_allow(orphans, UINT64_MAX);
-    loop_turns();
-    for (unsigned turn = 0; turn < 10 && orphans; turn++) {
-        if (calls.first) {
-            bool last = strstr(calls.first->url, "/54/a9/") != NULL;
-            const char *text = last                               ? ONE_FILE
-                               : strstr(calls.first->url, "/54/") ? DIRECTORY("a9")
-                                                                  : DIRECTORY("54");
-            bool taken = call_brings(calls.first, text);
-            call_ends(calls.first, taken ? ST_OK : ST_CLOSED, taken ? 200 : 0);
-        }
-        if (questions.pending)
-            volumes_answer("204");
-        loop_turns();
-    }
-    memory.left = 0;
-    ck_assert_uint_eq(ends, started);
-    ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    ck_assert_uint_eq(counts.orphans, count_words(trace, "ask:DELETE(v1:1@0[Larder-Set-Aside:"));
-    ck_assert_ptr_null(fake_timers);
-    /* The search counts as complete only if it has listed every directory. */
-    ck_assert(!started || !is_complete() || count_words(trace, "GET:v1:1") == 3);
-    ck_assert(!started || memory.failed || is_complete());
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-}
-
 #define MD5 "00000000000000000000000000000001"
 /* A version that was written five seconds into 1970, long before this index was created. */
 #define LATER "L1 live 5000 larder " MD5 " v2:1"

@@ -67,8 +67,6 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
     (void)snprintf(file, sizeof file, "%uof2+1@%s", spec->number, spec->location);
     /* The index must list a file before it is written. */
     ck_assert_msg(strstr(fake_index.value, file) || strstr(fake_index.work, file), "no intent");
-    if (memory_is_short())
-        return ST_NO_MEMORY;
     note("%s:%s", spec->source_count == 1 ? "copy" : "compute", file);
     pending_write = *spec;
     return ST_OK;
@@ -207,10 +205,7 @@ static void repair(const enum found *responses, unsigned failures)
 {
     enum status st =
         place_fragments_start(&fake_worker, "test", &fake_key, &rec, placed, use_replicas, NULL);
-    if (st != ST_OK) {
-        ck_assert(memory.failed);
-        return;
-    }
+    ck_assert_int_eq(st, ST_OK);
 
     trace[0] = 0;
     respond(responses);
@@ -453,29 +448,6 @@ TEST(a_moved_fragment_stays_for_the_grace_period)
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_str_eq(rec.garbage.list->location, "v4:1");
     ck_assert_uint_eq(rec.garbage.list->due, WALL_MS + fake_config.grace_ms);
-}
-
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
-{
-    setup();
-    load_record(CODED(FIRST_TWO "," FRAGMENT(3, 4)), "");
-
-    memory_arm(k);
-    repair(FOUND(FRAGMENT_1, FRAGMENT_2, FRAGMENT_3), NO_WRITE_FAILS);
-    memory.left = 0; /* Allocations succeed again. */
-
-    /* It still takes two losses to make the object unreadable. If the new file was written, the
-     * record or the garbage lists it, as well as the three old files. */
-    ck_assert_uint_eq(form_strength(rec.labels, rec.location_count, ALL_FILES), 2);
-    if (strstr(trace, FRAGMENT(3, 3)))
-        ck_assert_uint_eq(rec.location_count + rec.garbage.count, 4);
-    teardown();
-}
-
-TEST(a_failed_allocation_neither_weakens_the_object_nor_forgets_a_file)
-{
-    memory_sweep(play_without_memory);
 }
 
 /* --- Removal --- */

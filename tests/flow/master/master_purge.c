@@ -64,16 +64,12 @@ static void record_is(const char *work)
     ck_assert_int_eq(record_decode(&rec, NULL, 0, text, strlen(text)), ST_OK);
 }
 
-static enum status try_to_start_purge(enum purge_kind kind)
+static void start_purge(enum purge_kind kind)
 {
     bool careful = kind == CAREFUL;
     purges_ended = 0;
-    return purge_start(&fake_worker, "test", &fake_key, &rec, careful, count_end, &rec);
-}
-
-static void start_purge(enum purge_kind kind)
-{
-    ck_assert_int_eq(try_to_start_purge(kind), ST_OK);
+    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, careful, count_end, &rec),
+                     ST_OK);
     ck_assert_uint_eq(purges_ended, 0);
 }
 
@@ -120,8 +116,7 @@ static void record_has_many_garbage_files(void)
 {
     record_is("W1;garbage 1 larder v1:1;");
     for (unsigned generation = 2; generation <= MANY_FILES; generation++)
-        ck_assert_int_eq(record_add_garbage(&rec, generation, NAMING_LARDER, replica_at("v1:1")),
-                         ST_OK);
+        record_add_garbage(&rec, generation, NAMING_LARDER, replica_at("v1:1"));
 }
 
 /* A key that is overwritten all the time must not occupy the volumes, or block its writers, for
@@ -513,94 +508,6 @@ TEST(garbage_of_a_live_key_causes_no_tombstone)
 
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 1);
-}
-
-TEST(a_purge_fails_without_a_callback_if_its_deletions_cannot_start)
-{
-    record_is("W1;tombstone 7;garbage 7 larder v1:1;");
-    questions.fail_at = 1; /* The first batch of requests cannot start. */
-
-    ck_assert_int_eq(try_to_start_purge(FOR_CLIENT), ST_NO_MEMORY);
-
-    ck_assert_uint_eq(purges_ended, 0);
-    ck_assert(rec.has_tombstone);
-    ck_assert_uint_eq(rec.garbage.count, 1);
-}
-
-TEST(the_record_loses_nothing_if_the_tombstone_cannot_be_sent)
-{
-    record_is("W1;tombstone 7;garbage 7 larder v1:1;");
-    questions.fail_at = 2; /* The second batch, which would store the tombstone, cannot start. */
-
-    start_purge(FOR_CLIENT);
-    volumes_answer("500");
-    index_commits();
-
-    ck_assert_uint_eq(questions.count, 2);
-    ck_assert_uint_eq(purges_ended, 1);
-    ck_assert(rec.has_tombstone);
-    ck_assert_uint_eq(rec.garbage.count, 1);
-}
-
-/* Runs a purge of two files in which the k-th allocation fails. `responses` has the responses to
- * the two deletions. */
-static void purge_without_memory(unsigned k, const char *responses)
-{
-    memory_arm(k);
-    enum status st = try_to_start_purge(FOR_CLIENT);
-    if (questions.pending)
-        volumes_answer(responses);
-    if (fake_index.pending)
-        index_commits();
-    while (questions.pending)
-        volumes_all_answer("204");
-    memory.left = 0; /* Allocations succeed again. */
-
-    ck_assert_uint_eq(purges_ended, st == ST_OK);
-    /* No file is wrongly taken for removed, and the tombstone stays as long as there is garbage. */
-    if (st != ST_OK)
-        ck_assert_uint_eq(rec.garbage.count, 2);
-    if (rec.garbage.count > 0)
-        ck_assert(rec.has_tombstone);
-    record_free(&rec);
-}
-
-static void purge_with_one_timeout(unsigned k)
-{
-    setup();
-    record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
-    purge_without_memory(k, "204 -");
-}
-
-static void purge_completely(unsigned k)
-{
-    setup();
-    record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
-    ck_assert_int_eq(record_add_holder(&rec, "v3:1"), ST_OK);
-    purge_without_memory(k, "204 204");
-}
-
-static void purge_an_overwritten_version(unsigned k)
-{
-    setup();
-    record_is("W1;tombstone 7;garbage 5 larder v1:1;garbage 7 larder v2:1;");
-    purge_without_memory(k, "204 204");
-}
-
-/* memory_sweep() calls its argument with k = 1, 2 and so on, until no allocation fails. */
-TEST(a_purge_that_sends_a_tombstone_survives_any_failed_allocation)
-{
-    memory_sweep(purge_with_one_timeout);
-}
-
-TEST(a_purge_that_drops_a_tombstone_survives_any_failed_allocation)
-{
-    memory_sweep(purge_completely);
-}
-
-TEST(a_purge_that_begins_with_a_tombstone_survives_any_failed_allocation)
-{
-    memory_sweep(purge_an_overwritten_version);
 }
 
 TEST(only_removed_volumes_are_forgotten)

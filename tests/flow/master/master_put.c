@@ -664,37 +664,6 @@ TEST(what_an_earlier_put_left_stays_known)
              "W1;garbage 0 larder v1:1;garbage 0 larder v6:1;");
 }
 
-/* --- Each allocation fails in turn --- */
-
-static void play_without_memory(unsigned k)
-{
-    setup();
-    index_holds(OLD_VALUE, "");
-    fake_config.overwrite = true;
-    memory_arm(k);
-    start();
-    while (fake_index.pending || client.sink || uploads.rep) {
-        if (fake_index.pending)
-            index_commits();
-        else if (client.sink && uploads.rep->len == 0)
-            (void)client_sends("value", 5);
-        else if (client.sink)
-            client_ends(ST_OK);
-        else
-            upload_ends(ST_OK, "SSSUU");
-    }
-    memory.left = 0;
-    ck_assert_uint_eq(client.answers, 1);
-    ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    ck_assert_int_eq(strcmp(fake_index.value, OLD_VALUE) == 0, client.status == 500);
-    ck_assert(client.status == 500 || client.status == 201);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

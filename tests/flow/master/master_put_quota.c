@@ -91,7 +91,7 @@ static void complete_count(struct usage_bytes bytes)
 static void track_bucket(void)
 {
     const char *buckets[] = {"b"};
-    ck_assert(ledger_set_buckets(the_master.ledger, buckets, 1));
+    ledger_set_buckets(the_master.ledger, buckets, 1);
 }
 
 static void setup(void)
@@ -280,7 +280,7 @@ TEST(a_reservation_ends_with_its_quota)
     struct edit first = edit;
 
     /* The quota is removed, and set again later. The ledger tells the two apart by their times. */
-    ck_assert(ledger_set_buckets(the_master.ledger, NULL, 0));
+    ledger_set_buckets(the_master.ledger, NULL, 0);
     fake_now++;
     track_bucket();
     complete_count((struct usage_bytes){.all = 0});

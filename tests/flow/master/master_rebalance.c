@@ -34,7 +34,7 @@ bool conversion_wants(const struct master *, const struct key *, const struct re
     return false;
 }
 
-bool convert_key_start(struct worker *, const char *, const struct key *, convert_key_done *,
+void convert_key_start(struct worker *, const char *, const struct key *, convert_key_done *,
                        void *)
 {
     ck_abort_msg("an object is converted without need");
@@ -71,8 +71,8 @@ enum status copy_start(const struct copy_spec *spec)
 {
     char text[512] = "";
     size_t len = 0;
-    if (copying.cannot_start || memory_is_short())
-        return ST_NO_MEMORY;
+    if (copying.cannot_start)
+        return ST_INTERNAL;
     for (size_t i = 0; i < spec->source_count; i++)
         len += (size_t)snprintf(text + len, sizeof text - len, "%.2s", spec->sources[i]);
     len += (size_t)snprintf(text + len, sizeof text - len, "->");
@@ -370,35 +370,29 @@ LOOP_TEST(no_copy_can_be_found, 2)
     ck_index("HASH" MD5 "v1:1,v2:1,v3:1", "");
 }
 
-LOOP_TEST(a_step_fails, 6)
+LOOP_TEST(a_step_fails, 4)
 {
-    /* Marking the new replica of an unlinked key takes a separate request. */
-    const char *old = _i == 4 ? "DELETEDHASH" MD5 "v1:1,v2:1,v4:1" : "HASH" MD5 "v1:1,v2:1,v4:1";
+    const char *old = "HASH" MD5 "v1:1,v2:1,v4:1";
     const char *intent = "W1;garbage 0 mkv v3:1;";
 
-    /* The step that fails is the check (0), the intent's commit (1), the start of the copy (2), the
-     * copy (3), the marking (4) or the final commit (5). */
-    questions.fail_at = _i == 0 ? 1 : _i == 4 ? 2 : 0;
+    /* The step that fails is the intent's commit (0), the start of the copy (1), the copy (2) or
+     * the final commit (3). */
     fake_index.fail_at = 0;
-    copying.cannot_start = _i == 2;
+    copying.cannot_start = _i == 1;
     start(old, "");
-    fake_index.fail_at = _i == 1 ? 1 : _i == 5 ? 2 : 0;
+    fake_index.fail_at = _i == 0 ? 1 : _i == 3 ? 2 : 0;
     fake_index.fail_with = ST_NO_SPACE;
-    if (questions.pending)
-        volumes_all_answer("200");
-    if (fake_index.pending)
-        index_commits();
+    volumes_all_answer("200");
+    index_commits();
     if (copying.pending)
-        copying_ends(_i == 3 ? ST_UNAVAILABLE : ST_OK, _i == 3 ? "F" : "S");
-    if (questions.pending)
-        volumes_answer("");
+        copying_ends(_i == 2 ? ST_UNAVAILABLE : ST_OK, _i == 2 ? "F" : "S");
     if (fake_index.pending)
         index_commits();
 
-    static const int statuses[] = {500, 507, 500, 503, 500, 507};
+    static const int statuses[] = {507, 500, 503, 507};
     ck_assert_int_eq(client.status, statuses[_i]);
     ck_assert_uint_eq(count_words(trace, "unlock"), 1);
-    ck_index(old, _i < 2 ? "" : intent); /* The object's locations are unchanged. */
+    ck_index(old, _i == 0 ? "" : intent); /* The object's locations are unchanged. */
 }
 
 /* The destination notices the corruption, because the source volume has not checked the file. */
@@ -434,32 +428,6 @@ TEST(knows_when_it_would_help)
     ck_assert(!would_help("v1:1,v2:1,v3:1"));
 }
 
-static void play_without_memory(unsigned k)
-{
-    setup();
-    memory_arm(k);
-    start("HASH" MD5 "v4:1,v2:1,v5:1", "");
-    while (client.req) {
-        if (questions.pending)
-            volumes_all_answer("200");
-        else if (fake_index.pending)
-            index_commits();
-        else
-            copying_ends(ST_OK, "SS");
-    }
-    memory.left = 0;
-    ck_assert_uint_eq(client.answers, 1);
-    ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    bool moved = strcmp(fake_index.value, "HASH" MD5 "v1:1,v2:1,v3:1") == 0;
-    ck_assert(moved || strcmp(fake_index.value, "HASH" MD5 "v4:1,v2:1,v5:1") == 0);
-    ck_assert_int_eq(client.status, moved ? 204 : 500);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-}
-
 /* The caller may save the record after a failure. That record must list no replica as garbage too,
  * and must not forget any file that may exist. */
 static unsigned spreads;
@@ -469,39 +437,6 @@ static void has_spread(void *, enum status st, size_t, uint64_t)
 {
     spreads++;
     place_replicas_status = st;
-}
-
-static void play_spread_without_memory(unsigned k)
-{
-    struct record rec;
-    setup();
-    index_holds("HASH" MD5 "v4:1,v2:1,v5:1", "");
-    ck_assert_int_eq(read_index(&rec, true), ST_OK);
-    spreads = 0;
-    memory_arm(k);
-    enum status st = place_replicas_start(&fake_worker, "test", &fake_key, &rec, has_spread, NULL);
-    while (questions.pending || fake_index.pending || copying.pending) {
-        if (questions.pending)
-            volumes_all_answer("200");
-        else if (fake_index.pending)
-            index_commits();
-        else
-            copying_ends(ST_OK, "SS");
-    }
-    memory.left = 0;
-    ck_assert_uint_eq(spreads, st == ST_OK);
-    for (size_t i = 0; i < rec.garbage.count; i++)
-        ck_assert(!record_has_file(&rec, replica_at(rec.garbage.list[i].location)));
-    ck_assert_uint_eq(rec.location_count, 3);
-    ck_assert(st || place_replicas_status || record_has_file(&rec, replica_at("v1:1")));
-    if (copying.targets && place_replicas_status)
-        ck_assert_uint_eq(rec.garbage.count, 2); /* These have been copied already. */
-    record_free(&rec);
-}
-
-TEST(a_failed_spread_leaves_a_good_record)
-{
-    memory_sweep(play_spread_without_memory);
 }
 
 #define LIVE(files) "L1 live 7 larder " MD5 " " files

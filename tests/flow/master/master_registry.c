@@ -207,34 +207,6 @@ TEST(an_unknown_volume_is_added_after_the_commit)
     ck_index("v5:1={\"id\":\"\",\"added\":7,\"draining\":true,\"fresh\":true}", "");
 }
 
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
-{
-    setup();
-    memory_arm(k);
-    submit(&first, "v5:1", DRAIN);
-    submit(&second, "v1:1", DRAIN);
-    while (fake_index.pending)
-        index_commits();
-    deliver_refusals();
-    memory.left = 0; /* Allocations succeed again. */
-
-    ck_assert_uint_eq(first.ends, 1);
-    ck_assert_uint_eq(second.ends, 1);
-    ck_assert_int_eq(facts_of("v5:1").draining, first.st == ST_OK);
-    ck_assert_int_eq(facts_of("v1:1").draining, second.st == ST_OK);
-    bool a_change_failed = first.st != ST_OK || second.st != ST_OK;
-    ck_assert_int_eq(a_change_failed, memory.failed);
-    teardown();
-}
-
-TEST(a_change_is_applied_only_if_none_of_its_allocations_fails)
-{
-    teardown(); /* Each round of the sweep has its own setup and teardown. */
-    memory_sweep(play_without_memory);
-    setup();
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

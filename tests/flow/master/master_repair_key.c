@@ -66,8 +66,8 @@ static struct {
 enum status place_replicas_start(struct worker *, const char *, const struct key *,
                                  struct record *rec, place_replicas_done *done, void *arg)
 {
-    if (placing.cannot_start || memory_is_short())
-        return ST_NO_MEMORY;
+    if (placing.cannot_start)
+        return ST_INTERNAL;
     placing.rec = rec;
     placing.done = done;
     placing.arg = arg;
@@ -148,8 +148,8 @@ static void teardown(void)
 static void start_repair_of(const struct key *key)
 {
     ends = 0;
-    ck_assert(repair_key_start(&fake_worker, fake_worker.loop, attempts, key, fix_replicas,
-                               record_result, &ends));
+    repair_key_start(&fake_worker, fake_worker.loop, attempts, key, fix_replicas, record_result,
+                     &ends);
     ck_assert_uint_eq(ends, 0); /* The callback never runs before the start has returned. */
     loop_turns();
 }
@@ -409,7 +409,7 @@ TEST(changed_work_of_the_same_amount_is_committed)
     placing.rec->under_replicated = false;
     const char *remaining[] = {"v1:1"};
     ck_assert_int_eq(record_set_replicas(placing.rec, remaining, 1), ST_OK);
-    ck_assert_int_eq(record_add_garbage(placing.rec, 0, NAMING_MKV, replica_at("v2:1")), ST_OK);
+    record_add_garbage(placing.rec, 0, NAMING_MKV, replica_at("v2:1"));
     placing_ends_without_a_copy(ST_OK);
     index_commits();
 
@@ -610,36 +610,6 @@ TEST(corrupt_files_are_read_again_only_if_they_have_changed)
     heads_find_first_replica_present();
     placing_ends_without_a_copy(ST_UNAVAILABLE);
     ck_result(REPAIR_KEY_LATER);
-}
-
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
-{
-    setup();
-    index_holds(RECORD, "W1;few;garbage 0 larder v3:1;");
-    memory_arm(k);
-    bool started = repair_key_start(&fake_worker, fake_worker.loop, attempts, &fake_key,
-                                    fix_replicas, record_result, &ends);
-    loop_turns();
-    if (burial.rec) {
-        purge_removes(0, "v3:1");
-        end_purge();
-    }
-    if (placing.rec)
-        placing_ends_without_a_copy(ST_UNAVAILABLE);
-    if (fake_index.pending)
-        index_commits();
-    memory.left = 0; /* Allocations succeed again. */
-
-    loop_turns();
-    ck_assert_uint_eq(ends, started);
-    ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    ck_assert_str_eq(fake_index.value, RECORD);
-}
-
-TEST(a_failed_allocation_neither_keeps_the_lock_nor_changes_the_record)
-{
-    memory_sweep(play_without_memory);
 }
 
 int main(void)

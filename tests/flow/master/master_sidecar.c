@@ -79,7 +79,6 @@ struct row {
     enum status lookup_error, index_error, write_error;
     enum status settle_error; /* What an earlier failed write has left cannot be cleared. */
     unsigned failing_reads;   /* This many reads of the sidecar's body fail. */
-    bool lacks_memory;        /* The first allocation after index_get_all() fails. */
 
     /* The expected outcome. */
     enum status st;     /* ST_OK by default */
@@ -182,8 +181,6 @@ enum status index_get_all(struct index *, const struct key *key, struct record *
     *rec = (struct record){.state = KEY_LIVE, .suspect = row->is_lost};
     ck_assert_int_eq(record_add_file(rec, replica_at("v1:1")), ST_OK);
     rec->bad.corrupt = row->is_lost;
-    if (row->lacks_memory)
-        memory_arm(1);
     return row->index_error == ST_IO ? ST_IO : ST_OK;
 }
 
@@ -253,8 +250,8 @@ void text_source_free(struct http_source *)
 {
 }
 
-enum status edit_submit(struct worker *, const struct key *key, const struct edit_flow *flow,
-                        const struct edit_operation *op)
+void edit_submit(struct worker *, const struct key *key, const struct edit_flow *flow,
+                 const struct edit_operation *op)
 {
     ck_assert(is_sidecar(key));
     ck_assert(flow == &put_flow);
@@ -264,7 +261,6 @@ enum status edit_submit(struct worker *, const struct key *key, const struct edi
     op->put->add_index_headers(op->arg, &outcome.lines);
     outcome.has_lines = true;
     op->done(op->arg, row->write_error, NULL, "");
-    return ST_OK;
 }
 
 void edit_end(struct edit *edit, enum status st, const char *)
@@ -641,12 +637,6 @@ TEST(a_sidecar_overrides_the_version)
          .sidecar = HELD,
          .index_error = ST_NO_METADATA,
          .result = HELD},
-        {.name = "no memory to ask a volume",
-         .headers = "",
-         .sidecar = HELD,
-         .index_error = ST_NO_METADATA,
-         .lacks_memory = true,
-         .st = ST_NO_MEMORY},
 
         /* A sidecar that must be read from its body gets three attempts. */
         {.name = "in the body",

@@ -61,16 +61,12 @@ static void load_record(const char *record, const char *work)
     ck_assert_int_eq(read_index(&rec, with_work), ST_OK);
 }
 
-static enum status try_to_start_purge(enum purge_kind kind)
-{
-    bool careful = kind == IN_BACKGROUND;
-    return purge_start(&fake_worker, "test", &fake_key, &rec, careful, count_end, NULL);
-}
-
 static void start_purge(const char *record, const char *work, enum purge_kind kind)
 {
     load_record(record, work);
-    ck_assert_int_eq(try_to_start_purge(kind), ST_OK);
+    bool careful = kind == IN_BACKGROUND;
+    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, careful, count_end, NULL),
+                     ST_OK);
 }
 
 enum outcome { REMOVED, KEPT, TAKEN_BACK };
@@ -114,7 +110,6 @@ static const struct surplus_case {
     const char *replica_responses; /* to the HEADs of the replicas */
     const char *file_response;     /* to the HEAD of the surplus file */
     const char *unlink_responses;  /* to the UNLINKs */
-    unsigned failing_batch;        /* The batch that cannot be sent, counted from 1. */
 
     enum outcome outcome;
     bool ends_suspect; /* The record must end up flagged for a check of all its replicas. */
@@ -198,10 +193,6 @@ static const struct surplus_case {
     {.name = "the file differs",
      .replica_responses = SAME_MD5 " -",
      .file_response = OTHER_MD5,
-     .outcome = KEPT},
-    {.name = "the file cannot be checked",
-     .replica_responses = SAME_MD5 " -",
-     .failing_batch = 2,
      .outcome = KEPT},
     {.name = "only the file responds",
      .replica_responses = "- -",
@@ -306,11 +297,6 @@ static const struct surplus_case {
      .replica_responses = BOTH_MATCH,
      .unlink_responses = "500 404",
      .outcome = KEPT},
-    {.name = "the marks cannot be sent",
-     .record = UNLINKED,
-     .replica_responses = BOTH_MATCH,
-     .failing_batch = 2,
-     .outcome = KEPT},
     {.name = "WebDAV gets no mark",
      .record = UNLINKED,
      .first_is_webdav = true,
@@ -342,7 +328,6 @@ LOOP_TEST(the_responses_decide_what_becomes_of_a_surplus_file, ROW_COUNT(cases))
         ck_assert(!key_from_bytes(&fake_key, row->key, strlen(row->key)));
     if (row->first_is_webdav)
         fake_volumes[0].kind = VOLUME_WEBDAV;
-    questions.fail_at = row->failing_batch;
     fake_volumes[0].discounted = row->is_given_up;
     fake_volumes[0].state = row->state_before_head ? row->state_before_head : VOLUME_UP;
     const char *record = row->record ? row->record : LIVE;
@@ -420,32 +405,6 @@ TEST(a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it)
     volumes_answer("404");     /* The HEAD of the garbage file. */
 
     finish_and_expect("a listed replica", TAKEN_BACK);
-}
-
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
-{
-    setup();
-    load_record(LIVE, SURPLUS);
-
-    memory_arm(k);
-    enum status st = try_to_start_purge(IN_BACKGROUND);
-    /* Both replicas are missing, so the surplus file is the last one, and must never be deleted. */
-    while (questions.pending) {
-        bool is_for_surplus_file = questions.items == 1;
-        volumes_all_answer(is_for_surplus_file ? SAME_MD5 : "404");
-    }
-    memory.left = 0; /* Allocations succeed again. */
-
-    ck_assert_uint_eq(ends, st == ST_OK ? 1 : 0);
-    ck_assert_ptr_null(strstr(trace, "DELETE(v"));
-    ck_assert_uint_eq(rec.garbage.count + rec.location_count, 3); /* No file is forgotten. */
-    record_free(&rec);
-}
-
-TEST(a_failed_allocation_never_deletes_the_last_file)
-{
-    memory_sweep(play_without_memory);
 }
 
 int main(void)

@@ -79,25 +79,22 @@ void janitor_wake(struct janitor *)
 
 static struct {
     unsigned started, under_way, most;
-    unsigned fail_at; /* The flag that cannot be started, or 0 for none. */
     char last[16];
     void (*flagged)(void *arg, enum status st);
     void *args[AT_ONCE]; /* Those of the flags in progress. */
 } flags;
 
-bool flag_start(struct worker *, const struct key *key, enum flag_reason reason,
+void flag_start(struct worker *, const struct key *key, enum flag_reason reason,
                 void (*flagged)(void *arg, enum status st), void *arg)
 {
     ck_assert_int_eq(reason, FLAG_UNDER_REPLICATED);
-    if (++flags.started == flags.fail_at)
-        return false;
+    flags.started++;
     ck_assert_int_gt(strcmp(key->bytes, flags.last), 0); /* Each key comes once, in order. */
     memcpy(flags.last, key->bytes, key->len + 1);
     ck_assert_uint_lt(flags.under_way, AT_ONCE);
     flags.args[flags.under_way++] = arg;
     flags.most = flags.under_way > flags.most ? flags.under_way : flags.most;
     flags.flagged = flagged;
-    return true;
 }
 
 static void one_is_flagged(enum status st)
@@ -265,17 +262,16 @@ TEST(a_record_is_damaged)
 
 /* A key that was not checked or not flagged would otherwise wait for the next loss of a volume. The
  * sweep is therefore repeated after a growing pause, and counts as running meanwhile. */
-LOOP_TEST(what_fails_is_repeated, 5)
+LOOP_TEST(what_fails_is_repeated, 4)
 {
     static const uint64_t pauses[] = {1000, 2000, 4000, 8000, 16000, 32000, 60000, 60000};
     keys_are(PAGE + 1, VALUE);
     volume_is_lost();
     sweep_request(sweep);
 
-    /* A flag cannot start (0), the scan fails (1), a commit fails (2), or a flag fails (3). */
+    /* The index changes (0), the scan fails (1), a commit fails (2), or a flag fails (3). */
     for (int i = 0; i < 8; i++) {
         memset(flags.last, 0, sizeof flags.last);
-        flags.fail_at = _i == 0 ? flags.started + 3 : 0;
         fake_cursor.fails = _i == 1 ? ST_IO : ST_OK;
         fake_cursor.fails_at = PAGE;
         commits.fails = _i == 2 ? ST_NO_SPACE : ST_OK;
@@ -284,7 +280,7 @@ LOOP_TEST(what_fails_is_repeated, 5)
             pool_runs();
             one_is_flagged(ST_NO_SPACE);
         }
-        if (_i == 4)
+        if (_i == 0)
             sweep_invalidate(sweep); /* Another master has changed the index. */
         runs_to_the_end();
 
@@ -297,7 +293,6 @@ LOOP_TEST(what_fails_is_repeated, 5)
     }
 
     /* Once nothing fails, the sweep flags every key and ends. */
-    flags.fail_at = 0;
     fake_cursor.fails = commits.fails = ST_OK;
     ck_assert(begins_again());
     flags.started = 0;
@@ -346,10 +341,10 @@ LOOP_TEST(too_many_keys_are_locked, 2)
         else
             pool_runs();
 
-    flags.fail_at = _i ? 2 : 0;
-    if (_i)
+    if (_i) {
         ck_assert(!begins_again()); /* This retries the key on the list. */
-    flags.fail_at = 0;
+        one_is_flagged(ST_NO_SPACE);
+    }
     ck_assert(begins_again());
     runs_to_the_end();
     ck_assert(!begins_again());
@@ -400,33 +395,6 @@ LOOP_TEST(stopped, 2)
     runs_to_the_end();
     ck_assert_uint_eq(flags.started, _i ? AT_ONCE : 0);
     ck_assert(!begins_again());
-}
-
-static void play_without_memory(unsigned k)
-{
-    setup();
-    sweep_free(sweep);
-    keys_are(PAGE + 2, VALUE);
-    memory_arm(k);
-    sweep = sweep_new(&fake_worker);
-    if (!sweep)
-        return;
-    volume_is_lost();
-    sweep_tick(sweep);
-    runs_to_the_end();
-    while (begins_again())
-        runs_to_the_end();
-    memory.left = 0;
-    /* The last sweep has flagged all keys. */
-    ck_assert(report().keys == 258 && report().flagged == 258);
-    teardown();
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    sweep_free(sweep);
-    memory_sweep(play_without_memory);
-    setup();
 }
 
 int main(void)

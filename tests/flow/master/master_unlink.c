@@ -107,35 +107,6 @@ LOOP_TEST(it_cannot_be_saved, 2)
     ck_index(VALUE, "");
 }
 
-TEST(volumes_cannot_be_asked)
-{
-    questions.fail_at = 1;
-    start();
-    index_commits();
-    ck_trace("lock commit unlock reply:500 ");
-    ck_index(HIDDEN, "");
-}
-
-static void play_without_memory(unsigned k)
-{
-    setup();
-    memory_arm(k);
-    start();
-    if (fake_index.pending)
-        index_commits();
-    if (questions.pending)
-        volumes_all_answer("204");
-    memory.left = 0;
-    ck_assert_uint_eq(client.answers, 1);
-    ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    ck_assert(client.status == 500 || strcmp(fake_index.value, HIDDEN) == 0);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

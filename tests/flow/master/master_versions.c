@@ -648,26 +648,20 @@ static enum status run_scenario(struct version_id newer)
     return destroy(newer);
 }
 
-/* The allocation and the commit that fail, counted from 1. If a number is 0, none fails. */
-struct fault {
-    unsigned allocation, commit;
-};
-
-/* Runs the scenario on a new store, and checks that it happens entirely or not at all. */
-static void check_scenario(struct fault fault)
+/* Runs the scenario on a new store, and checks that it happens entirely or not at all.
+ * `failing_commit` counts from 1, and is 0 if no commit fails. */
+static void check_scenario(unsigned failing_commit)
 {
     teardown();
     setup();
     struct version_id old = put_version();
     struct version_id newer = put_version();
 
-    world.failing_commit = fault.commit;
-    memory_arm(fault.allocation);
+    world.failing_commit = failing_commit;
     enum status st = run_scenario(newer);
-    memory.left = 0; /* Allocations succeed again. */
 
     /* An edit cannot succeed without its first commit. */
-    if (fault.commit == 1)
+    if (failing_commit == 1)
         ck_assert_int_ne(st, ST_OK);
 
     bool has_happened = !is_current(newer);
@@ -686,18 +680,12 @@ static void check_scenario(struct fault fault)
     }
 }
 
-/* memory_sweep() calls this with 1, 2 and so on, until no allocation fails. */
-static void check_with_failing_allocation(unsigned allocation)
-{
-    check_scenario((struct fault){.allocation = allocation});
-}
-
 static void check_with_every_fault(enum scenario chosen)
 {
     scenario = chosen;
-    check_scenario((struct fault){.commit = 1});
-    check_scenario((struct fault){.commit = 2});
-    memory_sweep(check_with_failing_allocation);
+    check_scenario(1);
+    check_scenario(2);
+    check_scenario(0);
 }
 
 TEST(an_overwrite_happens_entirely_or_not_at_all)

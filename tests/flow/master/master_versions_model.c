@@ -1,7 +1,7 @@
 /*
  * Tests random, seeded sequences of edits by comparing the index with a model of the key's versions
- * after each edit. Some edits lose a commit or an allocation, and must then happen entirely or not
- * at all. The clock often stands still and sometimes goes back.
+ * after each edit. Some edits lose a commit, and must then happen entirely or not at all. The
+ * clock often stands still and sometimes goes back.
  *
  * The key's current version is stored under the key itself, and the others under version keys. A
  * generation is a version's number. A naming says whether it is an object or a delete marker, and
@@ -243,22 +243,17 @@ static void add_sidecar(struct version *version)
     version->has_sidecar = true;
 }
 
-/* Runs an edit, in which a commit or an allocation sometimes fails. Returns whether that may have
- * happened. Independently, the volumes sometimes fail to delete garbage. */
+/* Runs an edit, in which a commit sometimes fails. Returns whether that may have happened.
+ * Independently, the volumes sometimes fail to delete garbage. */
 static bool run_with_faults(const struct edit_flow *flow, struct version_id id)
 {
-    unsigned fault = pick(8);
-    bool commit_fails = fault == 0;
-    bool allocation_fails = fault == 1 || fault == 2;
+    bool commit_fails = one_in(8);
     world.failing_commit = commit_fails ? 1 + pick(2) : 0; /* the first or the second commit */
     world.purges_fail = one_in(3);
-    memory_arm(allocation_fails ? 1 + pick(90) : 0); /* one of the first 90 allocations */
 
     (void)run(flow, (struct edit_operation){.version = id});
 
-    bool faulty = memory.failed || commit_fails;
-    memory_arm(0);
-    return faulty;
+    return commit_fails;
 }
 
 /* Returns the event that watching clients must get when the current version changes like this. */

@@ -258,24 +258,6 @@ TEST(a_head_is_all_that_was_asked_for)
     ck_assert(client.whole);
 }
 
-static void play_without_memory(unsigned k)
-{
-    client.body_len = 0;
-    memory_arm(k);
-    ask("watch&since=100");
-    take_all();
-    memory.left = 0;
-    if (client.req)
-        go_away();
-    ck_assert(client.status == 500 || client.status == 200);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    put("/a", 101);
-    memory_sweep(play_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

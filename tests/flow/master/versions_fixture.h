@@ -140,7 +140,6 @@ static inline void add_op(struct index_change *change, const char *prefix, const
 {
     entry_add_op(&change->ops, prefix, key->bytes, key->len, present ? buf_text(value) : NULL,
                  value->len);
-    change->ops.failed |= !buf_ok(value);
     buf_free(value);
 }
 
@@ -228,8 +227,6 @@ static struct {
 enum status purge_start(struct worker *, const char *, const struct key *key, struct record *rec,
                         bool, void (*done)(void *arg), void *arg)
 {
-    if (memory_is_short())
-        return ST_NO_MEMORY;
     purging.key = key;
     purging.rec = rec;
     purging.done = done;
@@ -305,15 +302,12 @@ static inline size_t file_at(const struct key *key, uint64_t generation, enum na
                              const char *location)
 {
     struct buf path = {};
-    unsigned left = memory.left;
     size_t i = 0;
-    memory.left = 0;
     buf_adds(&path, location);
     ck_assert_int_eq(name_path(&path, key, generation, naming, REPLICA_LABEL), ST_OK);
     while (i < world.file_count && strcmp(world.files[i], path.data) != 0)
         i++;
     buf_free(&path);
-    memory.left = left;
     return i;
 }
 
@@ -367,15 +361,13 @@ static inline void start(const struct edit_flow *flow, struct edit_operation op)
     world.event = -1;
     world.result = (struct version_result){};
     trace[0] = 0;
-    enum status st = edit_submit_eager(&fake_worker, &fake_key, flow, &op);
-    if (st)
-        edit_ended(NULL, st, NULL, NULL);
+    edit_submit_eager(&fake_worker, &fake_key, flow, &op);
 }
 
 static inline void finish_commit(void)
 {
     struct index_change *change = world.pending;
-    enum status st = buf_ok(&change->ops) ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
     world.pending = NULL;
     if (world.failing_commit && --world.failing_commit == 0)
         st = ST_IO;
@@ -393,7 +385,7 @@ static inline void advance_edit(void)
         if (!world.purges_fail)
             purge(purging.key, purging.rec, loop_wall_ms());
         if (purging.rec->garbage.count)
-            (void)!record_add_holder(purging.rec, "v1:1");
+            record_add_holder(purging.rec, "v1:1");
         purging.rec = NULL;
         purging.done(purging.arg);
     } else if (uploads.rep && uploads.rep->ended && !uploads.rep->results) {

@@ -128,7 +128,7 @@ static inline struct buf *arrange(const struct plan *plan)
         record.roster->failover = FAILOVER_OFF;
     if (plan->failover_is_unset)
         record.roster->failover = FAILOVER_UNSET;
-    ck_assert(roster_set_option(record.roster, SHARED_DOWN_AFTER, plan->down_after));
+    roster_set_option(record.roster, SHARED_DOWN_AFTER, plan->down_after);
 
     for (size_t i = 0; i < record.roster->count; i++) {
         struct roster_machine *entry = &record.roster->machines[i];

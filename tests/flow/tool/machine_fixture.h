@@ -221,7 +221,7 @@ static struct roster *new_roster(const char *text)
     for (const char *letter = machines; *letter; letter++) {
         struct roster_machine entry = {.address = "?:3000", .etcd = "3", .volumes = volume};
         memset(entry.id, volume[0] = entry.address[0] = *letter, IDENTITY_SIZE);
-        ck_assert(roster_put(roster, &entry));
+        roster_put(roster, &entry);
     }
     return roster;
 }

@@ -126,7 +126,7 @@ TEST(a_replacement_that_may_lose_data_needs_consent)
         ck_row(succeeded == row->options.dry_run);
         ck_row(has_asked == row->must_ask);
         ck_row(has_changed == row->must_begin);
-        buf_free(&job.conf.text);
+        buf_free(&job.conf.text.lines);
     }
 }
 

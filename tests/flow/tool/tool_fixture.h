@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/name.h"
@@ -66,7 +67,7 @@ static struct fake_entry *fake_add(const char *url)
     ck_assert_uint_lt(fake_count, FAKE_MAX);
     struct fake_entry *entry = &fake_entries[fake_count++];
     memset(entry, 0, sizeof *entry);
-    entry->url = strdup(url);
+    entry->url = xstrdup(url);
     return entry;
 }
 
@@ -78,7 +79,7 @@ static struct fake_entry *fake_add(const char *url)
     if (!entry)
         entry = fake_add(url);
     free(entry->body);
-    entry->body = strdup(body);
+    entry->body = xstrdup(body);
     entry->status = status;
     return entry;
 }
@@ -91,7 +92,7 @@ static struct fake_entry *fake_add(const char *url)
     if (!entry || !entry->method)
         entry = fake_add(url);
     free(entry->body);
-    entry->body = strdup("");
+    entry->body = xstrdup("");
     entry->status = status;
     entry->method = method;
     entry->fields[0] = field;
@@ -115,7 +116,6 @@ static struct fake_entry *fake_add(const char *url)
     buf_addf(&url, "http://%s", location);
     key_encode(&url, path.data, path.len);
     buf_free(&path);
-    ck_assert(buf_ok(&url));
     return url.data;
 }
 
@@ -188,7 +188,7 @@ static bool fake_list(const char *directory, struct buf *out)
 
 struct http_fetcher *http_fetcher_new(void)
 {
-    return calloc(1, sizeof(struct http_fetcher));
+    return xcalloc(1, sizeof(struct http_fetcher));
 }
 
 void http_fetcher_free(struct http_fetcher *fetcher)
@@ -320,7 +320,7 @@ const char *http_fetch_body(const struct http_fetcher *fetcher, size_t *len)
 /* Runs a command. Its arguments are separated by spaces. */
 [[maybe_unused]] static int fake_run(int (*command)(int argc, char **argv), const char *arguments)
 {
-    char *text = strdup(arguments);
+    char *text = xstrdup(arguments);
     char name[] = "larder test";
     char *argv[32] = {name};
     int argc = 1;

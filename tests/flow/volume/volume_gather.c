@@ -1,5 +1,5 @@
 /*
- * A volume gathers from its own disks while each allocation fails in turn, or a disk is slow.
+ * A volume gathers from its own disks, also while one of them is slow.
  *
  * To gather is to assemble an erasure-coded object from its fragments. The query of the GET has the
  * plan: "gather=DATA-PARITY-SIZE", the object's MD5, and "from=NUMBER-MD5-LOCATION" for each
@@ -23,38 +23,6 @@ bool __wrap_peers_include(struct peers *peers, const char *location);
 bool __wrap_peers_include(struct peers *, const char *)
 {
     return true;
-}
-
-/* --- Allocations --- */
-
-static thread_local bool is_client; /* The test's own allocations never fail. */
-static atomic_long countdown;       /* The allocation that takes this to 0 fails. */
-
-static bool allocation_fails(void)
-{
-    return !is_client && atomic_fetch_sub(&countdown, 1) == 1;
-}
-
-void *__real_malloc(size_t size);
-void *__real_calloc(size_t count, size_t size);
-void *__real_realloc(void *old, size_t size);
-void *__wrap_malloc(size_t size);
-void *__wrap_calloc(size_t count, size_t size);
-void *__wrap_realloc(void *old, size_t size);
-
-void *__wrap_malloc(size_t size)
-{
-    return allocation_fails() ? NULL : __real_malloc(size);
-}
-
-void *__wrap_calloc(size_t count, size_t size)
-{
-    return allocation_fails() ? NULL : __real_calloc(count, size);
-}
-
-void *__wrap_realloc(void *old, size_t size)
-{
-    return allocation_fails() ? NULL : __real_realloc(old, size);
 }
 
 /* --- A slow disk --- */
@@ -156,50 +124,25 @@ static const struct goal {
     {.name = "a proof", .query = "&proof", .is_proof = true},
 };
 
-/* Returns whether the request succeeded. It may fail, but must not hang or give a wrong result. */
-static bool try_to_gather(const char *url, const struct goal *row)
-{
-    const struct http_call_spec spec = {.method = "GET", .url = url, .timeout_ms = PATIENCE_MS};
-    enum status st = http_fetch(fetcher, &spec);
-    ck_row(st != ST_PEER_TIMEOUT);
-    if (st != ST_OK || http_fetch_status(fetcher) >= 500)
-        return false;
-
-    ck_assert_int_eq(http_fetch_status(fetcher), 200);
-    if (row->is_proof) {
-        bool explains_failure = body_has(" "); /* Only an explanation has spaces. */
-        ck_row(body_has(object_md5) || explains_failure);
-        return body_has(object_md5);
-    }
-    ck_row(body_is(object, row->len));
-    ck_assert_pstr_eq(http_fetch_header(fetcher, "Cache-Control"), "no-cache");
-    return true;
-}
-
-LOOP_TEST(test_a_failed_allocation_affects_only_its_request, ROW_COUNT(goals))
+LOOP_TEST(test_a_missing_fragment_is_computed, ROW_COUNT(goals))
 {
     const struct goal *row = &goals[_i];
-    is_client = true;
     start_empty_volume();
     SCOPED_BUF url = {};
     store_object_without_first_fragment(&url);
     buf_adds(&url, row->query);
 
-    /* The first allocation fails, then the second, and so on, until a request needs fewer. */
-    unsigned failed_requests = 0;
-    for (long failing_allocation = 1;; failing_allocation++) {
-        /* A request with enough memory works, whatever happened to the previous request. */
-        ck_row(try_to_gather(buf_text(&url), row));
-
-        atomic_store(&countdown, failing_allocation);
-        if (!try_to_gather(buf_text(&url), row))
-            failed_requests++;
-        long allocations_left = atomic_exchange(&countdown, 0);
-        if (allocations_left > 0)
-            break;
+    const struct http_call_spec spec = {
+        .method = "GET", .url = buf_text(&url), .timeout_ms = PATIENCE_MS};
+    ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
+    ck_assert_int_eq(http_fetch_status(fetcher), 200);
+    if (row->is_proof) {
+        ck_row(body_has(object_md5));
+    } else {
+        ck_row(body_is(object, row->len));
+        ck_assert_pstr_eq(http_fetch_header(fetcher, "Cache-Control"), "no-cache");
     }
 
-    ck_assert_uint_gt(failed_requests, 5); /* The failed allocations have had an effect. */
     remove_volume();
 }
 

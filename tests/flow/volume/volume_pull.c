@@ -11,11 +11,24 @@
 #include <sys/socket.h>
 
 #include "common/base/hashes/md5.h"
+#include "common/format/objects/stored_headers.h"
 
 #define FROM "/sv00/54/a9/L2s=" /* The path of the key /k. */
 #define TO   "/sv01/54/a9/L2s="
 
 enum { SIZE = 2500001 }; /* This is several chunks and a partial block. */
+
+/* --- A memory budget that the test uses up --- */
+
+static atomic_bool is_budget_used_up;
+
+struct memory_budget;
+bool __real_memory_budget_take(struct memory_budget *budget, size_t bytes);
+bool __wrap_memory_budget_take(struct memory_budget *budget, size_t bytes);
+bool __wrap_memory_budget_take(struct memory_budget *budget, size_t bytes)
+{
+    return !is_budget_used_up && __real_memory_budget_take(budget, bytes);
+}
 
 /* --- A host name that the test resolves --- */
 
@@ -354,9 +367,19 @@ START_TEST(test_delete_of_one_that_is_about_to_end)
 }
 END_TEST
 
+START_TEST(test_a_list_of_parts_is_refused_without_memory)
+{
+    static const char list[] = "54/a9/L2s=\n";
+    is_budget_used_up = true;
+    int status = ask("POST", TO, list, strlen(list), STORED_MULTIPART ": " MD5_OF_EMPTY "-1");
+    is_budget_used_up = false;
+    ck_assert_int_eq(status, 503);
+}
+END_TEST
+
 int main(void)
 {
-    static const TTest *tests[9];
+    static const TTest *tests[10];
     tests[0] = test_copies;
     tests[1] = test_refuses_another_value;
     tests[2] = test_source_has_not_got_it;
@@ -365,6 +388,7 @@ int main(void)
     tests[5] = test_source_breaks_off;
     tests[6] = test_source_stands_still;
     tests[7] = test_delete_gives_up_what_is_under_way;
+    tests[8] = test_a_list_of_parts_is_refused_without_memory;
     static const TTest *own[4];
     own[0] = test_only_masters_may_ask;
     own[1] = test_delete_of_one_that_is_about_to_end;

@@ -178,7 +178,7 @@ TEST(the_policy_allows_only_reading_the_object_whatever_its_key)
         ck_row(!auditor_may(ACTION_PutObject, row->name, ""));
 
         forget_list();
-        links_list(&table, &list);
+        ck_row(links_list(&table, &list));
         ck_row(list.count == 1 && !strcmp(list.links[0].key, row->path));
     }
 }
@@ -288,6 +288,18 @@ TEST(an_invalid_request_adds_nothing)
     }
 }
 
+TEST(a_link_with_an_invalid_line_is_an_error)
+{
+    reset();
+    account_table_set(&table, AUDITOR,
+                      AUDITOR " 1 download /admin/policy #+iam later=1 parent=ann");
+
+    ck_assert(!links_list(&table, &list));
+    ck_assert(!links_remove_ended(&accounts));
+    ck_assert_int_eq(links_revoke(&table, &(struct link_change){.name = "auditor"}, &why),
+                     ST_CORRUPT);
+}
+
 TEST(a_link_ends_with_its_creator_or_its_time)
 {
     static const struct {
@@ -312,7 +324,7 @@ TEST(a_link_ends_with_its_creator_or_its_time)
         ck_row(auditor_works() == row->survives);
 
         /* Once it has been removed, the creator's return does not bring it back. */
-        links_remove_ended(&accounts);
+        ck_row(links_remove_ended(&accounts));
         account_table_set(&table, "ann", ANN);
         ck_row((account_table_line(&table, AUDITOR) != NULL) == row->survives);
     }
@@ -422,7 +434,7 @@ TEST(an_export_has_no_link)
     SCOPED_BUF export = {};
     add_auditor();
 
-    account_export(&table, "", &export);
+    ck_assert(account_export(&table, "", &export));
 
     ck_assert_ptr_nonnull(strstr(export.data, ANN));
     ck_assert_ptr_null(strstr(export.data, LINK_ENTRY));

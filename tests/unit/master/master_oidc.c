@@ -338,7 +338,7 @@ TEST(invalid_extra_issuers_are_refused_with_their_cause)
     FOR_EACH (row, rows) {
         struct oidc_options options = oidc;
         SCOPED_BUF why = {};
-        ck_assert(options_list_add(&options.extra_issuers, row->items));
+        options_list_add(&options.extra_issuers, row->items);
 
         bool is_accepted = oidc_extra_parse(&options, &why);
 

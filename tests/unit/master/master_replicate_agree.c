@@ -164,25 +164,6 @@ TEST(a_plain_volume_takes_over)
     ck_assert_str_eq(replicate_md5(rep), big_md5);
 }
 
-/* A candidate is skipped if its replica could no longer be verified. */
-TEST(no_memory_to_compute_it)
-{
-    fake_volumes[3].kind = VOLUME_WEBDAV;
-    start_big();
-
-    memory_arm(2); /* The first allocation records why v2 has failed. */
-    call_ends(call_to("v2:1"), ST_PEER, 0);
-    memory.left = 0;
-    ck_trace("PUT:v5:1 ");
-
-    give_big_from(0);
-    stores("v1:1", big_md5);
-    stores("v3:1", big_md5);
-    stores("v5:1", big_md5);
-    ck_ended(ST_OK);
-    check_results("SFSFS");
-}
-
 int main(void)
 {
     return run_tests_with_fixture(set_up, teardown);

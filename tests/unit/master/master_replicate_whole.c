@@ -199,45 +199,6 @@ TEST(breaking_off_cancels_all)
     ck_assert_uint_eq(ends, 0);
 }
 
-static void play_without_memory(unsigned k, int64_t length)
-{
-    setup();
-    spec.length = length;
-    spec.expected_md5 = VALUE_MD5;
-    memory_arm(k);
-    rep = replicate_start(&spec);
-    loop_turns();
-    if (rep && !ends)
-        give_value();
-    while (calls.first) {
-        if (calls.first->spec.read)
-            (void)takes_all(calls.first->url + strlen("http://"));
-        call_ends(calls.first, ST_OK, 201);
-    }
-    loop_turns();
-    memory.left = 0;
-    ck_assert_uint_eq(ends, rep != NULL);
-    ck_assert(!rep || ended == ST_OK); /* Spare candidates replace the calls that cannot start. */
-    replicate_free(rep);
-    rep = NULL;
-}
-
-static void stream_without_memory(unsigned k)
-{
-    play_without_memory(k, -1);
-}
-
-static void send_short_without_memory(unsigned k)
-{
-    play_without_memory(k, 5);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(stream_without_memory);
-    memory_sweep(send_short_without_memory);
-}
-
 int main(void)
 {
     return run_tests_with_fixture(setup, teardown);

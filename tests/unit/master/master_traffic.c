@@ -83,7 +83,7 @@ static void count_and_refuse_names(unsigned from, unsigned to, enum outcome outc
     }
 }
 
-static size_t allocated(void)
+static size_t heap_bytes(void)
 {
     struct mallinfo2 info = mallinfo2();
     return info.uordblks + info.hblkhd;
@@ -95,9 +95,9 @@ enum { MILLION = 1000000 };
 static void count_a_million_names_and_check_heap(enum outcome outcome)
 {
     count_and_refuse_names(0, 1000, outcome);
-    size_t before = allocated();
+    size_t before = heap_bytes();
     count_and_refuse_names(1000, MILLION, outcome);
-    size_t after = allocated();
+    size_t after = heap_bytes();
     ck_assert_uint_le(after, before);
 }
 

@@ -23,7 +23,8 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/recovery/scan.h"
 
-#define OK(call) ck_assert_int_eq(call, ST_OK)
+#define OK(call)   ck_assert_int_eq(call, ST_OK)
+#define B_SETTINGS "/admin/s3/c/b"
 
 enum { OLD_MS = 1000, BACKUP_MS = 100000, NEW_MS = 200000, OBJECT_SIZE = 10 };
 
@@ -155,7 +156,7 @@ static inline void add_files(struct scan_group *to, const char *text)
             if (!has(clause, slots[slot]))
                 continue;
             const struct scan_file file = file_of(clause, slot);
-            OK(scan_list_add(list, &file));
+            scan_list_add(list, &file);
             label_set_add_code(&to->store_labels, file.label.code);
         }
     }
@@ -163,23 +164,24 @@ static inline void add_files(struct scan_group *to, const char *text)
 
 /* --- Records --- */
 
-static inline enum status add_clause_file(struct record *record, const char *clause,
-                                          struct object_file file)
+static inline void add_clause_file(struct record *record, const char *clause,
+                                   struct object_file file)
 {
     const struct manifest manifest = manifest_of(clause);
-    if (has(clause, "garbage"))
-        return record_add_garbage(record, number_of(clause, "", 0), naming_of(clause), file);
-    if (has(clause, "holder") || has(clause, "maybe"))
-        return (has(clause, "holder") ? record_add_holder : record_add_maybe)(record,
-                                                                              file.location);
-    if (has(clause, "missing") || has(clause, "corrupt")) {
+    if (has(clause, "garbage")) {
+        record_add_garbage(record, number_of(clause, "", 0), naming_of(clause), file);
+    } else if (has(clause, "holder")) {
+        record_add_holder(record, file.location);
+    } else if (has(clause, "maybe")) {
+        record_add_maybe(record, file.location);
+    } else if (has(clause, "missing") || has(clause, "corrupt")) {
         *(has(clause, "missing") ? &record->bad.missing : &record->bad.corrupt) |=
             record_file_bit(record, file);
-        return ST_OK;
+    } else {
+        if (label_is_fragment(file.label) && manifest.md5[0])
+            record_set_manifest(record, &manifest);
+        OK(record_add_file(record, file));
     }
-    if (label_is_fragment(file.label) && manifest.md5[0])
-        OK(record_set_manifest(record, &manifest));
-    return record_add_file(record, file);
 }
 
 static inline void add_clause(struct record *record, const char *clause)
@@ -190,10 +192,10 @@ static inline void add_clause(struct record *record, const char *clause)
     record->since = number_of(clause, "since=", record->since);
     record->md5_pending = number_of(clause, "md5-pending=", record->md5_pending);
     if (has(clause, "tombstone"))
-        OK(record_entomb(record, number_of(clause, "", 0)));
+        record_entomb(record, number_of(clause, "", 0));
     for (size_t slot = 0; slot < countof(slots); slot++)
         if (has(clause, slots[slot]))
-            OK(add_clause_file(record, clause, slot_file(slot)));
+            add_clause_file(record, clause, slot_file(slot));
 }
 
 /* NULL gives an absent record. */

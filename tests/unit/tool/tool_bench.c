@@ -159,7 +159,7 @@ static struct benchplan plan_of(uint64_t seed)
 {
     struct benchplan plan = {.seed = seed};
     ck_assert(benchsize_parse(&plan.size, "1K") == NULL);
-    ck_assert(benchplan_fill(&plan));
+    benchplan_fill(&plan);
     return plan;
 }
 

@@ -15,7 +15,7 @@ TEST(an_edit_changes_only_its_lines)
 {
     static const struct {
         const char *name;
-        void (*edit)(struct buf *text, const char *name, const char *value);
+        void (*edit)(struct conf_text *text, const char *name, const char *value);
         const char *option, *value;
         const char *before, *after; /* The text of the file. */
     } cases[] = {
@@ -118,25 +118,27 @@ TEST(an_edit_changes_only_its_lines)
     };
 
     FOR_EACH (row, cases) {
-        SCOPED_BUF text = {};
-        buf_adds(&text, row->before);
+        struct conf_text text = {};
+        buf_adds(&text.lines, row->before);
 
         row->edit(&text, row->option, row->value);
 
-        ck_row(buf_ok(&text));
-        ck_assert_str_eq(buf_text(&text), row->after);
+        ck_row(!text.is_invalid);
+        ck_assert_str_eq(buf_text(&text.lines), row->after);
+        buf_free(&text.lines);
     }
 }
 
-/* An edit refuses a value by marking the buffer as failed. */
+/* An edit refuses a value by marking the text as invalid. */
 TEST(a_value_cannot_add_items_or_lines)
 {
     static const char *const values[] = {"",    "/a,/b", "/a\nallow-loss", "/a\r", "/a\"",
                                          "/a ", "'/a'"};
     FOR_EACH (value, values) {
-        SCOPED_BUF text = {};
+        struct conf_text text = {};
         conf_edit_add(&text, "dir", *value);
-        ck_assert_msg(!buf_ok(&text), "'%s' was accepted", *value);
+        ck_assert_msg(text.is_invalid, "'%s' was accepted", *value);
+        buf_free(&text.lines);
     }
 }
 
@@ -144,20 +146,21 @@ TEST(a_mark_is_added_once_and_removed_without_touching_a_longer_one)
 {
     static const char *const paths[] = {"/disk1", "/a b", "/a #b", "/it's", "/a=b"};
     FOR_EACH (path, paths) {
-        SCOPED_BUF marks = {};
+        struct conf_text marks = {};
         unfinished_set(&marks, UNFINISHED_REPLACE, "/disk10", true);
 
         unfinished_set(&marks, UNFINISHED_REPLACE, *path, true);
         unfinished_set(&marks, UNFINISHED_REPLACE, *path, true);
-        ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REPLACE, *path), 1);
-        ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REPLACE, NULL), 2);
-        ck_assert_uint_eq(unfinished_count(&marks, UNFINISHED_REMOVE, *path), 0);
+        ck_assert_uint_eq(unfinished_count(&marks.lines, UNFINISHED_REPLACE, *path), 1);
+        ck_assert_uint_eq(unfinished_count(&marks.lines, UNFINISHED_REPLACE, NULL), 2);
+        ck_assert_uint_eq(unfinished_count(&marks.lines, UNFINISHED_REMOVE, *path), 0);
 
         unfinished_set(&marks, UNFINISHED_REPLACE, *path, false);
-        ck_assert_str_eq(buf_text(&marks), "replace = /disk10\n");
+        ck_assert_str_eq(buf_text(&marks.lines), "replace = /disk10\n");
 
         unfinished_set(&marks, UNFINISHED_REPLACE, NULL, false);
-        ck_assert_str_eq(buf_text(&marks), "");
+        ck_assert_str_eq(buf_text(&marks.lines), "");
+        buf_free(&marks.lines);
     }
 }
 
@@ -194,14 +197,16 @@ TEST(the_comments_of_earlier_releases_become_marks)
          "secrets = 0123abcd\n"},
     };
     FOR_EACH (row, cases) {
-        SCOPED_BUF conf = {}, marks = {};
+        SCOPED_BUF conf = {};
+        struct conf_text marks = {};
         buf_addf(&conf, "# Unfinished business\r\n# %s\r\ndir = /a\r\n", row->comment);
 
         unfinished_read_comments(&marks, &conf);
         unfinished_remove_comments(&conf);
 
-        ck_assert_str_eq(buf_text(&marks), row->mark);
+        ck_assert_str_eq(buf_text(&marks.lines), row->mark);
         ck_assert_str_eq(buf_text(&conf), "# Unfinished business\r\ndir = /a\r\n");
+        buf_free(&marks.lines);
     }
 }
 
@@ -226,8 +231,8 @@ TEST(the_parser_agrees_after_random_edits)
     unsigned seed = 1;
 
     for (unsigned round = 0; round < 50; round++) {
-        SCOPED_BUF text = {};
-        buf_adds(&text, "dir = \"/a,/a b, /a #b,/it's,/a=b\" # disks");
+        struct conf_text text = {};
+        buf_adds(&text.lines, "dir = \"/a,/a b, /a #b,/it's,/a=b\" # disks");
         bool is_removed[PATHS] = {false};
 
         for (unsigned step = 0; step < 20; step++) {
@@ -239,12 +244,13 @@ TEST(the_parser_agrees_after_random_edits)
             is_removed[chosen] = !is_removed[chosen];
 
             /* The parser fills `dirs`. */
-            ck_assert(options_config(&program, buf_text(&text), text.len, "test"));
+            ck_assert(options_config(&program, buf_text(&text.lines), text.lines.len, "test"));
             for (size_t i = 0; i < PATHS; i++)
                 ck_assert_uint_eq(count_occurrences(&dirs, paths[i]), is_removed[i] ? 0 : 1);
-            ck_assert_ptr_nonnull(strstr(buf_text(&text), "# disks"));
+            ck_assert_ptr_nonnull(strstr(buf_text(&text.lines), "# disks"));
             options_free(&program);
         }
+        buf_free(&text.lines);
     }
 }
 

@@ -39,7 +39,7 @@ static struct given *settings_with_encrypted_disks(const char *value)
     const struct option_spec option = {"encrypted-disks", .kind = OPTION_FLAG};
     struct given *list = NULL;
     if (value)
-        ck_assert(given_add(&list, &option, value, /*file=*/NULL, /*line=*/0));
+        given_add(&list, &option, value, /*file=*/NULL, /*line=*/0);
     return list;
 }
 

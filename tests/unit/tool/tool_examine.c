@@ -33,7 +33,7 @@ static void add_file(size_t location, uint64_t generation)
 {
     const struct scan_file file = {
         .generation = generation, .size = 10, .location = names[location]};
-    ck_assert_int_eq(scan_list_add(&group.files, &file), ST_OK);
+    scan_list_add(&group.files, &file);
 }
 
 /* Sets up a healthy live key with replicas at the first two locations. */
@@ -70,7 +70,7 @@ static void teardown(void)
 static void add_tombstone(size_t location, uint64_t generation)
 {
     const struct scan_file tombstone = {.generation = generation, .location = names[location]};
-    ck_assert_int_eq(scan_list_add(&group.tombstones, &tombstone), ST_OK);
+    scan_list_add(&group.tombstones, &tombstone);
 }
 
 /* Compares the record, which may be NULL, with `group`. The result is in `findings`. */
@@ -82,7 +82,7 @@ static void examine(const struct record *record)
     ck_assert_int_eq(inventory_new(&inventory, &no_volumes, &without), ST_OK);
 
     const struct version_records records = {.home = record};
-    ck_assert_int_eq(examine_compare(inventory, records, &group, &findings), ST_OK);
+    examine_compare(inventory, records, &group, &findings);
     inventory_free(inventory);
 }
 
@@ -150,9 +150,8 @@ TEST(an_old_version_is_extra)
 TEST(an_old_version_that_is_garbage_is_not_reported)
 {
     add_file(LOCATION_B, /*generation=*/3);
-    ck_assert_int_eq(record_add_garbage(&info.record, /*generation=*/3, NAMING_LARDER,
-                                        replica_at(names[LOCATION_B])),
-                     ST_OK);
+    record_add_garbage(&info.record, /*generation=*/3, NAMING_LARDER,
+                       replica_at(names[LOCATION_B]));
 
     examine(&info.record);
 
@@ -173,9 +172,7 @@ TEST(a_put_in_progress_is_no_problem)
     info.record.state = KEY_PENDING;
     info.record.location_count = 0;
     for (size_t i = 0; i < 2; i++)
-        ck_assert_int_eq(
-            record_add_garbage(&info.record, /*generation=*/5, NAMING_LARDER, replica_at(names[i])),
-            ST_OK);
+        record_add_garbage(&info.record, /*generation=*/5, NAMING_LARDER, replica_at(names[i]));
 
     examine(&info.record);
 
@@ -429,7 +426,7 @@ TEST(files_give_their_findings)
         add_files(&found, row->files);
 
         const struct version_records records = {.home = &record};
-        OK(examine_compare(inventory, records, &found, &findings));
+        examine_compare(inventory, records, &found, &findings);
 
         SCOPED_BUF text = {};
         describe_findings(&text, &record);

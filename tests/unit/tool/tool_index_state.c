@@ -61,8 +61,8 @@ static struct roster *new_roster(enum roster_mode mode, uint64_t log, const char
     roster->mode = mode;
     roster->log = log;
     memcpy(roster->founder, founder, strlen(founder) + 1);
-    ck_assert(roster_put(roster, &self));
-    ck_assert(roster_put(roster, &other));
+    roster_put(roster, &self);
+    roster_put(roster, &other);
     return roster;
 }
 

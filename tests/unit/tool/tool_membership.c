@@ -95,8 +95,8 @@ static struct membership *random_record(void)
     for (size_t i = 0; i < SHARED_SETTINGS; i++) {
         enum edit_kind kind = random_below(EDIT_COMMAND + 1);
         const char *value = kind && random_bool() ? record->host : NULL;
-        ck_assert(own_setting_edit(&record->shared[i], kind, kind ? random_below(1000) : 0, value));
-        ck_assert(own_setting_set_line(&record->shared[i], random_bool() ? record->store : NULL));
+        own_setting_edit(&record->shared[i], kind, kind ? random_below(1000) : 0, value);
+        own_setting_set_line(&record->shared[i], random_bool() ? record->store : NULL);
     }
     for (struct disk *disk = record->disks; disk < record->disks + record->disk_count; disk++) {
         *disk = (struct disk){.slot = random_below(1000),

@@ -279,7 +279,8 @@ static void fill_catalog(struct catalog *catalog)
 
     FOR_EACH (name, names) {
         struct catalog_entry entry;
-        ck_assert(catalog_parse(&entry, *name) && catalog_add(catalog, &entry));
+        ck_assert(catalog_parse(&entry, *name));
+        catalog_add(catalog, &entry);
     }
     catalog_sort(catalog);
 }

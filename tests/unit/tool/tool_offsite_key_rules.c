@@ -39,7 +39,7 @@ static struct key_lines lines_of(const struct sketch *sketches)
     struct key_lines lines = {};
     for (; sketches->content; sketches++) {
         const struct line line = line_of(sketches);
-        ck_assert(key_lines_add(&lines, &line));
+        key_lines_add(&lines, &line);
     }
     return lines;
 }
@@ -100,7 +100,7 @@ TEST(lines_inherit_only_what_the_copy_has_of_the_same_content_or_version)
     FOR_EACH (row, inheritances) {
         struct key_lines lines = lines_of(row->stored), copied = lines_of(row->copied);
         uint64_t outdated = 0;
-        ck_row(key_rules_inherit(&lines, &copied, &outdated));
+        key_rules_inherit(&lines, &copied, &outdated);
         key_lines_free(&copied);
 
         ck_row(outdated == row->outdated);

@@ -219,7 +219,7 @@ static struct catalog catalog_of(const struct judged_entry *entries, uint64_t no
             .time_ms = (uint64_t)((int64_t)now_ms - (int64_t)entries->age_days * NIGHT_DAY_MS),
             .is_corrupt = entries->kind == CORRUPT_NIGHT,
             .is_checkpoint = entries->kind == CHECKPOINT};
-        ck_assert(catalog_add(&catalog, &entry));
+        catalog_add(&catalog, &entry);
     }
     return catalog;
 }

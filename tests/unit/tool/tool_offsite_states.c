@@ -83,7 +83,7 @@ static void add_random_line(struct key_lines *lines, unsigned *state)
         line.unchecked = rand_r(state) % 4 == 0;
         ck_assert(tag_of_version(&line.tag, &lines->key, &line.version));
     }
-    ck_assert(key_lines_add(lines, &line));
+    key_lines_add(lines, &line);
 }
 
 /* Describes every member without the code under test. */

@@ -69,7 +69,7 @@ static struct roster *random_roster(struct member_volumes *volumes)
         (void)snprintf(machine.address, sizeof machine.address, "m%u:3000", i);
         if (one_in(6))
             machine.no_etcd[0] = 'x'; /* Any text means that the machine cannot run etcd. */
-        ck_assert(roster_put(roster, &machine));
+        roster_put(roster, &machine);
 
         struct member_volume *volume =
             member_volumes_add(volumes, volume_name, volume_name, /*lost=*/false);
@@ -79,7 +79,7 @@ static struct roster *random_roster(struct member_volumes *volumes)
     }
 
     /* The planner then acts on a failure without waiting. */
-    ck_assert(roster_set_option(roster, SHARED_DOWN_AFTER, "0"));
+    roster_set_option(roster, SHARED_DOWN_AFTER, "0");
 
     /* A copy succeeds only if the roster can be read back. */
     struct roster *copy = roster_copy(roster);

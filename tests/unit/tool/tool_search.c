@@ -262,7 +262,7 @@ TEST(a_ranking_keeps_the_smallest_items_up_to_its_limit)
             struct ranking ranking = {.limit = limit, .precedes = is_less};
             for (size_t i = 1; i <= COUNT; i++) {
                 size_t number = i * step % COUNT;
-                ck_assert(ranking_add(&ranking, &number, sizeof number));
+                ranking_add(&ranking, &number, sizeof number);
             }
             ranking_sort(&ranking);
 

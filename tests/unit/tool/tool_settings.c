@@ -131,7 +131,7 @@ static void add_source(struct given **list, const char *name, enum option_kind k
     if (!value)
         return;
     const struct option_spec spec = {name, .kind = kind};
-    ck_assert(given_add(list, &spec, value, file, /* line */ 1));
+    given_add(list, &spec, value, file, /* line */ 1);
 }
 
 /* Fills in the membership record and the roster with the row's values. */

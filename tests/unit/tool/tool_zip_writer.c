@@ -24,7 +24,7 @@ static void start_archive(struct zip_writer *zip)
 
 static void begin_entry(struct zip_writer *zip, const char *name, uint64_t size)
 {
-    ck_assert(zip_writer_begin(zip, name, /* is_taken */ false, size, /* modified */ 0));
+    zip_writer_begin(zip, name, /* is_taken */ false, size, /* modified */ 0);
 }
 
 static void add_entry(struct zip_writer *zip, const char *name, const char *content)

@@ -20,7 +20,6 @@ static bool ask(struct client *client, struct access_question question, bool ret
     struct wire wire = wire_writer(&body);
     wire_access_question(&wire, &question);
     wire_close(&wire);
-    body.failed |= report->memory.failed;
 
     struct accounts_call call = {
         .query = ACCESS_QUERY, .body = &body, .is_repeatable = true, .retries = retries};
@@ -30,9 +29,7 @@ static bool ask(struct client *client, struct access_question question, bool ret
 
     wire = wire_reader(report->memory.json, &report->memory);
     wire_access_report(&wire, report);
-    if (report->memory.failed)
-        buf_adds(why, status_text(ST_NO_MEMORY));
-    return !report->memory.failed;
+    return true;
 }
 
 /* --- One access key --- */
@@ -47,10 +44,9 @@ static bool list_buckets(struct client *client, struct access_question *question
         buf_addf(why, "could not list the buckets%s", buf_text(&cause));
 
     question->buckets = (const char **)wire_allocate(memory, list.count + 1, sizeof(char *));
-    for (size_t i = 0; question->buckets && i < list.count; i++) {
+    for (size_t i = 0; i < list.count; i++) {
         SCOPED_BUF name = {};
         key_encode(&name, list.items[i].name, strlen(list.items[i].name));
-        memory->failed |= !buf_ok(&name);
         question->buckets[question->bucket_count++] = wire_copy(memory, buf_text(&name));
     }
 
@@ -111,7 +107,6 @@ void access_add_facts(struct buf *out, const struct access_report *report,
 {
     SCOPED_BUF powers = {};
     add_powers(&powers, report);
-    out->failed |= !buf_ok(&powers);
 
     const char *const facts[][2] = {{"Parent:", report->parent},
                                     {"Permissions:", report->permissions},
@@ -213,7 +208,6 @@ void preview_add_gains(struct buf *out, const struct preview *preview)
 
     SCOPED_BUF powers = {};
     add_powers(&powers, report);
-    out->failed |= !buf_ok(&powers);
     if (powers.len)
         buf_addf(out, "\n  in the STORE: %s", powers.data);
 

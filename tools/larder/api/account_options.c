@@ -91,7 +91,6 @@ static bool parse_names(const struct option_list *names, enum account_detail det
         account_text_set(account, detail, buf_text(&list));
     }
 
-    account->failed |= !buf_ok(&list);
     return !fault;
 }
 
@@ -178,7 +177,7 @@ bool account_options_secret(const char *path, struct buf *out, struct buf *why)
     SCOPED_BUF content = {}, text = {};
     const char *fault = read_secret(path, &content);
     if (!fault && !text_decode(&text, buf_text(&content), content.len))
-        fault = status_text(ST_NO_MEMORY);
+        fault = "it is in UTF-16, which this system cannot convert";
     if (!fault && strlen(buf_text(&text)) != text.len)
         fault = "it is not text";
 

@@ -30,9 +30,9 @@ static enum status send_call(struct client *client, const struct accounts_call *
     if (secret)
         url_put_flag(&path, "sealed");
 
-    bool ok = buf_ok(&path) && (!body || buf_ok(call->body));
-    if (ok && body == &encrypted)
-        ok = secret_encrypt_with(secret, &encrypted, ACCOUNTS_REQUEST, call->body);
+    if (body == &encrypted &&
+        !secret_encrypt_with(secret, &encrypted, ACCOUNTS_REQUEST, call->body))
+        return ST_INTERNAL;
 
     const struct http_call_spec spec = {.method = body ? "POST" : "GET",
                                         .repeatable = call->is_repeatable,
@@ -40,7 +40,7 @@ static enum status send_call(struct client *client, const struct accounts_call *
                                         .body = body ? buf_text(body) : NULL,
                                         .body_length = body ? (int64_t)body->len : 0,
                                         .timeout_ms = RESPONSE_MS};
-    enum status st = ok ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
+    enum status st = client_send(client, &spec, path.data);
 
     /* Retry temporary failures, unless no master responds at all. Waiting rarely helps then. */
     unsigned tries = 0;
@@ -161,7 +161,6 @@ bool accounts_apply(struct client *client, const struct account_change *change,
     SCOPED_BUF body = {};
     buf_adds(&request.name, change->name);
     account_request_format(&request, &body);
-    body.failed |= !account_text_ok(change->wanted);
 
     call->body = &body;
     call->is_repeatable = change->action == ACCOUNT_UPDATE || is_unique;
@@ -223,23 +222,26 @@ void accounts_describe_policies(struct buf *out, const struct account_text *acco
         buf_addf(out, "; groups: %s", account->details[DETAIL_GROUPS]);
 }
 
-void accounts_add_lines(struct buf *lines, const struct json *list)
+bool accounts_add_lines(struct buf *lines, const struct json *list)
 {
     const struct json *accounts = json_member(list, "accounts");
     for (size_t i = 0; i < json_count(accounts); i++) {
         const struct json *entry = json_item(accounts, i);
         SCOPED_ACCOUNT_TEXT account = {};
-        lines->failed |= account_text_parse_json(&account, entry) != NULL;
+        if (account_text_parse_json(&account, entry))
+            return false;
+
         buf_adds(&account.secret, "secret");
         account_text_compose(lines, string_member(entry, "access_key"), &account, &account);
         buf_addc(lines, '\n');
     }
+    return true;
 }
 
 struct credentials *accounts_link(const struct buf *lines)
 {
     struct credentials *linked = credentials_new(NULL);
-    if (linked && credentials_replace(linked, lines, NULL))
+    if (credentials_replace(linked, lines, NULL))
         return linked;
     credentials_free(linked);
     return NULL;

@@ -69,10 +69,10 @@ const struct json *accounts_find_policy(const struct json *list, const char *nam
 void accounts_describe_policies(struct buf *out, const struct account_text *account);
 
 /* Appends the master's list as the lines of a credentials file, with a dummy for each secret
- * key. */
-void accounts_add_lines(struct buf *lines, const struct json *list);
-/* Links such lines to their parents. Returns NULL on failure. Call credentials_free() on the
- * set. */
+ * key. Returns false if the list is invalid. */
+bool accounts_add_lines(struct buf *lines, const struct json *list) MUST_CHECK;
+/* Links such lines to their parents. Returns NULL if a line is invalid. Call credentials_free() on
+ * the set. */
 struct credentials *accounts_link(const struct buf *lines) MUST_CHECK;
 /* Gives the named account the expiry time and the status that it inherits in that set. */
 void accounts_inherit(struct account_text *account, const char *name, struct credentials *linked);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
@@ -73,15 +74,11 @@ bool batch_add(struct batch *batch, const struct listed_object *object, const ch
     }
 
     size_t size = strlen(path) + 1;
-    struct item *item = malloc(sizeof *item + size);
-    if (item) {
-        item->object = *object;
-        memcpy(item->path, path, size);
-        workers_submit(batch->workers, item);
-    } else {
-        output_error("%s", status_text(ST_NO_MEMORY));
-        batch->aborted = true;
-    }
+    struct item *item = xmalloc(sizeof *item + size);
+    item->object = *object;
+    memcpy(item->path, path, size);
+    workers_submit(batch->workers, item);
+
     return should_continue(batch);
 }
 
@@ -135,9 +132,8 @@ static bool list_items(struct batch *batch)
 
 static void *job_new(void *arg)
 {
-    struct batch_job *job = calloc(1, sizeof *job);
-    if (job)
-        job->batch = arg;
+    struct batch_job *job = xcalloc(1, sizeof *job);
+    job->batch = arg;
     return job;
 }
 
@@ -322,9 +318,8 @@ static bool process_items(struct batch *batch)
         return false;
     }
 
-    if (output_is_terminal())
+    if (output_is_terminal()) {
         batch->progress = progress_new("counting", plan->unit, 0);
-    if (batch->progress) {
         if (!list_items(batch))
             return false;
 

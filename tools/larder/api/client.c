@@ -32,6 +32,7 @@
 #include <unistd.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -144,12 +145,10 @@ static bool load_ca(struct identity *identity, const char *ca)
     return false;
 }
 
-/* Returns false on failure, and prints an error unless memory ran out. */
+/* Prints an error and returns false on failure. */
 static bool take_credentials(struct client *client, const struct client_credentials *credentials)
 {
-    struct identity *identity = calloc(1, sizeof *identity);
-    if (!identity)
-        return false;
+    struct identity *identity = xcalloc(1, sizeof *identity);
     identity->ca_fd = -1;
     client->identity = identity;
 
@@ -164,8 +163,6 @@ static bool take_credentials(struct client *client, const struct client_credenti
         buf_adds(&identity->access_key, credentials->access_key);
         buf_adds(&identity->secret_key, credentials->secret_key);
     }
-    if (!buf_ok(&identity->access_key) || !buf_ok(&identity->secret_key))
-        return false;
     return credentials->ca && *credentials->ca ? load_ca(identity, credentials->ca) : true;
 }
 
@@ -182,14 +179,15 @@ static void identity_free(struct identity *identity)
     free(identity);
 }
 
-static void sign_as(void *arg, struct buf *lines, const struct http_head *head)
+static bool sign_as(void *arg, struct buf *lines, const struct http_head *head)
 {
     const struct identity *identity = arg;
     if (identity->has_secret)
-        secret_sign(&identity->secret, lines, head);
-    else if (identity->access_key.len)
-        access_key_sign(identity->access_key.data, buf_text(&identity->secret_key), NULL, lines,
-                        head);
+        return secret_sign(&identity->secret, lines, head);
+    if (identity->access_key.len)
+        return access_key_sign(identity->access_key.data, buf_text(&identity->secret_key), NULL,
+                               lines, head);
+    return true;
 }
 
 /* Makes a call with the client's signature and CAs. */
@@ -245,8 +243,8 @@ static const char *parse_master(const struct client *client, struct address *add
     return why;
 }
 
-/* Appends a master to the list. All masters use the same URL scheme. Returns false on failure, and
- * prints an error unless memory ran out. */
+/* Appends a master to the list. All masters use the same URL scheme. Prints an error and returns
+ * false on failure. */
 static bool add_master(struct client *client, const char *text, size_t len)
 {
     struct address address;
@@ -261,10 +259,8 @@ static bool add_master(struct client *client, const char *text, size_t len)
         return false;
     }
 
-    if (asprintf(&client->masters[client->count], "%s%.*s", client->scheme, address.len,
-                 address.text) < 0)
-        return false;
-    client->count++;
+    client->masters[client->count++] =
+        xasprintf("%s%.*s", client->scheme, address.len, address.text);
     return true;
 }
 
@@ -353,7 +349,7 @@ static enum status send_to(struct client *client, const char *master, struct htt
     if (!spec.connect_timeout_ms)
         spec.connect_timeout_ms = CONNECT_MS;
 
-    enum status st = buf_ok(&url) ? fetch(client, spec) : ST_NO_MEMORY;
+    enum status st = fetch(client, spec);
     if (http_is_harmless_to_repeat(&spec))
         client->outcome_unknown = false;
     else if (st)
@@ -502,9 +498,7 @@ static struct client *create(const char *masters, const struct client_credential
                              bool *is_old)
 {
     *is_old = false;
-    struct client *client = calloc(1, sizeof *client);
-    if (!client)
-        return NULL;
+    struct client *client = xcalloc(1, sizeof *client);
 
     masters = arguments_master(masters);
     client->scheme = url_scheme();
@@ -605,10 +599,10 @@ static enum status send_to_current(struct client *client, const struct http_call
 static enum status follow_redirect(struct client *client, bool redirected, uint64_t until)
 {
     const char *location = client_header(client, "Location");
-    char *url = location ? strdup(location) : NULL; /* The next request frees the header. */
-    if (!url)
+    if (!location)
         return ST_PEER;
 
+    char *url = xstrdup(location); /* The next request frees the header. */
     bool responds = switch_to(client, url);
     bool settled = responds && !redirected;
     free(url);
@@ -780,7 +774,7 @@ enum status client_key_send(struct client *client, const struct http_call_spec *
     SCOPED_BUF path = {};
     key_encode(&path, key->bytes, key->len);
     buf_adds(&path, query);
-    return buf_ok(&path) ? client_send(client, spec, buf_text(&path)) : ST_NO_MEMORY;
+    return client_send(client, spec, buf_text(&path));
 }
 
 enum status client_send_retrying(struct client *client, const struct http_call_spec *spec,
@@ -830,7 +824,7 @@ void client_find_leader(struct client *client)
     for (;;) {
         enum status st = fetch_leader_url(client, &url);
         bool expects_leader = url.len || lost;
-        if (st || !expects_leader || !buf_ok(&url))
+        if (st || !expects_leader)
             break;
         if (url.len && switch_to(client, buf_text(&url)))
             break;
@@ -862,9 +856,7 @@ struct json *client_key_get_json(struct client *client, const struct key *key, c
     SCOPED_BUF path = {};
     key_encode(&path, key->bytes, key->len);
     buf_adds(&path, query);
-    if (st)
-        *st = ST_NO_MEMORY;
-    return buf_ok(&path) ? client_get_json(client, buf_text(&path), st) : NULL;
+    return client_get_json(client, buf_text(&path), st);
 }
 
 struct json *client_expect_json(struct client *client, const char *path, const char *action,

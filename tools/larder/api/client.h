@@ -81,7 +81,8 @@ const char *const *client_masters(struct client *client);
  *   reached, and the request had no effect.
  * - ST_PEER_TIMEOUT or ST_PEER: no complete response arrived, so the request may have taken effect.
  * - ST_CLOSED: a signal arrived.
- * - ST_NO_MEMORY.
+ * - ST_INTERNAL: the request could not be signed, and was not sent.
+ * - ST_NO_MEMORY: the kernel or libcurl lacked memory.
  */
 enum status client_request(struct client *client, const char *method, const char *path) MUST_CHECK;
 /* Like client_request(), for the path of `key`. `query` is "" or begins with '?'. */

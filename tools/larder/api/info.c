@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/json.h"
@@ -88,29 +89,27 @@ static enum status parse_files(const struct json *json, struct record *record)
 
 static enum status parse_manifests(const struct json *list, struct record *record)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < json_count(list) && !st; i++) {
+    for (size_t i = 0; i < json_count(list); i++) {
         const char *text = json_text(json_item(list, i));
         struct manifest manifest;
         if (!text || !manifest_parse(text, strlen(text), &manifest))
             return ST_CORRUPT;
-        st = record_set_manifest(record, &manifest);
+        record_set_manifest(record, &manifest);
     }
-    return st;
+    return ST_OK;
 }
 
 /* Passes each location in `list` to `add`, such as record_add_holder(), which copies the string. */
 static enum status parse_locations(const struct json *list, struct record *record,
-                                   enum status (*add)(struct record *record, const char *location))
+                                   void (*add)(struct record *record, const char *location))
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < json_count(list) && !st; i++) {
+    for (size_t i = 0; i < json_count(list); i++) {
         const char *text = json_text(json_item(list, i));
         if (!text)
             return ST_CORRUPT;
-        st = add(record, text);
+        add(record, text);
     }
-    return st;
+    return ST_OK;
 }
 
 /* Parses a list of the record's files, in which a fragment is LABEL@LOCATION. */
@@ -133,33 +132,27 @@ static uint64_t parse_bits(const struct json *files, const struct record *record
  * belong to any version of the object. */
 static enum status parse_garbage(const struct json *list, struct record *record)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < json_count(list) && !st; i++) {
+    for (size_t i = 0; i < json_count(list); i++) {
         const struct json *copy = json_item(list, i);
         struct object_file file;
         uint64_t generation = (uint64_t)json_int(json_member(copy, "generation"), 0);
         if (!parse_file(json_member(copy, "volume"), json_member(copy, "label"), &file))
             return ST_CORRUPT;
-        st = record_add_garbage(record, generation, parse_naming(copy), file);
+        record_add_garbage(record, generation, parse_naming(copy), file);
     }
-    return st;
+    return ST_OK;
 }
 
 static enum status parse_wanted(const struct json *list, struct info *info)
 {
     size_t count = json_count(list);
-    info->wanted = calloc(count + 1, sizeof *info->wanted);
-    if (!info->wanted)
-        return ST_NO_MEMORY;
+    info->wanted = xcalloc(count, sizeof *info->wanted);
 
     for (size_t i = 0; i < count; i++) {
         const char *text = json_text(json_item(list, i));
         if (!text)
             return ST_CORRUPT;
-        info->wanted[i] = strdup(text);
-        if (!info->wanted[i])
-            return ST_NO_MEMORY;
-        info->wanted_count++;
+        info->wanted[info->wanted_count++] = xstrdup(text);
     }
     return ST_OK;
 }
@@ -266,9 +259,7 @@ struct keylist {
 
 struct keylist *keylist_new(struct client *client, const void *start, size_t len)
 {
-    struct keylist *list = calloc(1, sizeof *list);
-    if (!list)
-        return NULL;
+    struct keylist *list = xcalloc(1, sizeof *list);
     list->client = client;
     list->query = "";
     key_encode(&list->next, start, len);
@@ -278,8 +269,7 @@ struct keylist *keylist_new(struct client *client, const void *start, size_t len
 struct keylist *keylist_new_restored(struct client *client, bool work)
 {
     struct keylist *list = keylist_new(client, "/", 1);
-    if (list)
-        list->query = work ? "own&restored&work" : "own&restored";
+    list->query = work ? "own&restored&work" : "own&restored";
     return list;
 }
 
@@ -311,10 +301,8 @@ static enum status fetch_page(struct keylist *list)
     if (*list->query)
         url_put_flag(&path, list->query);
 
-    enum status st = ST_NO_MEMORY;
-    struct json *page = NULL;
-    if (buf_ok(&path) && buf_ok(&list->next))
-        page = client_get_json(list->client, path.data, &st);
+    enum status st;
+    struct json *page = client_get_json(list->client, path.data, &st);
     if (st || client_status(list->client) != 200)
         return client_explain(list->client, st, "list the keys", NULL);
 

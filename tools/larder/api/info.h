@@ -67,8 +67,7 @@ bool info_same(const struct info *a, const struct info *b);
 struct keylist;
 
 /* Starts a listing at the first key that is not less than `start` (`len` bytes). The client must
- * outlive the listing, and may be used for other requests in the meantime. Returns NULL if memory
- * runs out. */
+ * outlive the listing, and may be used for other requests in the meantime. */
 struct keylist *keylist_new(struct client *client, const void *start, size_t len) MUST_CHECK;
 /* Starts a listing of the current master's own index, without the other shards. It works even if
  * the index was restored from a backup and is not trusted yet. If `work` is set, the listing

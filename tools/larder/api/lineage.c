@@ -42,7 +42,7 @@ static struct json *fetch(const struct lineage_source *source, const char *epoch
     enum status st;
     unsigned tries = 0;
     do {
-        st = buf_ok(&path) ? client_send(client, &spec, path.data) : ST_NO_MEMORY;
+        st = client_send(client, &spec, path.data);
         struct json *response = !st && client_status(client) == 200 ? client_json(client) : NULL;
         if (json_count(lineage_in(response)))
             return response;

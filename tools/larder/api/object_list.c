@@ -40,7 +40,7 @@ static struct json *parse_bare_keys(const struct client *client)
         }
     }
 
-    return buf_ok(&text) ? json_parse(buf_text(&text), text.len, NULL) : NULL;
+    return json_parse(buf_text(&text), text.len, NULL);
 }
 
 static void add_query(const struct object_list *list, const char *start, struct buf *path)
@@ -77,7 +77,7 @@ static enum status fetch_page(struct object_list *list, const char *start)
     enum status st;
     unsigned tries = 0;
     do
-        st = buf_ok(&path) ? client_request(list->client, "GET", path.data) : ST_NO_MEMORY;
+        st = client_request(list->client, "GET", path.data);
     while (list->retry && client_should_retry(list->client, st, &tries));
 
     object_list_free(list);
@@ -174,8 +174,7 @@ enum object_lookup object_list_find_folder(struct client *client, const char *pa
     SCOPED_BUF target = {};
     key_encode(&target, path, len);
     buf_adds(&target, "/?list&limit=1");
-    if (!buf_ok(&target) || client_request(client, "GET", target.data) ||
-        client_status(client) != 200)
+    if (client_request(client, "GET", target.data) || client_status(client) != 200)
         return OBJECT_UNKNOWN;
 
     SCOPED_JSON *page = parse_bare_keys(client);

@@ -109,7 +109,6 @@ bool object_properties_set_tags(struct client *client, const struct key *key,
     }
     buf_adds(&document, "</TagSet></Tagging>");
 
-    document.failed |= !buf_ok(tags);
     return bucket_route_change(client, "PUT", key->bytes + 1, "tagging", &document, why);
 }
 

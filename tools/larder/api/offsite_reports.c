@@ -17,14 +17,13 @@ static enum status send_request(struct client *client, const char *method, const
 {
     const struct http_call_spec spec = {
         .method = method, .repeatable = true, .timeout_ms = RESPONSE_MS};
-    enum status st = ST_NO_MEMORY;
+    enum status st;
+    unsigned tries = 0;
 
     /* Retry temporary failures, unless no master responds at all. */
-    for (unsigned tries = 0; buf_ok(path);) {
+    do
         st = client_send(client, &spec, path->data);
-        if (st == ST_UNAVAILABLE || !client_should_retry(client, st, &tries))
-            break;
-    }
+    while (st != ST_UNAVAILABLE && client_should_retry(client, st, &tries));
     if (!st && client_status(client) == 200)
         return ST_OK;
 

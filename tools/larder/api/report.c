@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
 #include "tools/larder/terminal/output.h"
@@ -90,16 +91,12 @@ void report_each_volume(const struct volume_list *volumes,
                         void *arg)
 {
     size_t count = volumes->count;
-    char (*machines)[ADDRESS_HOST_SIZE] = calloc(count + 1, sizeof *machines);
-    for (size_t i = 0; i < count; i++) {
-        if (machines)
-            report_find_machine(volumes, &volumes->items[i], machines[i]);
-        else /* Without memory, the volumes are not grouped. */
-            fn(arg, "all machines", i == 0, &volumes->items[i]);
-    }
+    char (*machines)[ADDRESS_HOST_SIZE] = xcalloc(count, sizeof *machines);
+    for (size_t i = 0; i < count; i++)
+        report_find_machine(volumes, &volumes->items[i], machines[i]);
 
     /* Visit the volumes machine by machine. An emptied name marks a volume as visited. */
-    for (size_t first = 0; machines && first < count; first++) {
+    for (size_t first = 0; first < count; first++) {
         for (size_t i = first; machines[first][0] && i < count; i++) {
             if (strcmp(machines[i], machines[first]) != 0)
                 continue;

@@ -172,7 +172,7 @@ bool restore_step(struct restore *restore, unsigned ms)
         buf_addc(&restore->position, newest.version.kind ? IN_VERSIONS : IN_UNLINKED);
         key_encode(&restore->position, newest.key.bytes, newest.key.len);
     }
-    return ok && buf_ok(&restore->position);
+    return ok;
 }
 
 void restore_free(struct restore *restore)

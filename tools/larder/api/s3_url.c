@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/objects/key.h"
@@ -190,10 +191,7 @@ enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum 
         s3_url_convert(url, encoded, out);
     }
 
-    if (buf_ok(out))
-        return meaning;
-    output_error("out of memory");
-    return S3_URL_FAILED;
+    return meaning;
 }
 
 /* --- Noticing a new bucket --- */
@@ -226,7 +224,7 @@ static void find_missing_bucket(struct client *client, const char *url, struct b
 {
     const char *start = url + strlen(SCHEME);
     buf_add(name, start, strcspn(start, "/"));
-    if (!name->len || !buf_ok(name) || !s3_url_bucket_is_missing(client, name->data))
+    if (!name->len || !s3_url_bucket_is_missing(client, name->data))
         buf_clear(name);
 }
 
@@ -299,17 +297,12 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
             return EXIT_TROUBLE;
         }
 
-    struct buf *texts = calloc((size_t)count, sizeof *texts);
-    char **resolved = calloc((size_t)count, sizeof *resolved);
+    struct buf *texts = xcalloc((size_t)count, sizeof *texts);
+    char **resolved = xcalloc((size_t)count, sizeof *resolved);
     SCOPED_CLIENT *client = NULL;
     SCOPED_BUF missing_bucket = {};
-    int result = EXIT_FAILED;
 
-    if (texts && resolved)
-        result = resolve_all(plan, args, count, texts, resolved, &client);
-    else
-        output_error("out of memory");
-
+    int result = resolve_all(plan, args, count, texts, resolved, &client);
     if (result == EXIT_OK) {
         const char *destination = find_destination(plan, args, texts, count);
         if (destination)
@@ -318,7 +311,7 @@ int s3_url_run(const struct s3_url_plan *plan, arguments_handler *run, void *arg
         note_new_bucket(client, &missing_bucket);
     }
 
-    for (int i = 0; texts && i < count; i++)
+    for (int i = 0; i < count; i++)
         buf_free(&texts[i]);
     free(texts);
     free(resolved);

@@ -140,11 +140,7 @@ static bool call_master(struct client *client, const struct link_change *change,
         call.body = &body;
     }
 
-    if (link_list_read(list, accounts_call(client, &call, why)))
-        return true;
-    if (list->memory.failed)
-        buf_adds(why, status_text(ST_NO_MEMORY));
-    return false;
+    return link_list_read(list, accounts_call(client, &call, why));
 }
 
 bool share_list(struct client *client, struct link_list *list, struct buf *why)
@@ -180,8 +176,6 @@ static bool make_lasting_link(struct share *share, const char *endpoint)
     if (!begin_url(share, endpoint, host))
         return false;
     add_path(&path, share->key);
-    if (!buf_ok(&path))
-        return fail(share, ST_NO_MEMORY);
 
     const struct link_change change = {
         .action = LINK_ADD,
@@ -201,13 +195,11 @@ static bool make_lasting_link(struct share *share, const char *endpoint)
     }
     wire_memory_free(&added.memory);
 
-    if (is_added && !buf_ok(&share->url))
-        return fail(share, ST_NO_MEMORY);
     return is_added;
 }
 
 /* Signs the URL, so that it expires no later than the access key. */
-static void sign_url(struct share *share, struct buf *target, const char *host,
+static bool sign_url(struct share *share, struct buf *target, const char *host,
                      const struct account_report *account)
 {
     uint64_t now_s = loop_wall_ms() / 1000, end_s = now_s + share->seconds;
@@ -215,9 +207,9 @@ static void sign_url(struct share *share, struct buf *target, const char *host,
     if (share->ends_early)
         end_s = MAX(account->expires_ms / 1000, now_s + 1);
 
-    signature_presign(target, share->access_key, share->secret_key, share->session_token, host,
-                      (unsigned)(end_s - now_s), now_s * 1000);
     share->expires_ms = end_s * 1000;
+    return signature_presign(target, share->access_key, share->secret_key, share->session_token,
+                             host, (unsigned)(end_s - now_s), now_s * 1000);
 }
 
 /* `account` is NULL if the URL needs no signature. */
@@ -233,12 +225,10 @@ static bool make_url(struct share *share, const char *endpoint,
     if (share->version.kind)
         url_put_text(&target, "versionId", version_id_text(share->version, id));
 
-    if (account)
-        sign_url(share, &target, host, account);
+    if (account && !sign_url(share, &target, host, account))
+        return refuse(share, ": the URL could not be signed");
 
     buf_adds(&share->url, buf_text(&target));
-    if (!buf_ok(&target) || !buf_ok(&share->url))
-        return fail(share, ST_NO_MEMORY);
     return true;
 }
 
@@ -298,11 +288,8 @@ bool share_make(struct share *share)
         return fail(share, st);
 
     struct account_report account;
-    bool ok;
-    if (account_report_read(&account, json))
-        ok = share_as(share, &account);
-    else
-        ok = fail(share, ST_NO_MEMORY);
+    account_report_read(&account, json);
+    bool ok = share_as(share, &account);
     wire_memory_free(&account.memory);
     return ok;
 }

@@ -121,7 +121,7 @@ bool upload_digest(struct upload *upload, struct progress_share *share)
         md5_update(md5, piece, n);
     }
 
-    enum status st = md5 ? md5_finish(md5, digest) : ST_NO_MEMORY;
+    enum status st = md5 ? md5_finish(md5, digest) : ST_INTERNAL;
     md5_free(md5);
     if (st)
         return upload_fail(upload, "could not compute the MD5 of", status_text(st));
@@ -165,7 +165,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
                                         .arg = upload,
                                         .stall_ms = STALL_MS};
 
-    enum status st = buf_ok(&type_header) ? client_key_send(client, &spec, key, "") : ST_NO_MEMORY;
+    enum status st = client_key_send(client, &spec, key, "");
     if (upload->sent < upload->length)
         client_note_incomplete(client);
 

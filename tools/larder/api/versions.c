@@ -63,9 +63,6 @@ void versions_begin(struct version_list *list, struct client *client, const stru
 
 enum status versions_next(struct version_list *list, struct listed_object *entry)
 {
-    if (!buf_ok(&list->key))
-        return ST_NO_MEMORY;
-
     for (;;) {
         enum status st = object_list_next(&list->objects, entry);
         if (st || entry->key.len == list->key.len)

@@ -91,7 +91,7 @@ static enum status read_versions(const struct undo *undo, struct plan *plan)
     }
 
     versions_end(&list);
-    return buf_ok(&plan->markers) ? st : ST_NO_MEMORY;
+    return st;
 }
 
 /* --- Recognizing the copy that an earlier restore has made --- */
@@ -130,7 +130,7 @@ static enum undo_result read_likeness(struct undo *undo, const struct listed_obj
                                         .arg = md5,
                                         .stall_ms = TIMEOUT_MS};
 
-    enum status st = ST_NO_MEMORY;
+    enum status st = ST_INTERNAL;
     if (md5)
         st = client_key_send(undo->client, &spec, undo->key,
                              versions_query(version->version, query));
@@ -258,7 +258,7 @@ static enum undo_result copy_version(struct undo *undo, const struct plan *plan)
     url_put_text(&path, "versionId", version_id_text(undo->version, id));
     url_put_bytes(&path, "from", undo->key->bytes, undo->key->len);
 
-    enum status st = buf_ok(&path) ? client_send(undo->client, &spec, path.data) : ST_NO_MEMORY;
+    enum status st = client_send(undo->client, &spec, path.data);
     if (st || client_status(undo->client) != 201)
         return fail(undo, st);
 
@@ -281,9 +281,7 @@ enum undo_result versions_undo_unlink(struct undo *undo)
     SCOPED_BUF query = {};
     url_put_flag(&query, "unlinked");
     url_put_bytes(&query, "from", undo->key->bytes, undo->key->len);
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&query))
-        st = client_send_retrying(undo->client, &spec, undo->key, query.data);
+    enum status st = client_send_retrying(undo->client, &spec, undo->key, query.data);
 
     int http = st ? 0 : client_status(undo->client);
     if (http == 404)

@@ -185,8 +185,6 @@ enum status volume_list(struct http_fetcher *fetcher, const char *base, const ch
 
     const struct http_call_spec spec = request("GET", &url);
     int http;
-    if (!buf_ok(&url))
-        return explain(&spec, ST_NO_MEMORY, why);
     enum status st = fetch_definite(fetcher, &spec, NULL, TRIES_LONG, &http, why);
     if (st)
         return st;
@@ -323,8 +321,6 @@ static enum status admin_request(struct http_fetcher *fetcher, const char *metho
 
     *json = NULL;
     *http = 0;
-    if (!buf_ok(&url))
-        return explain(&spec, ST_NO_MEMORY, why);
     enum status st = fetch(fetcher, &spec, NULL, tries, http, why);
 
     if (!st && *http / 100 == 2) {
@@ -358,8 +354,6 @@ static struct json *volume_scrub_within(struct http_fetcher *fetcher, const char
     url_begin(&url, volume, ROUTE_SCRUB);
     struct http_call_spec spec = request("GET", &url);
     spec.timeout_ms = spec.name_timeout_ms = ms;
-    if (!buf_ok(&url))
-        return NULL;
 
     enum status st = http_fetch(fetcher, &spec);
     if (st || http_fetch_status(fetcher) != 200)
@@ -385,10 +379,7 @@ enum status volume_get_health(struct http_fetcher *fetcher, const char *volume, 
     if (st)
         return st;
 
-    st = volume_health_read(health, json);
-    if (st == ST_NO_MEMORY)
-        (void)snprintf(why, VOLUME_WHY, "%s", status_text(st));
-    return st;
+    return volume_health_read(health, json);
 }
 
 enum status volume_start_scrub(struct http_fetcher *fetcher, const char *volume, char *why)
@@ -440,8 +431,6 @@ enum status volume_stream(struct http_fetcher *fetcher, const char *volume, cons
     SCOPED_BUF url = {};
     int http = 0;
     url_begin(&url, volume, path);
-    if (!buf_ok(&url))
-        return ST_NO_MEMORY;
     return stream(fetcher, buf_text(&url), internal, sink, &http, why);
 }
 
@@ -456,7 +445,6 @@ static enum status file_url(struct buf *url, const struct volume_file *file)
     if (!st) {
         url_begin(url, file->address, "");
         key_encode(url, path.data, path.len);
-        st = buf_ok(url) ? ST_OK : ST_NO_MEMORY;
     }
     return st;
 }
@@ -518,8 +506,8 @@ enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_fi
     buf_clear(body);
     buf_add(body, bytes, len);
     unsigned char digest[MD5_SIZE];
-    if (!buf_ok(body) || md5_pair(bytes, len, "", 0, digest))
-        return explain(&spec, ST_NO_MEMORY, why);
+    if (md5_pair(bytes, len, "", 0, digest))
+        return explain(&spec, ST_INTERNAL, why);
 
     char hex[MD5_HEX + 1];
     md5_hex(digest, hex);
@@ -580,7 +568,7 @@ enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_f
 
     unsigned char digest[MD5_SIZE];
     if (!st && http == 200)
-        st = reading.md5 ? md5_finish(reading.md5, digest) : ST_NO_MEMORY;
+        st = reading.md5 ? md5_finish(reading.md5, digest) : ST_INTERNAL;
     if (!st && http == 200) {
         *copy = (struct volume_copy){
             .exists = true, .is_unsealed = is_unsealed(fetcher, file), .size = reading.size};

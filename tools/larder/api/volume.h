@@ -64,7 +64,7 @@ enum {
  * "aa/bb/…/", and is not percent-encoded. `extras` combines LIST_BELOW and LIST_HEADERS.
  *
  * Returns ST_NOT_FOUND if the directory does not exist. Other errors are ST_UNAVAILABLE,
- * ST_PEER_TIMEOUT, ST_PEER and ST_NO_MEMORY.
+ * ST_PEER_TIMEOUT, ST_PEER and a local failure of http_fetch().
  */
 enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
                         unsigned extras, struct listing **listing, char *why) MUST_CHECK;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/options/options.h"
 #include "common/base/status.h"
@@ -133,12 +134,8 @@ static bool find_by_location(struct volume_choice *choice, const struct volume_l
     struct search search = {.choice = choice, .dir = directory_in(text)};
     char *machine = NULL;
     if (search.dir != text) {
-        machine = strndup(text, search.dir ? (size_t)(search.dir - 1 - text) : strlen(text));
+        machine = xstrndup(text, search.dir ? (size_t)(search.dir - 1 - text) : strlen(text));
         search.machine = machine;
-        if (!machine) {
-            output_error("%s", status_text(ST_NO_MEMORY));
-            return false;
-        }
     }
 
     report_each_volume(volumes, collect, &search);
@@ -185,21 +182,16 @@ static void describe_address(struct chosen_volume *item, const struct volume_lis
     disambiguate(item, volumes, volume, item->is_disk ? disk + 1 : "");
 }
 
-static bool allocate(struct volume_choice *choice, const struct volume_list *volumes)
+static struct volume_choice empty_choice(const struct volume_list *volumes)
 {
-    *choice = (struct volume_choice){calloc(volumes->count + 1, sizeof *choice->items), 0};
-    if (!choice->items) {
-        output_error("%s", status_text(ST_NO_MEMORY));
-        return false;
-    }
-    return true;
+    struct chosen_volume *items = xcalloc(volumes->count + 1, sizeof *items);
+    return (struct volume_choice){.items = items};
 }
 
 bool volume_choice_find(struct volume_choice *choice, const struct volume_list *volumes,
                         const char *text)
 {
-    if (!allocate(choice, volumes))
-        return false;
+    *choice = empty_choice(volumes);
     if (address_volume_name(text, strlen(text), choice->items[0].name))
         return find_by_location(choice, volumes, text);
     describe_address(&choice->items[choice->count++], volumes);
@@ -223,8 +215,7 @@ static void print_machine(void *arg, const char *machine, bool first,
 bool volume_choice_find_machine(struct volume_choice *choice, const struct volume_list *volumes,
                                 const char *text)
 {
-    if (!allocate(choice, volumes))
-        return false;
+    *choice = empty_choice(volumes);
 
     struct search search = {.choice = choice, .machine = text};
     report_each_volume(volumes, collect, &search);
@@ -248,26 +239,15 @@ void volume_choice_free(struct volume_choice *choice)
 /* --- Lists --- */
 
 /* Puts the first name in place of item `i`, and appends the others. */
-static bool replace_item(struct option_list *list, size_t i, const struct volume_choice *choice)
+static void replace_item(struct option_list *list, size_t i, const struct volume_choice *choice)
 {
-    char **items =
-        (char **)reallocarray((void *)list->items, list->count + choice->count, sizeof *items);
-    if (!items)
-        return false;
-    list->items = items;
-
-    for (size_t n = 0; n < choice->count; n++) {
-        char *name = strdup(choice->items[n].name);
-        if (!name)
-            return false;
-        if (n == 0) {
-            free(items[i]);
-            items[i] = name;
-        } else {
-            items[list->count++] = name;
-        }
+    free(list->items[i]);
+    list->items[i] = xstrdup(choice->items[0].name);
+    for (size_t n = 1; n < choice->count; n++) {
+        list->items =
+            (char **)xreallocarray((void *)list->items, list->count + 1, sizeof *list->items);
+        list->items[list->count++] = xstrdup(choice->items[n].name);
     }
-    return true;
 }
 
 bool volume_choice_resolve(struct option_list *list, const struct volume_list *volumes)
@@ -276,10 +256,8 @@ bool volume_choice_resolve(struct option_list *list, const struct volume_list *v
     for (size_t i = 0, typed = list->count; ok && i < typed; i++) {
         struct volume_choice choice;
         ok = volume_choice_find(&choice, volumes, list->items[i]);
-        if (ok && !replace_item(list, i, &choice)) {
-            output_error("%s", status_text(ST_NO_MEMORY));
-            ok = false;
-        }
+        if (ok)
+            replace_item(list, i, &choice);
         volume_choice_free(&choice);
     }
     return ok;

@@ -65,20 +65,12 @@ static enum status fetch_json(struct client *client, const char *path, struct js
     return ST_CLOSED;
 }
 
-static enum status report_no_memory(void)
-{
-    output_error("%s", status_text(ST_NO_MEMORY));
-    return ST_NO_MEMORY;
-}
-
 enum status wait_fetch_status(struct client *client, struct store_status *status)
 {
     struct json *json;
     store_status_free(status);
     enum status st = fetch_json(client, ROUTE_STATUS, &json);
-    bool is_taken = store_status_take(status, json);
-    if (!is_taken && !st)
-        return report_no_memory();
+    (void)!store_status_take(status, json);
     return st;
 }
 
@@ -87,8 +79,6 @@ enum status wait_fetch_volumes(struct client *client, struct volume_list *list)
     struct json *json;
     enum status st = fetch_json(client, ROUTE_VOLUMES, &json);
     (void)volume_list_read(list, json);
-    if (list->memory.failed)
-        return report_no_memory();
     return st;
 }
 
@@ -272,11 +262,7 @@ enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
     struct pace pace = {.least = UINT64_MAX, .since_ms = loop_now_ms()};
     struct progress *progress = job->label ? progress_new(job->label, job->unit, 0) : NULL;
     *state = (struct wait_state){.map_number = client ? client_map_number(client) : 0};
-    enum status st;
-    if (job->label && !progress)
-        st = report_no_memory();
-    else
-        st = poll_status(client, state);
+    enum status st = poll_status(client, state);
 
     enum wait_result end = WAIT_DONE;
     int64_t left = 0;

@@ -73,6 +73,8 @@ static void parse_line(struct watch_stream *stream, const char *line)
         buf_adds(&stream->event, value);
     } else if ((value = text_after_prefix(line, "data: "))) {
         buf_adds(&stream->data, value);
+        if (stream->data.len > LINE_MAX) /* The master sends one such line per event. */
+            stream->malformed = true;
     }
 }
 
@@ -126,7 +128,7 @@ static enum status watch_once(struct watch_stream *stream)
 
     const struct http_call_spec spec = {
         .method = "GET", .write = on_body, .arg = stream, .stall_ms = STALL_MS};
-    return buf_ok(&path) ? client_send(stream->client, &spec, buf_text(&path)) : ST_NO_MEMORY;
+    return client_send(stream->client, &spec, buf_text(&path));
 }
 
 /* Returns the length of the first line of `error_body`. */
@@ -155,7 +157,8 @@ static bool report_permanent_error(struct watch_stream *stream, enum status st, 
     else if (http == 401 || http == 403)
         output_error("could not watch: the master returned %d: %.*s", http, reason_len(stream),
                      buf_text(&stream->error_body));
-    else if (st == ST_NO_MEMORY || (http >= 400 && http < 500) || never_connected)
+    else if (st == ST_INTERNAL || st == ST_NO_MEMORY || (http >= 400 && http < 500) ||
+             never_connected)
         client_explain(stream->client, st, "watch", NULL);
     else
         return false;

@@ -28,6 +28,7 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options/options.h"
@@ -240,13 +241,11 @@ static void worker_free(struct worker *worker)
     free(worker);
 }
 
-/* Creates a worker with its clients. Returns NULL if memory or file descriptors run out. */
+/* Creates a worker with its clients. Returns NULL if file descriptors run out. */
 static struct worker *worker_new(struct run *run, unsigned number, unsigned clients)
 {
     struct epoll_event event = {.events = EPOLLIN, .data = {.ptr = NULL}};
-    struct worker *worker = calloc(1, sizeof *worker);
-    if (!worker)
-        return NULL;
+    struct worker *worker = xcalloc(1, sizeof *worker);
 
     worker->run = run;
     worker->number = number;
@@ -327,7 +326,7 @@ static int report(const struct run *run, struct worker **workers, bool json)
     benchreport(run->plan, &total, elapsed, interrupted, json, &out);
     output_bytes(buf_text(&out), out.len);
 
-    bool good = buf_ok(&out) && !total.errors && total.operations;
+    bool good = !total.errors && total.operations;
     if (!output_flush())
         return EXIT_FAILED;
     return good ? EXIT_OK : EXIT_FAILED;
@@ -373,7 +372,7 @@ static int run_bench(const struct benchplan *plan, bool json)
         workers[i] = worker_new(&run, i, share);
         good = workers[i];
         if (!good)
-            output_error("bench: could not prepare %u clients: out of memory or file descriptors",
+            output_error("bench: could not prepare %u clients: out of file descriptors",
                          plan->clients);
     }
 
@@ -514,7 +513,7 @@ static bool fetch_shards(struct benchplan *plan)
     size_t len;
     struct http_fetcher *fetcher = http_fetcher_new();
     if (!fetcher) {
-        output_error("bench: out of memory");
+        output_error("bench: --direct: could not create an HTTP client: out of file descriptors");
         return false;
     }
 
@@ -542,16 +541,13 @@ static int bench_with(void *arg, char *const *args, int count)
 {
     struct settings *settings = arg;
     struct benchplan *plan = &settings->plan;
-    int result = EXIT_TROUBLE;
     if (!make_plan(settings, count ? args[0] : NULL))
         return EXIT_TROUBLE;
     if (settings->direct && !fetch_shards(plan))
         return EXIT_FAILED;
 
-    if (benchplan_fill(plan))
-        result = run_bench(plan, settings->json);
-    else
-        output_error("bench: out of memory");
+    benchplan_fill(plan);
+    int result = run_bench(plan, settings->json);
 
     free(plan->shards);
     free(plan->sequence);

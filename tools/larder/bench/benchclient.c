@@ -32,6 +32,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/nanoseconds.h"
@@ -198,7 +199,7 @@ static const char *try_handshake(const struct benchserver *server, int fd)
     static char why[HTTP_TLS_WHY_SIZE];
     struct http_tls *tls = http_tls_connect(fd, server->host);
     if (!tls)
-        return strerror(ENOMEM);
+        return "TLS could not be set up for this host";
 
     enum http_handshake state = http_tls_handshake(tls);
     (void)snprintf(why, sizeof why, "%s",
@@ -290,7 +291,7 @@ static bool conn_open(struct conn *conn)
     if (url_scheme_is_tls()) {
         conn->tls = http_tls_connect(conn->fd, server->host);
         if (!conn->tls) {
-            errno = ENOMEM;
+            errno = EPROTO;
             return false;
         }
     }
@@ -327,8 +328,8 @@ static bool handshake(struct conn *conn)
 bool benchthread_begin(struct benchthread *thread, unsigned clients)
 {
     thread->epoll = epoll_create1(EPOLL_CLOEXEC);
-    thread->clients = calloc(clients, sizeof *thread->clients);
-    thread->client_count = thread->clients ? clients : 0;
+    thread->clients = xcalloc(clients, sizeof *thread->clients);
+    thread->client_count = clients;
 
     for (unsigned i = 0; i < thread->client_count; i++) {
         struct benchclient *client = &thread->clients[i];
@@ -339,7 +340,7 @@ bool benchthread_begin(struct benchthread *thread, unsigned clients)
         become_idle(client);
     }
 
-    return thread->epoll >= 0 && thread->clients;
+    return thread->epoll >= 0;
 }
 
 void benchthread_clear(struct benchthread *thread)
@@ -455,8 +456,9 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     /* Do not sign a request that follows a redirect to another server. Either its URL already has a
      * ticket (a short-lived signature), or it goes to a different store (the master's
      * --fallback). */
+    bool can_send = true;
     if (!path || server == 0)
-        http_signing_apply(head);
+        can_send = http_signing_apply(head);
 
     client->sent = 0;
     client->total = head->len + (client->op == BENCH_PUT ? client->object.size : 0);
@@ -467,10 +469,10 @@ static void request_begin(struct benchclient *client, int server, const char *pa
     client->wrong_at = NOT_WRONG;
     buf_clear(&client->list);
 
-    if (buf_ok(&client->key) && buf_ok(head))
+    if (can_send)
         request_send(client);
     else
-        fail(client, BENCH_LOCAL, "no memory");
+        fail(client, BENCH_LOCAL, "could not sign the request");
 }
 
 /* Fills `pieces` with pointers to the unsent parts of the headers and the object, and returns the
@@ -695,7 +697,7 @@ static enum status check_md5(const struct benchclient *client, const char *md5)
 static bool list_is_valid(const struct benchclient *client)
 {
     const struct benchplan *plan = client->thread->plan;
-    if (client->wrong_at != NOT_WRONG || !buf_ok(&client->list))
+    if (client->wrong_at != NOT_WRONG)
         return false;
 
     SCOPED_JSON *page = json_parse(buf_text(&client->list), client->list.len, NULL);

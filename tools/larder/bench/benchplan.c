@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/quantity.h"
 #include "common/base/text.h"
@@ -148,19 +149,16 @@ uint64_t bench_random(uint64_t *state)
 }
 
 /* The bytes are random, so that disks and file systems cannot compress them. */
-bool benchplan_fill(struct benchplan *plan)
+void benchplan_fill(struct benchplan *plan)
 {
     uint64_t state = plan->seed;
-    plan->sequence = malloc(PERIOD);
-    if (!plan->sequence)
-        return false;
+    plan->sequence = xmalloc(PERIOD);
 
     for (size_t i = 0; i < PERIOD; i += sizeof state) {
         uint64_t word = bench_random(&state);
         size_t available = PERIOD - i;
         memcpy(plan->sequence + i, &word, available < sizeof word ? available : sizeof word);
     }
-    return true;
 }
 
 /* The size is derived from the key's hash, so that a later run can compute it for any key, in any

@@ -103,9 +103,8 @@ struct benchplan {
  * NULL on success, or an error message as a static string. */
 const char *benchplan_url(struct benchplan *plan, const char *url) MUST_CHECK;
 
-/* Allocates `sequence` and fills it from the seed. The caller frees it. Returns false if memory
- * runs out. */
-bool benchplan_fill(struct benchplan *plan) MUST_CHECK;
+/* Allocates `sequence` and fills it from the seed. The caller frees it. */
+void benchplan_fill(struct benchplan *plan);
 
 /* Appends the key with the given index, without percent-encoding. */
 void benchplan_key(const struct benchplan *plan, uint64_t index, struct buf *out);

@@ -184,10 +184,6 @@ static size_t feed_head(struct response_parser *parser, const char *data, size_t
         more = (size_t)(end + 4 - data);
 
     buf_add(&parser->head, data, more);
-    if (!buf_ok(&parser->head)) {
-        response_parser_fail(parser);
-        return more;
-    }
 
     if (before) {
         size_t from = before < 3 ? 0 : before - 3; /* The empty line may span two reads. */

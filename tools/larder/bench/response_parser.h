@@ -18,7 +18,7 @@ enum response_parser_state {
     RESPONSE_HEAD, /* The head is not complete yet. */
     RESPONSE_BODY, /* The body is not complete yet. */
     RESPONSE_DONE,
-    /* The response is malformed or truncated, or memory ran out. The connection must be closed. */
+    /* The response is malformed or truncated. The connection must be closed. */
     RESPONSE_BAD
 };
 

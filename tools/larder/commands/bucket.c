@@ -50,7 +50,6 @@ static void add_figure(struct buf *out, uint64_t figure, const char *mark,
 
     /* The column of counts is wider than the columns of sizes. */
     buf_addf(out, " %*s", format == progress_number ? 12 : 8, buf_text(&cell));
-    out->failed |= !buf_ok(&cell);
 }
 
 static void add_quota_cell(struct buf *out, uint64_t quota)
@@ -462,12 +461,8 @@ static int run_job(struct job *job)
     else
         done = show_bucket(job);
 
-    bool complete = buf_ok(&job->out);
-    if (complete)
-        output_bytes(buf_text(&job->out), job->out.len);
-    else
-        output_error("%s", status_text(ST_NO_MEMORY));
-    complete &= output_flush();
+    output_bytes(buf_text(&job->out), job->out.len);
+    bool complete = output_flush();
 
     if (job->note.len)
         output_note(buf_text(&job->note));

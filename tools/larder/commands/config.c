@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "tools/larder/commands/machine/config_alerts.h"
 #include "tools/larder/commands/machine/config_set.h"
@@ -127,7 +128,7 @@ static int show(const struct settings_report *report, const char *name, bool as_
         print_rows(report, name, true);
     }
 
-    bool ok = output_flush() && buf_ok(&text);
+    bool ok = output_flush();
     settings_report_warn(report);
     request_warn(report->dir);
     warn_if_outdated(report);
@@ -394,10 +395,8 @@ static int run(const struct config_options *options, char **args, int count)
     }
 
     /* A job refuses a store in this variable that is not the service's. */
-    if (options->store && setenv("LARDER_STORE", options->store, 1)) {
-        output_error("out of memory");
-        return EXIT_FAILED;
-    }
+    if (options->store && setenv("LARDER_STORE", options->store, 1))
+        out_of_memory();
     const char *store = getenv("LARDER_STORE");
     if (store && !*store) {
         (void)unsetenv("LARDER_STORE");

@@ -137,11 +137,8 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
 
     SCOPED_JSON *json = client_json(client);
     struct account_report account;
-    bool ok = account_report_read(&account, json);
-    if (ok)
-        ok = check_account(&account, has_users);
-    else
-        output_error("%s", status_text(ST_NO_MEMORY));
+    account_report_read(&account, json);
+    bool ok = check_account(&account, has_users);
     url = url ? url : account.s3; /* The text belongs to `json`. */
     wire_memory_free(&account.memory);
     if (!ok)
@@ -314,7 +311,7 @@ static bool import_objects(struct import *import, const struct endpoint *source,
     struct import_job job = {.import = import};
     bool ok = remote_open(&job.source, source) && remote_open(&job.larder, larder);
     if (!ok)
-        output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
+        output_error("could not start the import, because too many files are open");
     else
         ok = import_and_report(&job, buckets, count);
 

@@ -2,6 +2,7 @@
 #include <stdcountof.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "tools/larder/offsite/options.h"
 #include "tools/larder/offsite/passphrase.h"
@@ -101,13 +102,13 @@ static bool select_store(const char *master, const char *store)
         output_error("--store and the address of a master both select a store; use only one");
         return false;
     }
-    if (master)
-        return !setenv("LARDER_MASTER", master, 1);
-    if (!store)
-        return true;
+    if (store)
+        (void)unsetenv("LARDER_MASTER");
 
-    (void)unsetenv("LARDER_MASTER");
-    return !setenv("LARDER_STORE", store, 1);
+    const char *value = master ? master : store;
+    if (value && setenv(master ? "LARDER_MASTER" : "LARDER_STORE", value, 1))
+        out_of_memory();
+    return true;
 }
 
 int offsite_run(int argc, char **argv)

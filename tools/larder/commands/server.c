@@ -6,9 +6,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "common/format/placement/zoning.h"
@@ -198,12 +198,14 @@ static int find_store(struct machine *machine)
 static int configure(struct machine *machine)
 {
     if (!variables_apply(machine) || !check_store_files(machine) ||
-        !security_check_files(machine->members) || !provisions_choose(machine) ||
-        !minio_options_apply(machine) || !encrypted_disks_check_variables(machine))
-        return EXIT_TROUBLE;
-    if (!shared_begin(machine) || !request_begin(machine))
+        !security_check_files(machine->members) || !provisions_choose(machine))
         return EXIT_TROUBLE;
 
+    minio_options_apply(machine);
+    if (!encrypted_disks_check_variables(machine) || !shared_begin(machine))
+        return EXIT_TROUBLE;
+
+    request_begin(machine);
     listed_name_follow(machine);
     if (!addresses_choose(machine))
         return EXIT_FAILED;
@@ -295,20 +297,12 @@ static int run_machine(struct machine *machine)
     }
 }
 
-static bool add_directories(struct option_list *dirs, char *const *args, size_t count)
+static void add_directories(struct option_list *dirs, char *const *args, size_t count)
 {
-    char **items = (char **)realloc((void *)dirs->items, (dirs->count + count + 1) * sizeof *items);
-    bool ok = items != NULL;
-    if (ok)
-        dirs->items = items;
-    for (size_t i = 0; i < count && ok; i++) {
-        char *copy = strdup(args[i]);
-        items[dirs->count++] = copy;
-        ok = copy != NULL;
-    }
-    if (!ok)
-        output_error("out of memory");
-    return ok;
+    dirs->items =
+        (char **)xreallocarray((void *)dirs->items, dirs->count + count + 1, sizeof *dirs->items);
+    for (size_t i = 0; i < count; i++)
+        dirs->items[dirs->count++] = xstrdup(args[i]);
 }
 
 /* Takes the machine through one start, and returns an exit status or a reason to start again. */
@@ -363,9 +357,8 @@ static int run(struct server_options *options)
     int result = run_once(options);
     while (result == EXIT_MOUNTED || result == EXIT_RETRY)
         result = run_once(options);
-    if (result == EXIT_AGAIN &&
-        !add_directories(&options->dirs, options->replace.items, options->replace.count))
-        return EXIT_FAILED;
+    if (result == EXIT_AGAIN)
+        add_directories(&options->dirs, options->replace.items, options->replace.count);
 
     struct server_options again = *options;
     again.replace = again.forget = (struct option_list){};
@@ -476,8 +469,9 @@ static enum options_result parse(struct settings_parser *parser, struct server_o
     if (!options->volume_port)
         options->volume_port = options->port + 1;
 
+    add_directories(&options->dirs, argv + rest, (size_t)(argc - rest));
+
     bool ok = check_wake_hours(given_text(options->given, "wake-hours")) &&
-              add_directories(&options->dirs, argv + rest, (size_t)(argc - rest)) &&
               stray_words_check(&stray, options) &&
               parse_number(options, "s3", "off", PORT_MAX, &options->s3_port) &&
               parse_number(options, "console", "off", PORT_MAX, &options->console_port) &&
@@ -489,9 +483,11 @@ static enum options_result parse(struct settings_parser *parser, struct server_o
 /* Adds the environment to the options, and checks what only a real start needs. */
 static bool prepare(struct server_options *options, int argc, char **argv)
 {
-    if (!variables_take(options) || !webhook_file_choose(options) ||
-        !minio_openid_take(&options->minio_openid, options->oidc) || !variables_drop_unused())
+    variables_take(options);
+    if (!webhook_file_choose(options))
         return false;
+    minio_openid_take(&options->minio_openid, options->oidc);
+    variables_drop_unused();
 
     if (!peers_parse(&options->peers, &options->machines, options->port) || !check_secret(options))
         return false;
@@ -549,6 +545,5 @@ bool server_check_config(const char *file)
     SCOPED_BUF option = {};
     char name[] = "server";
     buf_addf(&option, "--config=%s", file);
-    return buf_ok(&option) &&
-           parse_and_run(2, (char *[]){name, option.data, NULL}, true) == EXIT_OK;
+    return parse_and_run(2, (char *[]){name, option.data, NULL}, true) == EXIT_OK;
 }

@@ -49,7 +49,7 @@ static bool fetch(struct client *client, const char *path, struct buf *body)
     size_t len;
     const char *text = client_body(client, &len);
     buf_add(body, text, len);
-    return buf_ok(body);
+    return true;
 }
 
 /* Fetches /admin/status, and retries briefly while the master is counting replicas. The master

@@ -97,7 +97,7 @@ static bool print_report(const struct top *top, struct traffic_report *report)
         print_text(report);
     }
 
-    bool is_printed = output_flush() && buf_ok(&json);
+    bool is_printed = output_flush();
     for (size_t i = 0; i < report->gap_count; i++)
         output_error("the requests of %s are missing, because %s", report->gaps[i].master,
                      report->gaps[i].why);
@@ -110,16 +110,14 @@ static int show_top(void *arg, char *const *, int)
     SCOPED_CLIENT *client = client_new(top->master);
     SCOPED_BUF path = {};
     struct traffic_report report;
-    enum status st = ST_NO_MEMORY;
+    enum status st;
     bool ok = false;
     if (!client)
         return EXIT_TROUBLE;
 
     buf_adds(&path, ROUTE_TRAFFIC);
     url_put_uint(&path, "minutes", top->minutes);
-    struct json *json = NULL;
-    if (buf_ok(&path))
-        json = client_get_json(client, path.data, &st);
+    struct json *json = client_get_json(client, path.data, &st);
 
     if (traffic_report_take(&report, json))
         ok = print_report(top, &report);

@@ -53,7 +53,7 @@ static void add_row(struct console_page *page, const struct json *entry, struct 
     const char *name = string_member(entry, "access_key");
     bool anonymous = strcmp(name, ANONYMOUS) == 0;
 
-    out->failed |= account_text_parse_json(&account, entry) != NULL;
+    page->has_failed |= account_text_parse_json(&account, entry) != NULL;
     accounts_inherit(&account, name, linked);
     if (account.permissions == RIGHT_POLICY)
         accounts_describe_policies(&words, &account);
@@ -224,9 +224,8 @@ void page_access_keys(struct console_page *page, const struct json *list,
               "<th aria-label=Actions><tbody>");
 
     SCOPED_BUF lines = {};
-    accounts_add_lines(&lines, list);
-    struct credentials *linked = accounts_link(&lines);
-    out->failed |= !linked;
+    struct credentials *linked = accounts_add_lines(&lines, list) ? accounts_link(&lines) : NULL;
+    page->has_failed |= !linked;
     for (size_t i = 0; linked && i < json_count(accounts); i++)
         add_row(page, json_item(accounts, i), linked);
     credentials_free(linked);
@@ -265,18 +264,17 @@ bool access_stored_values(const struct json *account, struct buf values[ACCESS_F
              text.expires_ms ? account_text_time(text.expires_ms, time) : "");
     buf_adds(&values[FIELD_STATUS], details[DETAIL_STATUS] ? STATUS_DISABLED : STATUS_ENABLED);
 
-    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
-        ok &= buf_ok(&values[field]);
     return ok;
 }
 
 /* Appends the fields of an existing access key, and hidden copies of their stored values. */
-static void add_stored_fields(struct buf *out, const struct json *list, const struct json *account,
-                              const struct access_edit *edit)
+static void add_stored_fields(struct console_page *page, const struct json *list,
+                              const struct json *account, const struct access_edit *edit)
 {
+    struct buf *out = &page->out;
     struct buf stored[ACCESS_FIELDS] = {};
     const char *shown[ACCESS_FIELDS];
-    out->failed |= !access_stored_values(account, stored);
+    page->has_failed |= !access_stored_values(account, stored);
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
         shown[field] =
             buf_text(edit && edit->has_changed[field] ? &edit->values[field] : &stored[field]);
@@ -299,7 +297,7 @@ void page_edit_access_key(struct console_page *page, const struct json *list,
     struct buf *out = &page->out;
     SCOPED_ACCOUNT_TEXT text = {};
     const char *name = string_member(account, "access_key");
-    out->failed |= account_text_parse_json(&text, account) != NULL;
+    page->has_failed |= account_text_parse_json(&text, account) != NULL;
 
     page_begin(page, name);
     html(out,
@@ -307,7 +305,7 @@ void page_edit_access_key(struct console_page *page, const struct json *list,
          "method=post action='/edit-access-key?name=$u'><input type=hidden name=token value=$t>",
          name, name, page->token);
 
-    add_stored_fields(out, list, account, edit);
+    add_stored_fields(page, list, account, edit);
     page_add_memberships(out, list, account);
     if (text.details[DETAIL_DOCUMENT])
         html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);
@@ -346,7 +344,7 @@ void page_confirm_access_key(struct console_page *page, const char *name, const 
 
     html(&page->out, "<form class=buttons method=post action='/$t-access-key?name=$u'>",
          rotates ? "rotate" : "remove", name);
-    page_add_was(&page->out, settings);
+    page_add_was(page, settings);
     html(&page->out,
          "<input type=hidden name=token value=$t><a href=/access-keys>Cancel</a>"
          "<button class='primary bad'>$t</button></form></section></main>\n",

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/access/accounts/credentials.h"
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/options/options.h"
 #include "common/base/text.h"
@@ -87,7 +88,7 @@ static void describe_settings(struct buf *out, const struct json *list, const ch
     if (!account)
         return;
 
-    out->failed |= !access_stored_values(account, values);
+    (void)!access_stored_values(account, values); /* An invalid access key can be removed too. */
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         buf_addf(out, "%s\n", buf_text(&values[field]));
         buf_free(&values[field]);
@@ -185,7 +186,6 @@ static bool add_folder(const struct option_list *item, const struct json *accoun
     struct buf *prefixes = &wanted->prefixes;
     SCOPED_BUF prefix = {};
     buf_addf(&prefix, "/%s", item->items[0]);
-    wanted->failed |= !buf_ok(&prefix);
     if (*item->items[0] && json_has_text(json_member(account, "prefixes"), buf_text(&prefix))) {
         buf_addf(prefixes, " %s", buf_text(&prefix));
         return true;
@@ -217,7 +217,6 @@ static bool parse_list(const char *text, item_parser *add, const struct json *ac
     SCOPED_BUF copy = {};
     bool ok = true, any = false;
     buf_add(&copy, text, strlen(text) + 1);
-    wanted->failed |= !buf_ok(&copy);
 
     for (char *rest = copy.data; ok && rest;) {
         char *item = text_trim(strsep(&rest, ","));
@@ -239,16 +238,12 @@ static bool parse_list(const char *text, item_parser *add, const struct json *ac
 static bool parse_policies(const struct buf *text, struct account_text *wanted, struct buf *why)
 {
     SCOPED_BUF copy = {};
-    struct option_list names = {calloc(text->len + 1, sizeof *names.items), 0};
-    buf_adds(&copy, buf_text(text));
-    for (char *rest = buf_ok(&copy) ? copy.data : NULL; names.items && rest;)
+    struct option_list names = {(char **)xcalloc(text->len + 1, sizeof *names.items), 0};
+    buf_assign(&copy, text);
+    for (char *rest = copy.data; rest;)
         names.items[names.count++] = strsep(&rest, ",");
-    if (!names.count)
-        buf_adds(why, status_text(ST_NO_MEMORY));
 
-    bool ok = false;
-    if (names.count)
-        ok = account_options_policies(&names, wanted, why);
+    bool ok = account_options_policies(&names, wanted, why);
     for (size_t i = 0; ok && names.count > 1 && i < names.count; i++) {
         ok = strcmp(names.items[i], NO_POLICIES) != 0;
         if (!ok)
@@ -466,8 +461,6 @@ static bool parse_edit_form(const struct access_edit *form, const struct json *a
     bool had_policies = json_member(account, "policies") != NULL;
     const struct buf *values = form->values;
     const bool *has_changed = form->has_changed;
-    for (enum access_field field = 0; field < ACCESS_FIELDS; field++)
-        wanted->failed |= !buf_ok(&values[field]);
 
     if (has_changed[FIELD_STATUS])
         account_text_set(wanted, DETAIL_STATUS, buf_text(&values[FIELD_STATUS]));
@@ -516,7 +509,8 @@ static void add_conflicts(struct visit *visit, const struct json *account,
                           const struct access_edit *form, struct buf *problem)
 {
     struct buf stored[ACCESS_FIELDS] = {};
-    problem->failed |= !access_stored_values(account, stored);
+    if (!access_stored_values(account, stored))
+        buf_adds(problem, "The stored access key is invalid.");
 
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         char name[32];
@@ -537,7 +531,7 @@ static void edit_access_key(struct visit *visit, const struct json *list,
     SCOPED_BUF why = {};
 
     add_conflicts(visit, account, form, &why);
-    if (why.len || !buf_ok(&why)) {
+    if (why.len) {
         visit->request->status = 409;
     } else if (!parse_edit_form(form, account, &wanted, &why)) {
         visit->request->status = 400;

@@ -46,7 +46,6 @@ void page_access(struct console_page *page, const struct access_report *report)
     if (report->state == STATE_WORKS)
         add_table(out, report);
     html(out, "<p><a href=/access-keys>All access keys</a></p></main>\n");
-    out->failed |= !buf_ok(&state);
 }
 
 /* Returns the question about a withheld edit. `gains` receives its details. */
@@ -72,7 +71,7 @@ static bool is_accepted(const struct preview *preview, const void *visit)
 {
     SCOPED_BUF gains = {};
     const struct question question = question_about(preview, &gains);
-    return buf_ok(&gains) && visit_has_accepted(visit, &question);
+    return visit_has_accepted(visit, &question);
 }
 
 struct preview access_guard(const struct visit *visit, bool drops_limit)
@@ -87,5 +86,4 @@ void access_confirm(struct visit *visit, const struct preview *preview)
     SCOPED_BUF gains = {};
     const struct question question = question_about(preview, &gains);
     visit_ask(visit, &question);
-    visit->page.out.failed |= !buf_ok(&gains);
 }

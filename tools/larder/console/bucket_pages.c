@@ -249,19 +249,21 @@ static enum object_acls object_acls_of(const struct bucket_page *bucket)
                                                      : OBJECT_ACLS_ON_REQUEST;
 }
 
-/* Appends a line for each rule that applies in addition to the setting's value in the form. */
-static void describe_rules(struct buf *out, const struct bucket_page *bucket,
+/* Appends a line for each rule that applies in addition to the setting's value in the form. Returns
+ * false if the stored document is invalid. */
+static bool describe_rules(struct buf *out, const struct bucket_page *bucket,
                            enum bucket_field field)
 {
     struct bucket_document document;
-    out->failed |= !bucket_document_parse(&document, field,
-                                          find_document(bucket, bucket_document_name(field)));
+    bool is_valid =
+        bucket_document_parse(&document, field, find_document(bucket, bucket_document_name(field)));
     bucket_document_describe(out, &document, field, RULES_BESIDE, &bucket->values);
     bucket_document_free(&document);
 
     if (field == BUCKET_PUBLIC && object_acls_of(bucket) == OBJECT_ACLS_WITH_UPLOADS)
         buf_adds(out,
                  "ACLs are turned on, so anyone can download an object whose ACL is public.\n");
+    return is_valid;
 }
 
 /* Returns "on", "off" or "partly" for the switch of public downloads. "partly" means that something
@@ -289,16 +291,17 @@ void page_setting_value(struct buf *out, const struct bucket_page *bucket, enum 
         bucket_values_format(out, &bucket->values, field);
 }
 
-static void add_setting(struct buf *out, const struct bucket_page *bucket,
+static void add_setting(struct console_page *page, const struct bucket_page *bucket,
                         const struct setting *setting)
 {
+    struct buf *out = &page->out;
     SCOPED_BUF present = {}, rules = {};
     enum bucket_field field = setting->field;
     if (!bucket->values.has[field])
         return;
 
     page_setting_value(&present, bucket, field);
-    describe_rules(&rules, bucket, field);
+    page->has_failed |= !describe_rules(&rules, bucket, field);
     const char *unset = rules.len && setting->example ? "as stated below" : "off";
 
     html(out, "<label><b>$t</b>", setting->label);
@@ -315,10 +318,9 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
     if (field == BUCKET_PUBLIC && strcmp(buf_text(&present), "off") == 0 && is_unexamined &&
         object_acls_of(bucket) == OBJECT_ACLS_ON_REQUEST)
         html(out, "<span class=rules><small>$t</small></span>", BUCKET_OBJECT_ACL_CAVEAT);
-    if (rules.len && buf_ok(&rules))
+    if (rules.len)
         add_rules(out, field, rules.data);
     html(out, "</label>\n");
-    out->failed |= !buf_ok(&present) || !buf_ok(&rules);
 }
 
 static void add_figures(struct buf *out, const struct bucket_summary *bucket)
@@ -407,7 +409,7 @@ void page_bucket(struct console_page *page, const struct bucket_page *bucket)
          "<input type=hidden name=token value=$t>",
          bucket->folder, page->token);
     for (size_t i = 0; i < countof(settings); i++)
-        add_setting(out, bucket, &settings[i]);
+        add_setting(page, bucket, &settings[i]);
     if (bucket->may.settings)
         html(out, "<p class=buttons><button class='primary busy'>Save changes</button></p>");
     html(out, "</form></section>\n");

@@ -263,11 +263,10 @@ static bool check_accepted(struct visit *visit, const char *bucket, const struct
                                       .consequence = buf_text(consequences),
                                       .button = "Save changes",
                                       .cancel_url = buf_text(&cancel_url)};
-    if (buf_ok(consequences) && visit_has_accepted(visit, &question))
+    if (visit_has_accepted(visit, &question))
         return true;
 
     visit_ask(visit, &question);
-    visit->page.out.failed |= !buf_ok(consequences);
     return false;
 }
 
@@ -296,8 +295,7 @@ static void save_edits(struct visit *visit, const char *bucket, const struct buc
     }
 
     add_consequences(&consequences, &wanted, &present->values);
-    bool has_consequences = consequences.len || !buf_ok(&consequences);
-    if (has_consequences && present->may.settings && !check_accepted(visit, bucket, &consequences))
+    if (consequences.len && present->may.settings && !check_accepted(visit, bucket, &consequences))
         return;
 
     if (bucket_changes_apply(visit->session.client, bucket, &wanted, &report, &why)) {
@@ -344,9 +342,8 @@ static bool fetch_policy(struct client *client, struct bucket_policy *policy, st
     bool is_known = http == 200 || bucket_route_is_unset(http, root);
 
     buf_add(&policy->document, text, len);
-    if (is_known &&
-        !(buf_ok(&policy->document) && page_digest(buf_text(&policy->document), policy->digest)))
-        st = ST_NO_MEMORY;
+    if (is_known && !page_digest(buf_text(&policy->document), policy->digest))
+        st = ST_INTERNAL;
 
     policy->is_hidden = bucket_route_is_denied(http, root);
     bool ok = (is_known && !st) || policy->is_hidden;

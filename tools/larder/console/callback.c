@@ -40,8 +40,6 @@ const char *callback_locate(struct callback *callback, const char *setting, cons
     if (!callback->is_fixed)
         buf_addf(uri, "%s://%s", secure ? "https" : "http", host);
     buf_adds(uri, *setting ? setting : paths[0]);
-    if (!buf_ok(uri))
-        return address_no_memory;
 
     const char *fault = address_parse(&target, uri->data, uri->len,
                                       ADDRESS_PATH | ADDRESS_ANY_SCHEME | ADDRESS_EXTRAS);

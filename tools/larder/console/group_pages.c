@@ -61,18 +61,16 @@ static void add_row(struct buf *out, const struct group *group)
 void page_add_groups(struct buf *out, const struct json *list)
 {
     struct group_list all = {};
-    if (!group_list_read(&all, list)) {
-        out->failed = true;
-    } else {
-        html(out, "<section id=groups><h2>Groups</h2><div class='card stacked'><table>");
-        if (all.count)
-            html(out, "<thead><tr><th>Name<th class=text>Members<th class=text>Policies<th "
-                      "aria-label=Actions><tbody>");
-        for (size_t i = 0; i < all.count; i++)
-            add_row(out, &all.groups[i]);
-        html(out, "<tr><td colspan=4><a class=button href=/group>New "
-                  "group</a></table></div></section>\n");
-    }
+    group_list_read(&all, list);
+
+    html(out, "<section id=groups><h2>Groups</h2><div class='card stacked'><table>");
+    if (all.count)
+        html(out, "<thead><tr><th>Name<th class=text>Members<th class=text>Policies<th "
+                  "aria-label=Actions><tbody>");
+    for (size_t i = 0; i < all.count; i++)
+        add_row(out, &all.groups[i]);
+    html(out, "<tr><td colspan=4><a class=button href=/group>New "
+              "group</a></table></div></section>\n");
     wire_memory_free(&all.memory);
 }
 
@@ -83,7 +81,7 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
     if (!json_count(names))
         return;
 
-    out->failed |= !group_list_read(&all, list);
+    group_list_read(&all, list);
     html(out, "<div id=memberships><b>Member of</b><div>");
     for (size_t i = 0; i < json_count(names); i++) {
         const char *name = json_text(json_item(names, i));
@@ -104,28 +102,26 @@ void page_add_memberships(struct buf *out, const struct json *list, const struct
 void page_add_groups_field(struct buf *out, const struct json *list, const char *chosen)
 {
     struct group_list all = {};
-    if (!group_list_read(&all, list)) {
-        out->failed = true;
-    } else {
-        html(out, "<div role=group aria-label=Groups><b>Groups</b><div class=choices>");
-        for (size_t i = 0; i < all.count; i++) {
-            const char *name = all.groups[i].name;
-            page_add_checkbox(out, "groups", name, name, policy_list_has(chosen, name));
-        }
+    group_list_read(&all, list);
 
-        /* Saving the form must not silently drop a group that the store lacks. */
-        char entry[GROUP_ENTRY_SIZE];
-        for (const char *rest = chosen; groups_next(&rest, entry);) {
-            const char *name = entry + strlen(GROUP_ENTRY);
-            if (!group_list_find(&all, name))
-                page_add_checkbox(out, "groups", name, name, true);
-        }
-
-        if (!all.count)
-            html(out, "<p>There are no groups yet. <a href=/group>Create a group</a></p>");
-        html(out, "</div><small>If you tick any, their policies replace the permissions and "
-                  "buckets.</small></div>");
+    html(out, "<div role=group aria-label=Groups><b>Groups</b><div class=choices>");
+    for (size_t i = 0; i < all.count; i++) {
+        const char *name = all.groups[i].name;
+        page_add_checkbox(out, "groups", name, name, policy_list_has(chosen, name));
     }
+
+    /* Saving the form must not silently drop a group that the store lacks. */
+    char entry[GROUP_ENTRY_SIZE];
+    for (const char *rest = chosen; groups_next(&rest, entry);) {
+        const char *name = entry + strlen(GROUP_ENTRY);
+        if (!group_list_find(&all, name))
+            page_add_checkbox(out, "groups", name, name, true);
+    }
+
+    if (!all.count)
+        html(out, "<p>There are no groups yet. <a href=/group>Create a group</a></p>");
+    html(out, "</div><small>If you tick any, their policies replace the permissions and "
+              "buckets.</small></div>");
     wire_memory_free(&all.memory);
 }
 

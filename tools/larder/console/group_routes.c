@@ -10,22 +10,16 @@
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
-static bool check_memory(struct visit *visit, const struct wire_memory *memory)
-{
-    if (memory->failed)
-        visit_refuse(visit, 503, "Nothing was changed", "The console is out of memory.");
-    return !memory->failed;
-}
-
 /* Reads the groups, and keeps the list of accounts in `all->memory`. It renders any failure. */
 static bool fetch_groups(struct visit *visit, struct group_list *all)
 {
     struct json *list = access_keys_fetch(visit);
-    bool is_read = list && group_list_read(all, list);
-    all->memory.json = list;
-    if (!check_memory(visit, &all->memory))
+    if (!list)
         return false;
-    return is_read;
+
+    group_list_read(all, list);
+    all->memory.json = list;
+    return true;
 }
 
 static void show_group(struct visit *visit, const struct group_list *all, const char *name)
@@ -60,7 +54,7 @@ static bool read_names(struct visit *visit, const char *field, struct group_name
         return false;
 
     list->names = (const char **)wire_allocate(memory, text.len + 1, sizeof *list->names);
-    for (char *rest = text.data; list->names && rest && *rest;)
+    for (char *rest = text.data; rest && *rest;)
         list->names[list->count++] = wire_copy(memory, strsep(&rest, ","));
     return true;
 }
@@ -84,7 +78,7 @@ static struct group_names without(const struct group_names *list, const struct g
 {
     struct group_names rest = {
         (const char **)wire_allocate(memory, list->count + 1, sizeof *list->names), 0};
-    for (size_t i = 0; rest.names && i < list->count; i++)
+    for (size_t i = 0; i < list->count; i++)
         if (!group_names_have(others, list->names[i]))
             rest.names[rest.count++] = list->names[i];
     return rest;
@@ -114,8 +108,6 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
     struct accounts_call call = {.preview = &preview};
     SCOPED_BUF why = {};
     SCOPED_JSON *result = NULL;
-    if (!check_memory(visit, &all->memory))
-        return;
 
     if (visit_has(visit, "remove"))
         change.action = GROUP_REMOVE;

@@ -67,7 +67,6 @@ static void add_json(struct buf *out, const char *text)
     }
 
     add_lines(out, buf_text(&escaped));
-    out->failed |= !buf_ok(&escaped);
 }
 
 static void add_sentence(struct buf *out, const char *text)
@@ -212,6 +211,5 @@ bool html_looks_same(const char *text, const char *other)
     SCOPED_BUF shown = {}, other_shown = {};
     add_text(&shown, text, strlen(text));
     add_text(&other_shown, other, strlen(other));
-    return buf_ok(&shown) && buf_ok(&other_shown) &&
-           strcmp(buf_text(&shown), buf_text(&other_shown)) == 0;
+    return strcmp(buf_text(&shown), buf_text(&other_shown)) == 0;
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 
 struct slot {
@@ -20,9 +21,8 @@ struct logins {
 
 struct logins *logins_new(void)
 {
-    struct logins *logins = calloc(1, sizeof *logins);
-    if (logins)
-        (void)pthread_mutex_init(&logins->lock, NULL);
+    struct logins *logins = xcalloc(1, sizeof *logins);
+    (void)pthread_mutex_init(&logins->lock, NULL);
     return logins;
 }
 

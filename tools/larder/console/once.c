@@ -49,7 +49,7 @@ static bool digest_request(const struct web_request *request, unsigned char dige
     SCOPED_BUF text = {};
     buf_addf(&text, "%s\n%s\n", buf_text(&request->path), buf_text(&request->cookies));
     buf_add(&text, buf_text(&request->form), request->form.len);
-    return buf_ok(&text) && crypto_digest(CRYPTO_SHA256, text.data, text.len, digest);
+    return crypto_digest(CRYPTO_SHA256, text.data, text.len, digest);
 }
 
 static bool digest_browser(const struct web_request *request, unsigned char browser[SHA256_SIZE])
@@ -119,8 +119,6 @@ static void act(struct visit *visit, const unsigned char digest[SHA256_SIZE],
     buf_add(&form->page, buf_text(&request->body), request->body.len);
     sent.kept_bytes += form->location.len + form->page.len;
     form->status = request->status;
-    if (!buf_ok(&form->location) || !buf_ok(&form->page))
-        drop_response(form);
 
     /* After a failure or a question, the user may send the same form again. */
     bool is_question = strstr(buf_text(&request->body), "<section id=confirm ") != NULL;

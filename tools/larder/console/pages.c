@@ -164,16 +164,16 @@ bool page_digest(const char *text, char hex[SHA256_HEX + 1])
     return true;
 }
 
-void page_add_digest(struct buf *out, const char *name, const char *text)
+void page_add_digest(struct console_page *page, const char *name, const char *text)
 {
     char digest[SHA256_HEX + 1] = "";
-    out->failed |= !page_digest(text, digest);
-    html(out, "<input type=hidden name=$t value='$t'>", name, digest);
+    page->has_failed |= !page_digest(text, digest);
+    html(&page->out, "<input type=hidden name=$t value='$t'>", name, digest);
 }
 
-void page_add_was(struct buf *out, const char *stored)
+void page_add_was(struct console_page *page, const char *stored)
 {
-    page_add_digest(out, "was", stored);
+    page_add_digest(page, "was", stored);
 }
 
 void page_add_copyable(struct buf *out, const char *label, const char *text)

@@ -40,6 +40,8 @@ enum page_tab {
 
 struct console_page {
     struct buf out;
+    /* A part of the page could not be rendered, so the browser gets an error page instead. */
+    bool has_failed;
     /* The kind of page. console.js refreshes a page periodically, unless its kind is PAGE_ONCE. */
     enum { PAGE_ONCE, PAGE_OVERVIEW, PAGE_LIST } kind;
     enum page_tab tab;
@@ -75,12 +77,12 @@ void page_add_select(struct buf *out, const char *name, const struct choice *cho
 void page_add_status(struct buf *out, bool is_disabled);
 void page_add_checkbox(struct buf *out, const char *name, const char *value, const char *label,
                        bool checked);
-/* Writes the SHA-256 of `text`. Returns false if memory runs out. */
+/* Writes the SHA-256 of `text`. Returns false if OpenSSL lacks that algorithm. */
 bool page_digest(const char *text, char hex[SHA256_HEX + 1]) MUST_CHECK;
 /* Appends a hidden field with the digest of `text`, for visit_differs(). */
-void page_add_digest(struct buf *out, const char *name, const char *text);
+void page_add_digest(struct console_page *page, const char *name, const char *text);
 /* Appends the hidden field "was", with the digest of the stored text that the form replaces. */
-void page_add_was(struct buf *out, const char *stored);
+void page_add_was(struct console_page *page, const char *stored);
 /* This field has the digest of the consequence that a question has stated. */
 #define PAGE_ASKED "asked"
 /* This field has the digest of the ETag of the object that a page has shown. */

@@ -84,7 +84,7 @@ void page_policy_trim_folder(struct buf *document, const char *bucket)
     SCOPED_BUF resource = {}, trimmed = {};
     buf_addf(&resource, "\"arn:aws:s3:::%s/", bucket);
     const char *text = buf_text(document), *found = strstr(text, buf_text(&resource));
-    if (!found || !buf_ok(&resource))
+    if (!found)
         return;
 
     const char *begin = found + resource.len, *folder = begin + strspn(begin, "/");
@@ -98,7 +98,6 @@ void page_policy_trim_folder(struct buf *document, const char *bucket)
     buf_addf(&trimmed, "%.*s%.*s%s", (int)(begin - text), text, (int)(end - folder), folder, rest);
     buf_clear(document);
     buf_adds(document, buf_text(&trimmed));
-    document->failed |= !buf_ok(&trimmed);
 }
 
 /* Appends a link for each template, and returns the chosen template. If the editor already has a
@@ -143,7 +142,6 @@ static void add_document(struct buf *out, const char *document, const char *buck
          "<label>Document (JSON)<textarea name=document rows=20 required "
          "spellcheck=false>\n$j</textarea></label>",
          buf_text(&text));
-    out->failed |= !buf_ok(&text);
 }
 
 /* --- The editors --- */
@@ -166,7 +164,7 @@ void page_policy(struct console_page *page, const struct json *stored, const cha
          "value=$t><h1>$t</h1>",
          stored ? "?replace" : "", page->token, stored ? "Policy" : "New policy");
     if (stored)
-        page_add_was(out, string_member(stored, "document"));
+        page_add_was(page, string_member(stored, "document"));
     if (draft->is_stale)
         add_present(out, stored ? string_member(stored, "document") : "The policy was removed.");
 

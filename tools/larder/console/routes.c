@@ -297,6 +297,20 @@ static void admit(struct visit *visit)
         route(visit);
 }
 
+/* Replaces a page that could not be rendered completely with an error page. */
+static void replace_failed_page(struct visit *visit)
+{
+    struct console_page *page = &visit->page;
+    buf_clear(&page->out);
+    page->kind = PAGE_ONCE;
+    page->notice = page->problem = NULL;
+    page->has_filter = false;
+
+    visit->request->status = 503;
+    page_error(page, "The page cannot be shown",
+               "The form or the master's response is invalid, or OpenSSL lacks SHA-256.");
+}
+
 void routes_respond(void *arg, struct web_request *request)
 {
     struct console *console = arg;
@@ -311,7 +325,9 @@ void routes_respond(void *arg, struct web_request *request)
     admit(&visit);
     session_end(&visit.session);
 
-    if (visit.page.out.len || !buf_ok(&visit.page.out)) {
+    if (visit.page.has_failed)
+        replace_failed_page(&visit);
+    if (visit.page.out.len) {
         buf_free(&request->disposition);
         buf_free(&request->etag);
         buf_free(&request->content_range);

@@ -218,7 +218,7 @@ static bool put_challenge(struct buf *url, const char *verifier)
             text[i] = text[i] == '+' ? '-' : '_';
     url_put_bytes(url, "code_challenge", text, len);
     url_put_text(url, "code_challenge_method", "S256");
-    return buf_ok(url);
+    return true;
 }
 
 /* Appends a '.' and the requested page to the flow's cookie, if there is such a page and it
@@ -229,7 +229,7 @@ static void keep_requested_page(const struct visit *visit, char cookie[COOKIE_SI
     sign_in_requested_page(visit, &next);
     buf_addc(&encoded, '.');
     key_encode(&encoded, buf_text(&next), next.len);
-    if (next.len && buf_ok(&encoded) && encoded.len < COOKIE_SIZE - SHA256_HEX)
+    if (next.len && encoded.len < COOKIE_SIZE - SHA256_HEX)
         memcpy(cookie + SHA256_HEX, encoded.data, encoded.len + 1);
 }
 
@@ -262,14 +262,12 @@ static bool forward_to_issuer(struct visit *visit, struct flow *flow)
     return true;
 }
 
-static bool forward_to_callback(struct visit *visit, const struct flow *flow)
+static void forward_to_callback(struct visit *visit, const struct flow *flow)
 {
     SCOPED_BUF url = {};
     buf_adds(&url, flow->callback.uri.data);
     url_put_flag(&url, "begin");
-    if (buf_ok(&url))
-        page_forward(&visit->page, url.data);
-    return buf_ok(&url);
+    page_forward(&visit->page, url.data);
 }
 
 /* The master decides whether the issuer may lack TLS. */
@@ -300,14 +298,10 @@ static void begin(struct visit *visit, struct flow *flow)
     } else if (is_button && !callback->is_elsewhere && callback->secure != visit->request->secure) {
         fail_for_callback(visit, flow,
                           callback->secure ? "that port has no TLS" : "that port needs https://");
-    } else {
-        bool forwarded;
-        if (is_button && callback->is_elsewhere)
-            forwarded = forward_to_callback(visit, flow);
-        else
-            forwarded = forward_to_issuer(visit, flow);
-        if (!forwarded)
-            fail(visit, 500, "the console has no memory or no random bytes");
+    } else if (is_button && callback->is_elsewhere) {
+        forward_to_callback(visit, flow);
+    } else if (!forward_to_issuer(visit, flow)) {
+        fail(visit, 500, "the console has no random bytes, or OpenSSL lacks SHA-256");
     }
 }
 
@@ -326,8 +320,8 @@ static struct json *send_code(struct visit *visit, const struct flow *flow, cons
     wire_sign_on_code(&wire, &message);
     wire_close(&wire);
 
-    if (!buf_ok(&text) || !secret_encrypt(&encrypted, SIGN_ON_REQUEST, &text)) {
-        buf_adds(&session->why, "the console is out of memory");
+    if (!secret_encrypt(&encrypted, SIGN_ON_REQUEST, &text)) {
+        buf_adds(&session->why, "the console cannot encrypt the request to the master");
         return NULL;
     }
 
@@ -442,7 +436,7 @@ static const char *check_state(struct visit *visit, struct flow *flow)
     if (flow->cookie.began_ms + (uint64_t)FLOW_SECONDS * 1000 < loop_wall_ms())
         return "the sign-in took more than 10 minutes. Try again";
     if (!derive_flow(visit, flow))
-        return "the console is out of memory";
+        return "the console's OpenSSL lacks SHA-256";
     if (!visit_parameter(visit, "state", state, sizeof state) || strlen(state) != SHA256_HEX ||
         !crypto_equal(state, flow->state, SHA256_HEX))
         return "the state does not match the sign-in that this browser began last, or the console "

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/lock.h"
 #include "common/base/pool.h"
@@ -60,16 +61,17 @@ struct store {
 
 /* Signs with the access key of the struct session in `arg`. If `arg` is NULL, the request stays
  * unsigned. */
-static void sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
+static bool sign_as_user(void *arg, struct buf *lines, const struct http_head *head)
 {
     const struct session *session = arg;
     if (!session)
-        return;
-    if (session->browser)
-        secret_add_browser(lines, head, session->browser);
+        return true;
+    if (session->browser && !secret_add_browser(lines, head, session->browser))
+        return false;
+
     const struct user_key *key = session->key;
-    access_key_sign(key->name, key->secret, *key->session_token ? key->session_token : NULL, lines,
-                    head);
+    return access_key_sign(key->name, key->secret, *key->session_token ? key->session_token : NULL,
+                           lines, head);
 }
 
 static void sign_for(struct session *session)
@@ -88,10 +90,7 @@ static struct client *first_client(const char *masters)
 
 struct store *store_new(const char *masters)
 {
-    struct store *store = malloc(sizeof *store);
-    if (!store)
-        return NULL;
-
+    struct store *store = xmalloc(sizeof *store);
     *store = (struct store){.masters = masters,
                             .counter = pool_new(1, 1),
                             .lock = PTHREAD_MUTEX_INITIALIZER,
@@ -207,14 +206,12 @@ bool store_permissions(struct session *session, const char *prefix, struct permi
     SCOPED_BUF path = {};
     buf_adds(&path, ROUTE_ACCOUNT);
     url_put_text(&path, "prefix", prefix);
-    struct json *account = buf_ok(&path) ? store_json(session, path.data) : NULL;
+    struct json *account = store_json(session, path.data);
 
     *may = (struct permissions){.known = account != NULL};
     const struct account_report *report = &may->report;
-    bool is_read = account_report_read(&may->report, account);
+    account_report_read(&may->report, account);
     may->report.memory.json = account;
-    if (!is_read)
-        return false;
 
     /*
      * Without a response about the account, assume that everything is allowed. A 4xx status is no
@@ -255,7 +252,7 @@ static struct json *request_scrub(struct session *session, struct http_fetcher *
 
     http_signing_override(NULL, NULL);
     bool responded = false;
-    if (buf_ok(&url) && !interrupt_seen())
+    if (!interrupt_seen())
         responded = http_fetch(fetcher, &spec) == ST_OK;
     sign_for(session);
 
@@ -304,7 +301,7 @@ static void count_keys(void *arg)
 
     struct user_key *key = *drain->key.name ? &drain->key : NULL;
     bool has_session = session_begin(drain->store, key, NULL, &session);
-    if (has_session && buf_ok(&path) && !interrupt_seen()) {
+    if (has_session && !interrupt_seen()) {
         enum status st = client_request(session.client, "GET", path.data);
         if (!st)
             json = client_json(session.client);
@@ -319,14 +316,10 @@ static void count_keys(void *arg)
     drain->due_ms = began + (loop_now_ms() - began) * COUNT_SHARE;
 }
 
-/* Adds an entry for a draining volume, or returns NULL if memory runs out. The caller must hold the
- * lock. */
+/* Adds an entry for a draining volume. The caller must hold the lock. */
 static struct drain *add_drain(struct store *store, const char *name)
 {
-    struct drain *drain = malloc(sizeof *drain);
-    if (!drain)
-        return NULL;
-
+    struct drain *drain = xmalloc(sizeof *drain);
     *drain = (struct drain){.store = store,
                             .count = {.left = -1},
                             .job = {.run = count_keys, .arg = drain},
@@ -397,9 +390,7 @@ bool store_survey(struct session *session, struct survey *survey)
     if (!volume_list_read(&survey->list, store_json(session, ROUTE_VOLUMES)))
         return false;
 
-    survey->volumes = calloc(survey->list.count + 1, sizeof *survey->volumes);
-    if (!survey->volumes)
-        return false;
+    survey->volumes = xcalloc(survey->list.count + 1, sizeof *survey->volumes);
     survey->count = survey->list.count;
     store_survey_traffic(session, survey);
 

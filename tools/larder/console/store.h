@@ -36,8 +36,8 @@ static inline unsigned user_key_limit(const struct user_key *key, unsigned secon
 }
 
 /* Creates a struct store, which holds the console's clients. `masters` is passed to client_new()
- * and must outlive the struct. Returns NULL if memory runs out, or after printing an error if
- * `masters` is invalid. */
+ * and must outlive the struct. Returns NULL if threads or descriptors run out, or after printing an
+ * error if `masters` is invalid. */
 struct store *store_new(const char *masters) MUST_CHECK;
 void store_free(struct store *store);
 

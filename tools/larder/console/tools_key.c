@@ -29,7 +29,6 @@ static void add_script(struct buf *out, const char *tool, const struct buf *scri
          "rows=$i>$l</textarea></label><button aria-label='Copy the settings for "
          "$t'>Copy</button></div>",
          tool, tool, rows, buf_text(script), tool);
-    out->failed |= !buf_ok(script);
 }
 
 /* Appends shell commands that set up aws and rclone. They use environment variables, which leave
@@ -125,7 +124,6 @@ void route_tools_key(struct visit *visit)
 
         buf_addf(&endpoint, "%s%s", !*chosen || strstr(chosen, "://") ? "" : url_scheme(), chosen);
         show_key(&visit->page, &visit->login.tools, buf_text(&endpoint));
-        visit->page.out.failed |= !buf_ok(&endpoint);
     }
     permissions_free(&may);
 }

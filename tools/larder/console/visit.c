@@ -21,8 +21,9 @@ static bool names_objects(const struct parameter *field)
 
 /* Appends a hidden input for each other field of the form that was sent. `omitted` has the
  * names of fields to leave out, separated by '|', or is NULL. */
-static void repeat_fields(struct buf *out, const struct buf *form, const char *omitted)
+static void repeat_fields(struct console_page *page, const struct buf *form, const char *omitted)
 {
+    struct buf *out = &page->out;
     struct parameter field;
     for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
         if (names_objects(&field))
@@ -35,7 +36,7 @@ static void repeat_fields(struct buf *out, const struct buf *form, const char *o
         for (size_t i = 0; i < field.value_len; i++)
             buf_addc(&value, field.value[i] == '+' ? ' ' : field.value[i]);
         long len = value.len ? key_decode(value.data, value.len, value.data, value.len) : 0;
-        out->failed |= len < 0 || !buf_ok(&name) || !buf_ok(&value);
+        page->has_failed |= len < 0;
 
         /* The value must come back unchanged, whereas html() would replace unprintable bytes. */
         html(out, "<input type=hidden name='$t' value='", buf_text(&name));
@@ -66,7 +67,6 @@ static void begin_repetition(struct visit *visit, const char *flag)
         if (field.value_len)
             buf_add(&pair, field.value, field.value_len);
         html(out, "$t", buf_text(&pair));
-        out->failed |= !buf_ok(&pair);
     }
     html(out, "'>");
 }
@@ -85,7 +85,7 @@ void visit_refuse(struct visit *visit, int status, const char *title, const char
     page_begin_health(&visit->page, "bad", title);
     html(out, "<p>$s</p>", text);
     begin_repetition(visit, "");
-    repeat_fields(out, &request->form, NULL);
+    repeat_fields(&visit->page, &request->form, NULL);
     html(out, "<button>Try again</button></form></section></main>\n");
 }
 
@@ -169,7 +169,6 @@ void visit_ask(struct visit *visit, const struct question *question)
     struct buf *out = &visit->page.out;
     SCOPED_BUF outcome = {};
     describe_outcome(&outcome, question);
-    out->failed |= !buf_ok(&outcome);
 
     visit->request->status = 200;
     if (visit_is_confirmed(visit)) {
@@ -185,8 +184,8 @@ void visit_ask(struct visit *visit, const struct question *question)
         html(out, "<pre>$l</pre>", question->details);
 
     begin_repetition(visit, CONFIRMED);
-    repeat_fields(out, &visit->request->form, CONFIRMED "|" PAGE_ASKED);
-    page_add_digest(out, PAGE_ASKED, buf_text(&outcome));
+    repeat_fields(&visit->page, &visit->request->form, CONFIRMED "|" PAGE_ASKED);
+    page_add_digest(&visit->page, PAGE_ASKED, buf_text(&outcome));
     html(out,
          "<a href='$t'>Cancel</a><button class='primary bad'>$t</button></form></section></main>\n",
          question->cancel_url, question->button);
@@ -201,8 +200,7 @@ bool visit_has_accepted(const struct visit *visit, const struct question *questi
 {
     SCOPED_BUF outcome = {};
     describe_outcome(&outcome, question);
-    return visit_is_confirmed(visit) && buf_ok(&outcome) &&
-           !visit_differs(visit, PAGE_ASKED, buf_text(&outcome));
+    return visit_is_confirmed(visit) && !visit_differs(visit, PAGE_ASKED, buf_text(&outcome));
 }
 
 bool visit_differs(const struct visit *visit, const char *name, const char *present)
@@ -304,7 +302,7 @@ bool visit_long_field(struct visit *visit, const char *name, struct buf *to)
         if (text.data[i] != '\r' || i + 1 == len || text.data[i + 1] != '\n')
             buf_addc(to, text.data[i]);
 
-    bool ok = len >= 0 && buf_ok(&text) && buf_ok(to) && strlen(buf_text(to)) == to->len;
+    bool ok = len >= 0 && strlen(buf_text(to)) == to->len;
     if (!ok)
         visit_refuse(visit, 400, "Nothing was changed",
                      "A field is malformed, or contains a NUL. Go back and correct it.");
@@ -330,7 +328,7 @@ bool visit_parse_key(struct visit *visit, const char *name, const char *query)
     key_encode(&visit->path, key, strlen(key));
     buf_adds(&visit->path, query);
 
-    if (good && !key_is_admin(key, strlen(key)) && buf_ok(&visit->path))
+    if (good && !key_is_admin(key, strlen(key)))
         return true;
     visit_refuse(visit, 400, "Invalid name",
                  "A name must not exceed 1,024 bytes, contain a NUL, or begin with /admin/.");

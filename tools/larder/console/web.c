@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/base/options/options.h"
 #include "common/base/pool.h"
@@ -93,24 +94,15 @@ static void add_headers(struct exchange *exchange, int64_t length)
     connection_add_header(connection, "Set-Cookie", request->prompt_cookie.data);
 }
 
-/* Returns false if memory ran out while the handler was writing the response. */
-static bool is_response_complete(const struct web_request *request)
-{
-    return buf_ok(&request->body) && buf_ok(&request->location) && buf_ok(&request->cookie) &&
-           buf_ok(&request->flow_cookie) && buf_ok(&request->prompt_cookie);
-}
-
 static void end_response(struct exchange *exchange)
 {
     const struct web_request *request = &exchange->request;
     if (request->aborted && !exchange->is_head) {
         connection_abort(exchange->connection);
-    } else if (is_response_complete(request)) {
+    } else {
         add_headers(exchange, (int64_t)request->body.len);
         connection_end(exchange->connection, request->status, buf_text(&request->body),
                        request->body.len);
-    } else {
-        refuse(exchange->connection, 503, "The console is out of memory.\n");
     }
     exchange->connection = NULL;
 }
@@ -282,8 +274,8 @@ static bool is_foreign(const struct web *web, const struct connection *connectio
     return !is_page || strcmp(target, "/") != 0;
 }
 
-/* Copies the request for the handler's thread. Returns false if memory runs out, or if the browser
- * has already disconnected. */
+/* Copies the request for the handler's thread. Returns false if the browser has already
+ * disconnected. */
 static bool copy_request(struct web_request *request, struct connection *connection)
 {
     const char *target = connection_target(connection);
@@ -301,30 +293,26 @@ static bool copy_request(struct web_request *request, struct connection *connect
     buf_adds(&request->range, connection_header(connection, "Range"));
     buf_adds(&request->if_range, connection_header(connection, "If-Range"));
     buf_adds(&request->if_match, connection_header(connection, "If-Match"));
-    connection_add_peer(connection, &request->peer);
 
     connection_take_body(connection, &request->content);
-    if (method == HTTP_POST && buf_ok(&request->content)) {
+    if (method == HTTP_POST) {
         buf_addc(&request->form, '&');
         buf_add(&request->form, buf_text(&request->content), request->content.len);
         buf_free(&request->content);
     }
 
-    return buf_ok(&request->path) && buf_ok(&request->form) && buf_ok(&request->cookies) &&
-           buf_ok(&request->content_type) && buf_ok(&request->token) && buf_ok(&request->peer) &&
-           buf_ok(&request->content) && buf_ok(&request->host) && buf_ok(&request->range) &&
-           buf_ok(&request->if_range) && buf_ok(&request->if_match);
+    return connection_add_peer(connection, &request->peer);
 }
 
 static void begin_exchange(struct web *web, struct connection *connection)
 {
-    struct exchange *exchange = web->exchanges < EXCHANGES_MAX ? malloc(sizeof *exchange) : NULL;
-    if (!exchange) {
+    if (web->exchanges >= EXCHANGES_MAX) {
         refuse(connection, 503, "The console has too many requests. Try again in a moment.\n");
         return;
     }
 
     const char *origin = connection_header(connection, "Origin");
+    struct exchange *exchange = xmalloc(sizeof *exchange);
     *exchange = (struct exchange){
         .request = {.secure = web->options.tls || strncmp(origin, "https://", 8) == 0,
                     .status = 200,
@@ -337,7 +325,7 @@ static void begin_exchange(struct web *web, struct connection *connection)
     web->exchanges++;
 
     if (!copy_request(&exchange->request, connection)) {
-        refuse(connection, 503, "The console is out of memory.\n");
+        refuse(connection, 503, "The console cannot find the browser's address.\n");
         exchange_free(exchange);
     } else {
         pool_continue(web->pool, &exchange->job);
@@ -406,22 +394,20 @@ static bool create_parts(struct web *web, int signal_fd, bool tls)
     if (!web->signal_watch)
         return false;
     web->timer = loop_timer_new(web->loop, stop, web);
-    if (!web->timer)
-        return false;
-
     web->pool = pool_new(WEB_THREADS, EXCHANGES_MAX);
     if (!web->pool)
         return false;
+
     web->connections = connections_new(web->loop, tls, arrived, web);
-    return web->connections != NULL;
+    return true;
 }
 
 struct web *web_new(const struct web_options *options, struct buf *why)
 {
-    struct web *web = calloc(1, sizeof *web);
+    struct web *web = xcalloc(1, sizeof *web);
     int fd = interrupt_fd();
     bool created = false;
-    if (web && fd >= 0)
+    if (fd >= 0)
         created = create_parts(web, fd, options->tls);
 
     if (created) {
@@ -429,11 +415,10 @@ struct web *web_new(const struct web_options *options, struct buf *why)
         if (connections_listen(web->connections, options->listen, &web->options.port, why))
             return web;
     } else {
-        buf_adds(why, "there is not enough memory, or there are too many threads or open files");
+        buf_adds(why, "there are too many threads or open files");
     }
 
-    if (web)
-        web_free(web);
+    web_free(web);
     return NULL;
 }
 

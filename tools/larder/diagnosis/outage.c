@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/table.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/report.h"
 
@@ -126,17 +127,7 @@ static bool is_machine_down(const struct outage *outage, const char *address)
 
 static void add_cause(struct outage *outage, struct cause cause)
 {
-    if (outage->count == outage->capacity) {
-        size_t capacity = 2 * outage->capacity + 4;
-        struct cause *causes = reallocarray(outage->causes, capacity, sizeof *causes);
-        if (!causes) {
-            outage->failed = true;
-            return;
-        }
-        outage->causes = causes;
-        outage->capacity = capacity;
-    }
-
+    outage->causes = grow_list(outage->causes, outage->count, &outage->capacity, sizeof cause);
     outage->causes[outage->count++] = cause;
 }
 
@@ -283,7 +274,7 @@ bool outage_find(struct outage *outage, const struct store_status *status,
             examine_volume(outage, &volumes->items[i]);
     for (size_t i = 0; i < problems->count; i++)
         examine_problem(outage, &problems->list[i]);
-    return outage->count && !outage->failed;
+    return outage->count > 0;
 }
 
 void outage_free(struct outage *outage)

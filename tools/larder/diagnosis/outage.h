@@ -46,7 +46,6 @@ struct outage {
     const struct volume_list *volumes;
     struct cause *causes;
     size_t count, capacity;
-    bool failed; /* Memory ran out. */
 };
 
 /* Returns true if it has found a cause. The outage must be freed in either case. */

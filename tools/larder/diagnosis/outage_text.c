@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/diagnosis/outage.h"
 #include "tools/larder/terminal/output.h"
@@ -487,8 +488,6 @@ static void add_margin(struct buf *out, const struct outage *outage, enum data_s
         buf_adds(out, " A further disk failure could lose data.");
     else if (state == DATA_SAFE && !critical) /* That failure may still stop the store. */
         buf_adds(out, " No data is lost if a disk fails now.");
-
-    out->failed |= !buf_ok(&names);
 }
 
 /* Says how many objects lack replicas, unless a disk is down, which makes that obvious. */
@@ -589,26 +588,16 @@ static void promote_first(struct outage_text *outage_text, const struct outage *
     buf_addc(&outage_text->step, '.');
 }
 
-static bool is_complete(const struct outage_text *outage_text)
-{
-    bool complete = buf_ok(&outage_text->cause) && buf_ok(&outage_text->consequences) &&
-                    buf_ok(&outage_text->step);
-    for (size_t i = 0; i < outage_text->other_count; i++)
-        complete = complete && buf_ok(&outage_text->others[i].problem) &&
-                   buf_ok(&outage_text->others[i].advice);
-    return complete;
-}
-
 bool outage_text_compose(struct outage_text *outage_text, const struct store_status *status,
                          const struct volume_list *volumes, time_t now)
 {
     struct writer writer = {.now = now, .supervised = status->survives.supervised};
     *outage_text = (struct outage_text){};
 
-    if (outage_find(&writer.outage, status, volumes))
+    bool is_found = outage_find(&writer.outage, status, volumes);
+    if (is_found) {
         outage_text->others =
-            calloc(CAUSE_KINDS + status->problems.count, sizeof *outage_text->others);
-    if (outage_text->others) {
+            xcalloc(CAUSE_KINDS + status->problems.count, sizeof *outage_text->others);
         for (enum cause_kind kind = 0; kind < CAUSE_KINDS; kind++)
             tell(outage_text, &writer, kind);
         promote_first(outage_text, &writer.outage);
@@ -618,7 +607,7 @@ bool outage_text_compose(struct outage_text *outage_text, const struct store_sta
     }
 
     outage_free(&writer.outage);
-    return outage_text->others && is_complete(outage_text);
+    return is_found;
 }
 
 void outage_text_free(struct outage_text *outage_text)

@@ -27,8 +27,8 @@ struct outage_text {
     bool needs_availability; /* The status's "availability" reports something else as well. */
 };
 
-/* Returns false if there is no outage, or if memory runs out.
- * The caller then shows the problems as they are. The text must be freed in either case. */
+/* Returns false if there is no outage. The caller then shows the problems as they are. The text
+ * must be freed in either case. */
 bool outage_text_compose(struct outage_text *outage_text, const struct store_status *status,
                          const struct volume_list *volumes, time_t now) MUST_CHECK;
 void outage_text_free(struct outage_text *outage_text);

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "common/format/objects/key.h"
 
@@ -71,11 +72,7 @@ bool name_claims_add(struct name_claims *claims, const char *key, struct buf *wh
     SCOPED_BUF entry = {};
     name_add_folded(claims->rules, key, &entry);
     buf_addf(&entry, "%c%s", 0, key);
-    void *node = buf_ok(&entry) ? tsearch(entry.data, &claims->tree, by_text) : NULL;
-    if (!node) {
-        buf_adds(why, "out of memory");
-        return false;
-    }
+    void *node = allocated(tsearch(entry.data, &claims->tree, by_text));
 
     const char *found = *(const char **)node, *owner = found + strlen(found) + 1;
     if (found == entry.data)
@@ -96,7 +93,7 @@ const char *name_claims_find(struct name_claims *claims, const char *key)
 
     SCOPED_BUF folded = {};
     name_add_folded(claims->rules, key, &folded);
-    void *node = buf_ok(&folded) ? tfind(buf_text(&folded), &claims->tree, by_text) : NULL;
+    void *node = tfind(buf_text(&folded), &claims->tree, by_text);
     return node ? *(const char **)node + folded.len + 1 : NULL;
 }
 

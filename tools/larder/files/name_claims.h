@@ -23,8 +23,8 @@ struct name_claims {
     void *tree; /* The root of a tsearch() tree. */
 };
 
-/* Claims the file of a key, and returns true unless another key has claimed it. In that case, or if
- * memory runs out, it appends the reason to `why`. A key that ends in '/' needs no file. */
+/* Claims the file of a key, and returns true unless another key has claimed it. In that case, it
+ * appends the reason to `why`. A key that ends in '/' needs no file. */
 bool name_claims_add(struct name_claims *claims, const char *key, struct buf *why) MUST_CHECK;
 
 /* Returns the key that has claimed the file of `key`, or NULL. */

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 
 enum { PORTION_BYTES = 2 * 1024 * 1024 };
@@ -66,7 +67,7 @@ static int read_portion(DIR *dir, struct portion *portion)
 {
     size_t count = 0;
     int error = 0;
-    while (portion->names.len < PORTION_BYTES && buf_ok(&portion->names)) {
+    while (portion->names.len < PORTION_BYTES) {
         errno = 0;
         const struct dirent *found = readdir(dir);
         if (!found) {
@@ -79,10 +80,7 @@ static int read_portion(DIR *dir, struct portion *portion)
         }
     }
 
-    portion->sorted = calloc(count + 1, sizeof *portion->sorted);
-    if (!portion->sorted || !buf_ok(&portion->names))
-        return ENOMEM;
-
+    portion->sorted = xcalloc(count, sizeof *portion->sorted);
     char *name = portion->names.data;
     for (; portion->count < count; name += strlen(name) + 1)
         portion->sorted[portion->count++] = name;
@@ -164,8 +162,8 @@ static int descend(int top, const char *path, const char *end, int flags)
     int dir = openat(top, *path == '/' ? "/" : ".", O_PATH | O_CLOEXEC);
     while (dir >= 0 && (path += strspn(path, "/")) < end) {
         size_t len = strcspn(path, "/");
-        char *part = strndup(path, len);
-        int next = part ? make_and_open(dir, part, flags) : -1;
+        char *part = xstrndup(path, len);
+        int next = make_and_open(dir, part, flags);
 
         int error = errno;
         free(part);

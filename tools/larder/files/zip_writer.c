@@ -52,7 +52,6 @@ static void add_safe_component(struct buf *out, const char *text, size_t len, bo
     if (is_changed || is_taken)
         buf_addf(out, "%08" PRIx32 "~", zip_crc32_update(0, text, len));
     buf_adds(out, buf_text(&safe));
-    out->failed |= !buf_ok(&safe);
 }
 
 void zip_add_safe_name(struct buf *out, const char *path, bool is_empty, bool is_taken)
@@ -173,19 +172,9 @@ static uint64_t position(const struct zip_writer *zip)
     return zip->sent + zip->unsent.len;
 }
 
-static bool has_memory(struct zip_writer *zip)
-{
-    if (buf_ok(&zip->unsent) && buf_ok(&zip->name) && buf_ok(&zip->directory))
-        return true;
-    buf_adds(&zip->why, "there is not enough memory");
-    return false;
-}
-
 /* Sends the unsent bytes if there are at least `least` of them. */
 static bool flush(struct zip_writer *zip, size_t least)
 {
-    if (!has_memory(zip))
-        return false;
     if (zip->unsent.len < least)
         return true;
 
@@ -252,17 +241,13 @@ static bool send_spilled(struct zip_writer *zip)
 
 /* --- The archive --- */
 
-bool zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, uint64_t size,
+void zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, uint64_t size,
                       time_t modified)
 {
     zip->entry = (struct zip_entry){.offset = position(zip), .size = size, .modified = modified};
     buf_clear(&zip->name);
     zip_add_safe_name(&zip->name, path, !size, is_taken);
-    if (!has_memory(zip))
-        return false;
-
     put_header(&zip->unsent, zip, false);
-    return true;
 }
 
 bool zip_writer_add(struct zip_writer *zip, const char *data, size_t len)

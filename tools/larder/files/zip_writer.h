@@ -31,11 +31,11 @@ struct zip_writer {
     struct buf directory;
 };
 
-/* These functions return false on failure, after which the archive can only be abandoned. */
-
 /* Begins an entry of exactly `size` bytes. `path` is a part of a key; see zip_add_safe_name(). */
-bool zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, uint64_t size,
-                      time_t modified) MUST_CHECK;
+void zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, uint64_t size,
+                      time_t modified);
+
+/* These functions return false on failure, after which the archive can only be abandoned. */
 bool zip_writer_add(struct zip_writer *zip, const char *data, size_t len) MUST_CHECK;
 bool zip_writer_end(struct zip_writer *zip) MUST_CHECK;
 /* Completes the archive after its last entry. */

@@ -9,7 +9,6 @@
 #include "common/base/table.h"
 #include "tools/larder/follow/follow_extras.h"
 #include "tools/larder/follow/rclone.h"
-#include "tools/larder/terminal/output.h"
 
 struct difference {
     uint64_t hash; /* Of the name. */
@@ -77,10 +76,6 @@ bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_
                         .seed = hash_seed(),
                         .began = evidence->may_be_stranger ? LONG_MAX : 0};
     bool good = rclone_list_differences(remotes, on_difference, &ages);
-    if (!buf_ok(&ages.differences)) {
-        output_error("cannot compare SOURCE and TARGET: out of memory");
-        good = false;
-    }
 
     /* Find out when each side stored the objects that differ. */
     void *memory = ages.differences.data;

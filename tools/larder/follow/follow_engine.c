@@ -39,6 +39,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
@@ -158,8 +159,7 @@ static void add_event(struct news *news, char kind, const char *name)
     news->count++;
 
     /* Drop the events if there are too many. The gap then causes a comparison. */
-    bool is_full = news->count > WAITING_KEYS_MAX || news->events.len > WAITING_BYTES_MAX;
-    if (is_full || !buf_ok(&news->events)) {
+    if (news->count > WAITING_KEYS_MAX || news->events.len > WAITING_BYTES_MAX) {
         buf_free(&news->events);
         news->count = 0;
         news->has_gap = true;
@@ -292,7 +292,7 @@ static bool may_change(void *arg, bool is_running)
     buf_free(&follower->remotes.epochs);
     follower->remotes.epochs = epochs;
 
-    return may && buf_ok(&epochs) && (is_same || !is_running);
+    return may && (is_same || !is_running);
 }
 
 /* --- Batches --- */
@@ -331,7 +331,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         buf_addf(*events[i] == DELETED ? &deleted : &written, "%s\n", events[i] + 1);
 
     /* Try until the objects are copied, and the deletions are either made or not allowed. */
-    bool has_deleted = !deleted.len && buf_ok(&deleted), has_copied = false, only_adds = false;
+    bool has_deleted = !deleted.len, has_copied = false, only_adds = false;
     for (unsigned tries = 0; tries < BATCH_TRIES && !((has_deleted || only_adds) && has_copied);
          tries++) {
         interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
@@ -345,9 +345,9 @@ static void apply_batch(struct follower *follower, const char *const *events, si
         only_adds = current_verdict(follower) != HISTORY_UNBROKEN &&
                     (is_withheld || !follows_others(follower));
 
-        if (!has_deleted && !only_adds && buf_ok(&deleted))
+        if (!has_deleted && !only_adds)
             has_deleted = rclone_delete(&follower->remotes, &deleted);
-        if (!has_copied && buf_ok(&written))
+        if (!has_copied)
             has_copied = rclone_copy(&follower->remotes, &written,
                                      only_adds ? RCLONE_KEEP : RCLONE_OVERWRITE);
     }
@@ -398,7 +398,7 @@ static void check_claim(struct follower *follower, const char *event)
 
     SCOPED_BUF key = {}, why = {};
     buf_addf(&key, "%s%s", follower->prefix.data, event + 1);
-    bool has_claim = buf_ok(&key) && name_claims_add(&follower->claims, key.data, &why);
+    bool has_claim = name_claims_add(&follower->claims, key.data, &why);
     bool may_free_file = *event == DELETED && follower->has_impossible_key;
     follower->needs_comparison |= !has_claim || may_free_file;
 }
@@ -406,9 +406,8 @@ static void check_claim(struct follower *follower, const char *event)
 /* Applies the last event of each key to the target, in batches. */
 static void apply_events(struct follower *follower, const struct news *news)
 {
-    const char **events = (const char **)calloc(news->count, sizeof *events);
-    size_t count = events ? find_last_events(news, events) : 0;
-    follower->needs_comparison |= !events;
+    const char **events = (const char **)xcalloc(news->count, sizeof *events);
+    size_t count = find_last_events(news, events);
     for (size_t i = 0; i < count; i++)
         check_claim(follower, events[i]);
 
@@ -445,8 +444,7 @@ static void add_all_events(struct news *to, const struct news *from)
     to->count += from->count;
 }
 
-/* Collects the backlog, after a pause that lets the events of the latest deletions arrive. If
- * memory runs out, no event counts as seen. */
+/* Collects the backlog, after a pause that lets the events of the latest deletions arrive. */
 static void load_backlog(struct backlog *backlog)
 {
     struct follower *follower = backlog->follower;
@@ -457,9 +455,8 @@ static void load_backlog(struct backlog *backlog)
     add_all_events(&backlog->news, &follower->news);
     pthread_mutex_unlock(&follower->lock);
 
-    if (backlog->news.count && buf_ok(&backlog->news.events))
-        backlog->events = (const char **)calloc(backlog->news.count, sizeof *backlog->events);
-    backlog->count = backlog->events ? find_last_events(&backlog->news, backlog->events) : 0;
+    backlog->events = (const char **)xcalloc(backlog->news.count, sizeof *backlog->events);
+    backlog->count = find_last_events(&backlog->news, backlog->events);
     backlog->is_loaded = true;
 }
 
@@ -482,8 +479,6 @@ static bool saw(struct backlog *backlog, char kind, const char *name)
 
     if (!backlog->is_loaded)
         load_backlog(backlog);
-    if (!backlog->count)
-        return false;
 
     const char *const *event = (const char *const *)bsearch(
         name, (const void *)backlog->events, backlog->count, sizeof *event, name_order);
@@ -583,7 +578,7 @@ static void find_withheld(struct follower *follower, const struct extras *extras
     pthread_mutex_lock(&follower->lock);
     bool has_gap = has_unnamed_changes(follower);
     pthread_mutex_unlock(&follower->lock);
-    if (!has_gap && (backlog.events || !backlog.news.count))
+    if (!has_gap)
         withheld_finish(&follower->withheld);
     free_backlog(&backlog);
 }
@@ -706,7 +701,7 @@ static bool is_in_shared_folder(struct follower *follower, const char *name, siz
 {
     SCOPED_BUF key = {};
     buf_addf(&key, "%s%.*s", follower->prefix.data, (int)len, name);
-    const char *owner = buf_ok(&key) ? name_claims_find(&follower->claims, key.data) : NULL;
+    const char *owner = name_claims_find(&follower->claims, key.data);
     return owner && strcmp(strrchr(owner, '/'), strrchr(key.data, '/')) == 0;
 }
 
@@ -722,7 +717,7 @@ static bool move_aside(struct follower *follower, const struct buf *extras)
     }
 
     extras_log_names(&names, &follower->prefix, "removing");
-    return buf_ok(&names) && removed_add(&follower->remotes, &names, RCLONE_KEEP);
+    return removed_add(&follower->remotes, &names, RCLONE_KEEP);
 }
 
 /* Overwrites the files that differ, and moves their present content aside. While the source is in
@@ -1027,8 +1022,8 @@ static int watch_and_keep_up(struct follower *follower)
         return EXIT_FAILED;
 
     log_event(LOG_INFO, "follow", "event=watching master=%s", arguments_master(follower->master));
-    if (!buf_ok(&stream->prefix) || !thread_start(&thread, watch, follower)) {
-        output_error("cannot start the watch: out of memory or threads");
+    if (!thread_start(&thread, watch, follower)) {
+        output_error("cannot start the watch, because no thread could be started");
         return EXIT_FAILED;
     }
 
@@ -1092,7 +1087,7 @@ static int follow(struct follower *follower, const char *path, const char *targe
 
     interrupt_watch();
     int result = EXIT_FAILED;
-    bool is_ready = buf_ok(&source) && rclone_check_version(&follower->remotes) &&
+    bool is_ready = rclone_check_version(&follower->remotes) &&
                     rclone_find_prefix(&follower->remotes, &follower->prefix);
     follower->claims.rules = follower->remotes.name_rules;
     if (is_ready)

@@ -4,26 +4,19 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/follow/follow_removed.h"
 #include "tools/larder/follow/rclone_run.h"
-#include "tools/larder/terminal/output.h"
 
 enum { KEYS_LOGGED = 100 };
 
 int hash_order(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(uint64_t));
-}
-
-static bool check_memory(const struct buf *list)
-{
-    if (!buf_ok(list))
-        output_error("cannot compare SOURCE and TARGET: out of memory");
-    return buf_ok(list);
 }
 
 static void on_source_object(void *arg, const char *name)
@@ -40,11 +33,7 @@ bool extras_list_source(struct extras *extras, const char *source)
     if (!rclone_list(source, on_source_object, extras))
         return false;
 
-    extras->is_common = calloc(extras->source_count + 1, sizeof *extras->is_common);
-    extras->hashes.failed |= !extras->is_common;
-    if (!check_memory(&extras->hashes))
-        return false;
-
+    extras->is_common = xcalloc(extras->source_count, sizeof *extras->is_common);
     if (extras->source_count)
         qsort(extras->hashes.data, extras->source_count, sizeof(uint64_t), hash_order);
     return true;
@@ -101,9 +90,7 @@ static void on_target_object(void *arg, const char *name)
 
 bool extras_list_target(struct extras *extras, const struct rclone_remotes *remotes)
 {
-    if (!rclone_list(remotes->target, on_target_object, extras))
-        return false;
-    return check_memory(&extras->seen) && check_memory(&extras->unseen);
+    return rclone_list(remotes->target, on_target_object, extras);
 }
 
 static void log_key(const char *event, const struct buf *prefix, const char *name, size_t len)
@@ -161,9 +148,8 @@ bool extras_list_differing(struct extras *extras, const struct rclone_remotes *r
                            struct buf *names)
 {
     struct differing differing = {extras, names};
-    if (extras->common_count && !rclone_list_differences(remotes, on_difference, &differing))
-        return false;
-    return check_memory(names);
+    return extras->common_count ? rclone_list_differences(remotes, on_difference, &differing)
+                                : true;
 }
 
 void extras_free(struct extras *extras)

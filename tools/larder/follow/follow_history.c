@@ -158,9 +158,7 @@ static bool write_file(const struct follow_history *history, const struct buf *t
     if (directory < 0)
         return false;
 
-    bool good = false;
-    if (buf_ok(text))
-        good = !durable_write(directory, history->name.data, text->data, text->len);
+    bool good = !durable_write(directory, history->name.data, text->data, text->len);
     if (!good) {
         int file = openat(directory, history->name.data, O_WRONLY | O_TRUNC | O_CLOEXEC);
         if (file >= 0)
@@ -204,26 +202,26 @@ static void save(struct follow_history *history)
     history->saved = text;
 }
 
-/* Appends the file's name, which has a digest of the prefix and the target. */
-static void add_file_name(struct buf *name, const struct buf *prefix, const char *target)
+/* Appends the file's name, which has a digest of the prefix and the target. Returns false if
+ * OpenSSL lacks MD5. */
+static bool add_file_name(struct buf *name, const struct buf *prefix, const char *target)
 {
-    unsigned char digest[MD5_SIZE] = {};
+    unsigned char digest[MD5_SIZE];
     SCOPED_BUF canonical = {};
     add_canonical_target(&canonical, target);
-    if (!buf_ok(&canonical) ||
-        md5_pair(prefix->data, prefix->len + 1, canonical.data, canonical.len, digest))
-        name->failed = true;
+    if (md5_pair(prefix->data, prefix->len + 1, canonical.data, canonical.len, digest))
+        return false;
 
     char hex[MD5_HEX + 1];
     md5_hex(digest, hex);
     buf_addf(name, "follow-%s", hex);
+    return true;
 }
 
 bool follow_history_path(struct buf *path, const struct buf *prefix, const char *target)
 {
     find_directory(path);
-    add_file_name(path, prefix, target);
-    return buf_ok(path);
+    return add_file_name(path, prefix, target);
 }
 
 void follow_history_boot_id(struct buf *boot)
@@ -235,15 +233,14 @@ void follow_history_boot_id(struct buf *boot)
 bool follow_history_open(struct follow_history *history, const char *masters,
                          const struct buf *prefix, const char *target)
 {
-    follow_history_boot_id(&history->boot);
-    add_file_name(&history->name, prefix, target);
-    find_directory(&history->directory);
-    key_encode(&history->prefix, prefix->data, prefix->len);
-    if (!buf_ok(&history->name) || !buf_ok(&history->directory) || !buf_ok(&history->prefix)) {
-        output_error("cannot load the history of SOURCE: out of memory");
+    if (!add_file_name(&history->name, prefix, target)) {
+        output_error("cannot load the history of SOURCE, because OpenSSL provides no MD5");
         return false;
     }
 
+    follow_history_boot_id(&history->boot);
+    find_directory(&history->directory);
+    key_encode(&history->prefix, prefix->data, prefix->len);
     load(history);
     history->client = client_new(masters);
     return history->client != NULL;

@@ -53,7 +53,7 @@ struct follow_history {
 bool follow_history_open(struct follow_history *history, const char *masters,
                          const struct buf *prefix, const char *target) MUST_CHECK;
 void follow_history_close(struct follow_history *history);
-/* Appends the path of the file that has this history. Returns false if memory runs out. */
+/* Appends the path of the file that has this history. Returns false if OpenSSL lacks MD5. */
 bool follow_history_path(struct buf *path, const struct buf *prefix, const char *target) MUST_CHECK;
 /* Appends the kernel's boot ID, as that file has it. */
 void follow_history_boot_id(struct buf *boot);

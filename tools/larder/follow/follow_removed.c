@@ -43,8 +43,6 @@ static bool move_bucket(struct rclone_remotes *remotes, const char **at, const c
     }
 
     buf_addf(&path, "%s%s", buf_text(&bucket), folder);
-    if (!buf_ok(&bucket) || !buf_ok(&names) || !buf_ok(&path))
-        return false;
     log_folder(LOG_WARN, "moving", path.data, path.len);
     return rclone_move_aside(remotes, buf_text(&bucket), &names, path.data, existing);
 }
@@ -90,8 +88,7 @@ void removed_delete_expired(const struct rclone_remotes *remotes, const struct b
         rclone_add_folder(&path, remotes->target);
         buf_add(&path, at, len);
 
-        if (buf_ok(&path) &&
-            rclone_run(&(struct rclone_run){}, RCLONE_WORDS("purge", "--", path.data)))
+        if (rclone_run(&(struct rclone_run){}, RCLONE_WORDS("purge", "--", path.data)))
             log_folder(LOG_INFO, "expired", at, len);
         else
             log_folder(LOG_WARN, "expiry_failed", at, len);

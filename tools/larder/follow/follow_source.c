@@ -47,9 +47,7 @@ static bool knows_all_keys(struct client *client, const struct buf *prefix)
     SCOPED_BUF path = {};
     key_encode(&path, prefix->data, prefix->len);
     buf_addf(&path, "larder-follow-%016" PRIx64, hash_seed());
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path))
-        st = client_request(client, "GET", path.data);
+    enum status st = client_request(client, "GET", path.data);
     if (!st && client_status(client) < 500)
         return true;
 

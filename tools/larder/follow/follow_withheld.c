@@ -36,18 +36,13 @@ bool withheld_begin(struct withheld *withheld, const struct extras *extras,
     withheld_forget(withheld);
     withheld->seed = extras->seed;
     buf_add(&withheld->hashes, buf_text(&extras->extra_hashes), extras->extra_hashes.len);
-    if (!buf_ok(&extras->extra_hashes))
-        return false;
 
     return rclone_list_differences(remotes, on_difference, &(struct search){withheld, extras});
 }
 
 void withheld_finish(struct withheld *withheld)
 {
-    withheld->is_known = buf_ok(&withheld->hashes);
-    if (!withheld->is_known)
-        return;
-
+    withheld->is_known = true;
     if (withheld->hashes.len)
         qsort(withheld->hashes.data, withheld->hashes.len / sizeof(uint64_t), sizeof(uint64_t),
               hash_order);
@@ -87,26 +82,22 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
     SCOPED_BUF name = {};
 
     /* Remove the seen extras that are not withheld. */
-    for (const char *at = buf_text(&extras->seen); *at && buf_ok(&name); at += name.len + 1) {
+    for (const char *at = buf_text(&extras->seen); *at; at += name.len + 1) {
         buf_clear(&name);
         buf_add(&name, at, strcspn(at, "\n"));
         if (!withheld_has(withheld, buf_text(&name)))
             buf_addf(&others.names, "%s\n", buf_text(&name));
     }
     extras_log_names(&others.names, prefix, "removing");
-    bool has_deleted = false;
-    if (buf_ok(&name) && buf_ok(&others.names))
-        has_deleted = removed_add(remotes, &others.names, RCLONE_KEEP);
+    bool has_deleted = removed_add(remotes, &others.names, RCLONE_KEEP);
 
     /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);
     bool has_copied = true;
     if (extras->common_count) {
         has_copied = rclone_list_differences(remotes, on_changed_object, &others);
-        if (has_copied && buf_ok(&others.names))
+        if (has_copied)
             has_copied = rclone_copy(remotes, &others.names, RCLONE_OVERWRITE);
-        else
-            has_copied = false;
     }
 
     buf_free(&others.names);

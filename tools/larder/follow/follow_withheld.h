@@ -26,8 +26,7 @@ struct withheld {
 
 /* Call these in this order to find the set. The first takes the extras and the objects that differ,
  * and returns false if it cannot list them. The second adds a key that has changed meanwhile, and
- * that the listings may therefore have missed. The third makes the set known, unless memory ran
- * out. */
+ * that the listings may therefore have missed. The third makes the set known. */
 bool withheld_begin(struct withheld *withheld, const struct extras *extras,
                     const struct rclone_remotes *remotes) MUST_CHECK;
 void withheld_add(struct withheld *withheld, const struct extras *extras, const char *name);

@@ -147,7 +147,7 @@ bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix)
         buf_adds(&remotes->staging, RCLONE_STAGING);
     }
 
-    return target && !problem && buf_ok(prefix) && buf_ok(&remotes->staging);
+    return target && !problem;
 }
 
 /* Sets *is_backup if the remote has the marker of a copy that is no mirror. Returns false if the
@@ -162,7 +162,7 @@ static bool find_marker(const char *remote, bool *is_backup)
     bool is_read = rclone_run(&run, RCLONE_WORDS("cat", "--head=65536", "--", buf_text(&path)));
     SCOPED_JSON *marker = json_parse(buf_text(&text), text.len, NULL);
     *is_backup = json_member(marker, "copy_of") != NULL;
-    return (is_read || run.found_no_directory) && buf_ok(&path) && buf_ok(&text);
+    return is_read || run.found_no_directory;
 }
 
 enum rclone_target_use rclone_check_target(const struct rclone_remotes *remotes)
@@ -216,7 +216,7 @@ bool rclone_list(const char *remote, rclone_listed *each, void *arg)
                              .arg = &listing};
     bool listed =
         rclone_run(&run, RCLONE_WORDS("lsf", "--recursive", "--files-only", "--", remote));
-    return buf_ok(&line) && (listed || (run.found_no_directory && !listing.has_lines));
+    return listed || (run.found_no_directory && !listing.has_lines);
 }
 
 struct timed_listing {
@@ -281,7 +281,7 @@ bool rclone_list_times(const char *remote, rclone_timed *each, void *arg)
         output_error(
             "cannot tell which side is newer, because rclone lists an object without a "
             "time. To overwrite all that differ, run this command once with --allow-deletions N");
-    return listed && buf_ok(&line) && !listing.is_malformed;
+    return listed && !listing.is_malformed;
 }
 
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg)
@@ -323,12 +323,11 @@ static bool rclone_compare(const struct rclone_remotes *remotes, bool by_md5, rc
     struct rclone_run run = {
         .output = &line, .noise = "seek log file", .on_line = on_logged_line, .arg = &listing};
 
-    bool listed = rclone_run(
-        &run, RCLONE_WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
-                           "--use-json-log", "--log-file=/dev/stdout", "--no-unicode-normalization",
-                           by_md5 ? "--checksum" : "--checksum=false", "--", remotes->source,
-                           remotes->target));
-    return listed && buf_ok(&line);
+    return rclone_run(&run, RCLONE_WORDS("copy", "--dry-run", "--quiet=false", "--log-level=NOTICE",
+                                         "--use-json-log", "--log-file=/dev/stdout",
+                                         "--no-unicode-normalization",
+                                         by_md5 ? "--checksum" : "--checksum=false", "--",
+                                         remotes->source, remotes->target));
 }
 
 /* --- Changes --- */
@@ -376,15 +375,14 @@ static void add_upstream(struct buf *option, const char *name, const char *remot
 static bool move_staged(const struct rclone_remotes *remotes, const struct buf *names,
                         enum rclone_existing existing)
 {
+    if (!names->len)
+        return true;
+
     SCOPED_BUF option = {};
     buf_adds(&option, "--combine-upstreams=");
     add_upstream(&option, "staging", remotes->staging.data);
     buf_addc(&option, ' ');
     add_upstream(&option, "target", remotes->target);
-    if (!buf_ok(&option) || !buf_ok(names))
-        return false;
-    if (!names->len)
-        return true;
 
     struct rclone_run run = {
         .names = names->data, .names_len = names->len, .checkers = remotes->names_max / 2};
@@ -454,7 +452,7 @@ static bool find_present(const char *target, struct rclone_run run, struct buf *
         if (rclone_run(&run,
                        RCLONE_WORDS("lsf", "--recursive", "--files-only",
                                     lists ? "--no-traverse=false" : "--no-traverse", "--", target)))
-            return buf_ok(present);
+            return true;
     }
     return run.found_no_directory && !present->len;
 }
@@ -499,14 +497,13 @@ static bool is_nested(const char *line, const char *const *lines, size_t count, 
         buf_clear(folder);
         buf_add(folder, line, len);
         const char *name = buf_text(folder);
-        if (!buf_ok(folder) ||
-            bsearch((const void *)&name, (const void *)lines, count, sizeof *lines, line_order))
+        if (bsearch((const void *)&name, (const void *)lines, count, sizeof *lines, line_order))
             return true;
     }
 }
 
 /* Moves each name that is inside another of the names to `nested`. */
-static bool split_nested(struct buf *names, struct buf *nested)
+static void split_nested(struct buf *names, struct buf *nested)
 {
     SCOPED_BUF index = {}, folder = {};
     struct buf outer = {};
@@ -515,20 +512,17 @@ static bool split_nested(struct buf *names, struct buf *nested)
     for (const char *at = buf_text(names); *at; at += strcspn(at, "\n") + 1)
         buf_add(&index, (const void *)&at, sizeof at);
     const char **lines = (const char **)(void *)index.data;
-    size_t count = buf_ok(&index) ? index.len / sizeof *lines : 0;
+    size_t count = index.len / sizeof *lines;
     if (count)
         qsort((void *)lines, count, sizeof *lines, line_order);
 
-    for (size_t i = 0; i < count && buf_ok(&folder); i++) {
+    for (size_t i = 0; i < count; i++) {
         struct buf *list = is_nested(lines[i], lines, count, &folder) ? nested : &outer;
         buf_add(list, lines[i], strcspn(lines[i], "\n") + 1);
     }
 
-    bool good =
-        buf_ok(names) && buf_ok(&index) && buf_ok(&outer) && buf_ok(nested) && buf_ok(&folder);
     buf_free(names);
     *names = outer;
-    return good;
 }
 
 /* If a list has both "a" and "a/b", rclone 1.60 skips the second without an error. So each level
@@ -538,21 +532,21 @@ static bool run_by_level(struct rclone_remotes *remotes, const struct buf *names
 {
     struct buf level = {};
     buf_add(&level, buf_text(names), names->len);
-    bool good = true, has_memory = buf_ok(&level);
+    bool good = true;
 
-    while (has_memory && level.len) {
+    while (level.len) {
         struct buf nested = {};
-        has_memory = split_nested(&level, &nested);
-        if (has_memory && words)
+        split_nested(&level, &nested);
+        if (words)
             good &= run_on_names(remotes, &level, words);
-        else if (has_memory)
+        else
             good &= copy_with_staging(remotes, &level);
         buf_free(&level);
         level = nested;
     }
 
     buf_free(&level);
-    return good && has_memory;
+    return good;
 }
 
 bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
@@ -591,7 +585,7 @@ bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const s
     rclone_add_folder(&target, remotes->target);
     buf_addf(&option, "--backup-dir=%s%s", buf_text(&target), folder);
     buf_adds(&target, base);
-    if (!buf_ok(&source) || !buf_ok(&target) || !buf_ok(&option) || !rclone_settle(remotes))
+    if (!rclone_settle(remotes))
         return false;
 
     const char *choice = existing == RCLONE_KEEP ? "--ignore-existing" : "--ignore-times";
@@ -665,11 +659,11 @@ static bool search_labels(const struct rclone_remotes *remotes, const struct buf
 {
     SCOPED_BUF level = {};
     buf_add(&level, buf_text(names), names->len);
-    bool good = buf_ok(names) && buf_ok(&level);
+    bool good = true;
 
     while (good && level.len) {
         struct buf nested = {};
-        good = split_nested(&level, &nested);
+        split_nested(&level, &nested);
         for (const char *at = buf_text(&level); good && *at;)
             good = compare_labels(remotes, take_names(remotes, &at, LABELS_PER_RUN), search);
         buf_free(&level);
@@ -733,10 +727,7 @@ static bool copy_all_with_staging(struct rclone_remotes *remotes)
     for (int by_md5 = 0; by_md5 <= 1; by_md5++) {
         SCOPED_BUF names = {};
         good &= rclone_compare(remotes, by_md5, add_name, &names);
-        if (buf_ok(&names))
-            good &= rclone_copy(remotes, &names, RCLONE_OVERWRITE);
-        else
-            good = false;
+        good &= rclone_copy(remotes, &names, RCLONE_OVERWRITE);
     }
     return good;
 }
@@ -775,5 +766,5 @@ bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existi
             return false;
         good &= rclone_check_labels(remotes, &stale);
     }
-    return good && buf_ok(&stale);
+    return good;
 }

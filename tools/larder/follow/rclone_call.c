@@ -68,8 +68,7 @@ static void start(struct rclone_call *call, bool (*open_stream)(int ends[2]), in
 
 static bool fill_input(int file, const struct buf *names)
 {
-    errno = ENOMEM;
-    if (!buf_ok(names) || durable_write_all(file, buf_text(names), names->len))
+    if (durable_write_all(file, buf_text(names), names->len))
         return false;
     return lseek(file, 0, SEEK_SET) == 0;
 }

@@ -84,7 +84,7 @@ static void read_output(const struct rclone_run *run, struct rclone_call *call)
         for (size_t i = 0; i < len && run->output; i++) {
             if (data[i] != '\n' || !run->on_line) {
                 buf_addc(run->output, data[i]);
-            } else if (buf_ok(run->output)) {
+            } else {
                 run->on_line(run->arg, buf_text(run->output));
                 buf_clear(run->output);
             }

@@ -100,10 +100,6 @@ bool rclone_trust_extend(const char *other_file)
     add_value(&bundle, getenv("AWS_CA_BUNDLE"));
     (void)unsetenv("AWS_CA_BUNDLE"); /* With it, rclone 1.60 cannot open any S3 remote. */
 
-    if (!buf_ok(&bundle)) {
-        output_error("out of memory");
-        return false;
-    }
     if (bundle.len && !export_bundle(name, &bundle)) {
         output_error("cannot create a temporary file for rclone: %s", strerror(errno));
         return false;

@@ -25,6 +25,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/http/http_tls.h"
@@ -199,15 +200,13 @@ static void adopt(void *arg)
     bufferevent_getcb(connection->stream, NULL, NULL, NULL, &http);
     (void)bufferevent_decref(connection->stream);
 
-    if (http)
-        connection->meter =
-            evbuffer_add_cb(bufferevent_get_input(connection->stream), measure, connection);
-    if (!connection->meter) {
-        if (http)
-            evhttp_connection_free(http);
+    if (!http) {
         free(connection);
         return;
     }
+
+    connection->meter =
+        allocated(evbuffer_add_cb(bufferevent_get_input(connection->stream), measure, connection));
 
     connection->http = http;
     evhttp_connection_set_closecb(http, closed, connection);
@@ -219,33 +218,24 @@ static void adopt(void *arg)
 static struct bufferevent *tls_stream_new(struct event_base *base)
 {
     SSL *ssl = http_tls_server_ssl();
-    if (!ssl)
-        return NULL;
     /* libevent expects SSL_write() to write all of its data or none. */
     (void)SSL_clear_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE);
     return bufferevent_openssl_socket_new(base, -1, ssl, BUFFEREVENT_SSL_ACCEPTING,
                                           BEV_OPT_CLOSE_ON_FREE);
 }
 
-/* Creates the stream of a new connection. If this fails, evhttp creates one without TLS, whose
- * request arrived() then refuses. */
+/* Creates the stream of a new connection. */
 static struct bufferevent *accepted(struct event_base *base, void *arg)
 {
     struct connections *all = arg;
     adopt(all);
 
-    struct connection *connection = malloc(sizeof *connection);
-    if (!connection)
-        return NULL;
+    struct connection *connection = xmalloc(sizeof *connection);
     *connection = (struct connection){
         .all = all,
-        .stream = all->tls ? tls_stream_new(base)
-                           : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE),
+        .stream = allocated(all->tls ? tls_stream_new(base)
+                                     : bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE)),
         .deadline_ms = loop_now_ms() + REQUEST_MS};
-    if (!connection->stream) {
-        free(connection);
-        return NULL;
-    }
 
     bufferevent_incref(connection->stream);
     all->newcomer = connection;
@@ -298,7 +288,7 @@ const char *connection_header(const struct connection *connection, const char *n
     return value ? value : "";
 }
 
-void connection_add_peer(const struct connection *connection, struct buf *to)
+bool connection_add_peer(const struct connection *connection, struct buf *to)
 {
     struct sockaddr_storage peer = {};
     socklen_t len = sizeof peer;
@@ -306,9 +296,10 @@ void connection_add_peer(const struct connection *connection, struct buf *to)
     if (getpeername(bufferevent_getfd(connection->stream), (struct sockaddr *)&peer, &len) ||
         getnameinfo((struct sockaddr *)&peer, len, host, sizeof host, port, sizeof port,
                     NI_NUMERICHOST | NI_NUMERICSERV))
-        to->failed = true;
-    else
-        buf_addf(to, peer.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+        return false;
+
+    buf_addf(to, peer.ss_family == AF_INET6 ? "[%s]:%s" : "%s:%s", host, port);
+    return true;
 }
 
 bool connection_is_from_stranger(const struct connection *connection)
@@ -320,8 +311,8 @@ void connection_take_body(struct connection *connection, struct buf *to)
 {
     struct evbuffer *body = evhttp_request_get_input_buffer(connection->req);
     size_t len = evbuffer_get_length(body);
-    if (len && buf_extend(to, len))
-        (void)evbuffer_remove(body, to->data + to->len - len, len);
+    if (len)
+        (void)evbuffer_remove(body, buf_extend(to, len), len);
 }
 
 /* --- The response --- */
@@ -388,23 +379,17 @@ void connection_abort(struct connection *connection)
 struct connections *connections_new(struct loop *loop, bool tls, connection_handler *handler,
                                     void *arg)
 {
-    struct connections *all = malloc(sizeof *all);
-    if (!all)
-        return NULL;
+    struct connections *all = xmalloc(sizeof *all);
     *all = (struct connections){.loop = loop,
-                                .http = evhttp_new(loop_base(loop)),
+                                .http = allocated(evhttp_new(loop_base(loop))),
                                 .tls = tls,
                                 .handler = handler,
                                 .arg = arg,
-                                .piece = evbuffer_new(),
+                                .piece = allocated(evbuffer_new()),
                                 .timer = loop_timer_new(loop, close_overdue, all),
                                 .adoption = {.fn = adopt, .arg = all},
                                 .trimming = {.fn = trim, .arg = all}};
     TAILQ_INIT(&all->open);
-    if (!all->http || !all->piece || !all->timer) {
-        connections_free(all);
-        return NULL;
-    }
 
     evhttp_set_allowed_methods(all->http,
                                EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_POST | EVHTTP_REQ_PUT);
@@ -492,7 +477,6 @@ void connections_free(struct connections *all)
     loop_later_clear(all->loop, &all->adoption);
     loop_later_clear(all->loop, &all->trimming);
     loop_timer_free(all->timer);
-    if (all->piece)
-        evbuffer_free(all->piece);
+    evbuffer_free(all->piece);
     free(all);
 }

@@ -24,8 +24,7 @@ enum {
  * calls connection_end(), and must hold fewer than CONNECTIONS_MAX at a time. */
 typedef void connection_handler(void *arg, struct connection *connection);
 
-/* With `tls`, each connection uses the certificate that the process has at that time. Returns NULL
- * if memory runs out. */
+/* With `tls`, each connection uses the certificate that the process has at that time. */
 struct connections *connections_new(struct loop *loop, bool tls, connection_handler *handler,
                                     void *arg) MUST_CHECK;
 /* Listens on *port, or on a free port if it is 0, and stores the actual port. On failure, appends
@@ -44,8 +43,8 @@ enum http_method connection_method(const struct connection *connection);
 const char *connection_target(const struct connection *connection);
 /* Returns the value of a header, or "" if there is none. */
 const char *connection_header(const struct connection *connection, const char *name);
-/* Appends the browser's "ADDRESS:PORT". Marks `to` as failed if the address is not known. */
-void connection_add_peer(const struct connection *connection, struct buf *to);
+/* Appends the browser's "ADDRESS:PORT". Returns false if the address is not known. */
+bool connection_add_peer(const struct connection *connection, struct buf *to) MUST_CHECK;
 /* Asks the kernel whether the browser is a stranger (own_users.h). */
 bool connection_is_from_stranger(const struct connection *connection) MUST_CHECK;
 /* Moves the body to the end of `to`. */

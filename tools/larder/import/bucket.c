@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/format/lifecycle/rules.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
@@ -43,10 +44,7 @@ static void end_worker(void *state)
 static void *begin_worker(void *arg)
 {
     const struct import_job *parent = arg;
-    struct import_job *job = malloc(sizeof *job);
-    if (!job)
-        return NULL;
-
+    struct import_job *job = xmalloc(sizeof *job);
     *job = (struct import_job){.import = parent->import,
                                .bucket = parent->bucket,
                                .was_empty = parent->was_empty,
@@ -66,18 +64,11 @@ static void work(void *job, void *item)
     free(task);
 }
 
-static void give_up(struct import_job *job)
-{
-    output_error("could not import /%s/: out of memory or threads. Use fewer --jobs", job->bucket);
-    job->import->has_given_up = true;
-}
-
-static void submit(struct import_job *job, struct workers *workers, entry_handler *handle,
+static void submit(struct workers *workers, entry_handler *handle,
                    const struct import_page_entry *entry)
 {
     const struct task task = {handle, *entry};
-    if (workers_submit_copy(workers, &task, sizeof task))
-        give_up(job);
+    workers_submit_copy(workers, &task, sizeof task);
 }
 
 static void run_pass(struct import_job *job,
@@ -85,10 +76,14 @@ static void run_pass(struct import_job *job,
 {
     const struct workers_callbacks callbacks = {begin_worker, work, end_worker, job};
     struct workers *workers = workers_new(job->import->jobs, &callbacks);
-    if (workers)
-        pass(job, workers);
-    else
-        give_up(job);
+    if (!workers) {
+        output_error("could not import /%s/: out of threads or open files. Use fewer --jobs",
+                     job->bucket);
+        job->import->has_given_up = true;
+        return;
+    }
+
+    pass(job, workers);
     workers_finish(workers);
 }
 
@@ -144,11 +139,7 @@ static bool fetch_page(struct s3_listing *listing)
     if (token && !lists_versions)
         url_put_text(&query, "continuation-token", token);
 
-    bool ok;
-    if (buf_ok(&query))
-        ok = remote_get(remote, listing->bucket, NULL, query.data + 1);
-    else
-        ok = remote_reject(remote, status_text(ST_NO_MEMORY));
+    bool ok = remote_get(remote, listing->bucket, NULL, query.data + 1);
     if (ok && (!import_page_parse(&page, buf_text(&remote->body), remote->body.len) ||
                page.has_versions != lists_versions))
         ok = remote_reject(remote, lists_versions
@@ -209,8 +200,6 @@ static void submit_batch(struct import_job *job, struct workers *workers, struct
     size_t count = batch->len / sizeof *entries, announced = 0;
     uint64_t digests[NUMBER_LIST_MAX];
     SCOPED_BUF why = {};
-    if (!buf_ok(batch))
-        give_up(job);
     if (import_is_stopping(import))
         return;
 
@@ -228,7 +217,7 @@ static void submit_batch(struct import_job *job, struct workers *workers, struct
 
     /* Submit the entries even if the import is stopping, because the workers withdraw them. */
     for (size_t i = 0; i < count; i++)
-        submit(job, workers, import_object, &entries[i]);
+        submit(workers, import_object, &entries[i]);
     buf_clear(batch);
 }
 
@@ -300,7 +289,7 @@ static void count_versions_of(struct import_job *job, struct workers *workers, c
             continue;
         if (!job->has_checked_permissions && !check_permissions(job, entry->key))
             break;
-        submit(job, workers, history_check_lock, entry);
+        submit(workers, history_check_lock, entry);
     }
 
     if (listing.has_failed)
@@ -330,7 +319,7 @@ static bool submit_hidden(void *arg, const char *key)
 
     if (!job->has_checked_permissions && entry.is_storable && !check_permissions(job, key))
         return false;
-    submit(job, pass->workers, import_object, &entry);
+    submit(pass->workers, import_object, &entry);
     count_versions_of(job, pass->workers, key);
     return !import_is_stopping(job->import);
 }
@@ -441,7 +430,7 @@ static void search_for_trace(struct import_job *job, struct workers *workers)
     while (remaining && !job->import->has_found_trace && advance(job, &listing)) {
         if (!listing.entry.is_latest)
             continue;
-        submit(job, workers, import_check_trace, &listing.entry);
+        submit(workers, import_check_trace, &listing.entry);
         remaining--;
     }
     s3_listing_free(&listing);
@@ -566,12 +555,12 @@ static void compare_key(struct import_job *job, struct workers *workers,
                         const struct import_page_entry *copy)
 {
     if (!original)
-        submit(job, workers, import_check_copy, copy);
+        submit(workers, import_check_copy, copy);
     if (!original || !original->is_storable)
         return;
 
     if (!are_same(original, copy) && !job->import->is_dry_run)
-        submit(job, workers, import_check_original, original);
+        submit(workers, import_check_original, original);
     check_drives(job, original->key);
 }
 
@@ -585,7 +574,7 @@ static void check_ownership(struct import_job *job, struct workers *workers,
                             const struct import_page_entry *copy)
 {
     if (copy && !are_same(original, copy) && !job->import->has_found_own_object)
-        submit(job, workers, import_check_ownership, copy);
+        submit(workers, import_check_ownership, copy);
 }
 
 static void search_for_own_object(struct import_job *job, struct workers *workers)
@@ -596,7 +585,7 @@ static void search_for_own_object(struct import_job *job, struct workers *worker
         .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
     while (!job->import->has_found_own_object && advance(job, &listing))
         if (listing.entry.is_latest && listing.entry.is_marker)
-            submit(job, workers, import_check_ownership, &listing.entry);
+            submit(workers, import_check_ownership, &listing.entry);
     s3_listing_free(&listing);
 }
 
@@ -670,11 +659,8 @@ static void copy_contents(struct import_job *job, uint64_t bytes)
 {
     struct import *import = job->import;
     uint64_t errors = count_transient_errors(import);
-    if (job->source.endpoint.is_minio && !import->drives) {
+    if (job->source.endpoint.is_minio && !import->drives)
         job->search = key_search_new(&job->source, job->bucket);
-        if (!job->search)
-            give_up(job);
-    }
 
     import->progress = progress_new_bytes(job->bucket, bytes);
     run_pass(job, copy_objects);

@@ -229,14 +229,8 @@ bool description_fetch(struct description *object, struct remote *remote, const 
 
     if (!read_headers(object, remote))
         return false;
-    if (may_have_tags(remote, body != NULL) && !fetch_tags(object, remote, bucket, key))
-        return false;
-
-    bool ok = buf_ok(&object->headers);
-    for (enum property i = 0; i < PROPERTIES; i++)
-        ok = ok && buf_ok(&object->properties[i]) && buf_ok(&object->values[i]);
-    if (!ok)
-        return remote_reject(remote, status_text(ST_NO_MEMORY));
+    if (may_have_tags(remote, body != NULL))
+        return fetch_tags(object, remote, bucket, key);
     return true;
 }
 

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/options/options.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -26,9 +27,9 @@ struct drives {
 
 static struct json *read_format(const char *dir)
 {
-    char path[PATH_MAX], *text = malloc(FORMAT_MAX);
+    char path[PATH_MAX], *text = xmalloc(FORMAT_MAX);
     (void)snprintf(path, sizeof path, "%s/" FORMAT_FILE, dir);
-    FILE *file = text ? fopen(path, "re") : NULL;
+    FILE *file = fopen(path, "re");
     const char *why = file ? "its format is unknown" : strerror(errno);
     struct json *format = NULL;
     if (file) {
@@ -50,12 +51,7 @@ static struct json *read_format(const char *dir)
 
 struct drives *drives_open(const struct option_list *dirs)
 {
-    struct drives *drives = calloc(1, sizeof *drives + dirs->count * sizeof(struct json *));
-    if (!drives) {
-        output_error("could not read MinIO's drives: out of memory");
-        return NULL;
-    }
-
+    struct drives *drives = xcalloc(1, sizeof *drives + dirs->count * sizeof(struct json *));
     drives->dirs = dirs->items;
     for (; drives->count < dirs->count; drives->count++) {
         drives->formats[drives->count] = read_format(dirs->items[drives->count]);

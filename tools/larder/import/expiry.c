@@ -25,7 +25,7 @@ enum expiry_verdict expiry_judge(const struct import_rules *rules, const char *k
         .len = strlen(key),
         .size = original->size,
         .since_ms = original->modified_ms ? original->modified_ms : now_ms,
-        .headers = buf_ok(&tags) ? tags.data : NULL};
+        .headers = tags.data};
 
     const struct lifecycle_rule *source_rule;
     uint64_t larder_ms = lifecycle_due(rules->larder, &subject, DAY_MS, rule);
@@ -72,5 +72,4 @@ void expiry_select_rules(const struct xml *root, struct buf *out, struct buf *re
 
     if (accepted.len)
         buf_addf(out, "<" LIFECYCLE_ROOT ">%s</" LIFECYCLE_ROOT ">", buf_text(&accepted));
-    out->failed |= !buf_ok(&accepted) || !buf_ok(refused);
 }

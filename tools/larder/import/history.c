@@ -44,7 +44,7 @@ void history_check_lock(struct import_job *job, const struct import_page_entry *
     const struct remote_request request = {
         .method = "HEAD", .bucket = job->bucket, .key = entry->key, .query = buf_text(&query) + 1};
 
-    bool is_read = entry->is_storable && buf_ok(&query);
+    bool is_read = entry->is_storable;
     if (is_read)
         is_read = remote_send(source, &request);
     if (is_read)

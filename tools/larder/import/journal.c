@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/crc.h"
 #include "tools/larder/import/number_list.h"
@@ -87,14 +88,13 @@ static bool read_lists(struct journal *journal, struct buf *why)
 struct journal *journal_load(struct client *client, const char *bucket)
 {
     SCOPED_BUF why = {};
-    struct journal *journal = malloc(sizeof *journal);
-    if (journal)
-        *journal = (struct journal){.next = {client, bucket, RECORD_LISTS},
-                                    .lock = PTHREAD_MUTEX_INITIALIZER};
+    struct journal *journal = xmalloc(sizeof *journal);
+    *journal =
+        (struct journal){.next = {client, bucket, RECORD_LISTS}, .lock = PTHREAD_MUTEX_INITIALIZER};
 
-    if (!journal || !read_lists(journal, &why) || !buf_ok(&journal->loaded)) {
+    if (!read_lists(journal, &why)) {
         output_error("could not read the journal of the imports into /%s/%s", bucket,
-                     why.len ? buf_text(&why) : ": out of memory");
+                     buf_text(&why));
         journal_free(journal);
         return NULL;
     }
@@ -201,9 +201,8 @@ bool journal_save(struct journal *journal)
         ok = save_list(journal, &why);
     pthread_mutex_unlock(&journal->lock);
 
-    if (ok && buf_ok(&journal->unsaved))
-        return true;
-    output_error("could not save the journal of the imports into /%s/%s", journal->next.bucket,
-                 ok ? ": out of memory" : buf_text(&why));
-    return false;
+    if (!ok)
+        output_error("could not save the journal of the imports into /%s/%s", journal->next.bucket,
+                     buf_text(&why));
+    return ok;
 }

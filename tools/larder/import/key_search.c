@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
@@ -58,11 +59,9 @@ struct key_search {
 
 struct key_search *key_search_new(struct remote *source, const char *bucket)
 {
-    struct key_search *search = calloc(1, sizeof *search);
-    if (search) {
-        search->source = source;
-        search->bucket = bucket;
-    }
+    struct key_search *search = xcalloc(1, sizeof *search);
+    search->source = source;
+    search->bucket = bucket;
     return search;
 }
 
@@ -139,27 +138,26 @@ static bool add_drive(struct key_search *search, const char *path, const char *t
         return false;
 
     struct drive *drive = &search->drives[search->drive_count++];
-    drive->path = strdup(path);
+    drive->path = xstrdup(path);
     drive->format = json_parse(text, len, NULL);
-    return drive->path != NULL;
+    return true;
 }
 
 /*
  * Records a file that the search has found in the bucket. If it is an object's metadata, its key is
- * FOUND. Returns false if memory runs out.
+ * FOUND.
  */
-static bool add_match(struct key_search *search, struct drive *drive, char *key)
+static void add_match(struct key_search *search, struct drive *drive, char *key)
 {
     search->has_matches[search->step] = drive->has_matches[search->step] = true;
     if (!remove_suffix(key, "/xl.meta"))
-        return true;
+        return;
 
     if (remove_suffix(key, FOLDER_SUFFIX))
         memcpy(key + strlen(key), "/", sizeof "/");
     if (!mark(search, key, FOUND))
         buf_add(&search->unlisted, key, strlen(key) + 1);
     search->is_too_large |= search->unlisted.len > UNLISTED_BYTES_MAX;
-    return buf_ok(&search->unlisted);
 }
 
 /* Handles one file of the ZIP archive in the response. Returns false to end the download. */
@@ -178,8 +176,10 @@ static bool add_file(void *arg, const char *name, const char *start, size_t len)
         struct drive *drive = &search->drives[i];
         const char *file = text_after_prefix(path, drive->path);
         const char *key = text_after_prefix(text_after_prefix(file, search->bucket), "/");
-        if (key)
-            return add_match(search, drive, path + (key - path)); /* It changes the key. */
+        if (key) {
+            add_match(search, drive, path + (key - path)); /* It changes the key. */
+            return true;
+        }
 
         /* A response with any match ends with this file from each drive that is online. */
         if (file && !strcmp(file, FORMAT_FILE)) {
@@ -222,11 +222,7 @@ static bool run_step(struct key_search *search)
                                            .arg = &download};
 
     search->files = 0;
-    bool ok;
-    if (zip && buf_ok(&query))
-        ok = remote_send(source, &request);
-    else
-        ok = remote_reject(source, status_text(ST_NO_MEMORY));
+    bool ok = remote_send(source, &request);
 
     bool is_invalid = source->st == ST_CLOSED;
     if (ok)

@@ -42,7 +42,7 @@ static bool send_request(struct list_place place, const char *method, const char
     enum status st;
     unsigned tries = 0;
     do
-        st = buf_ok(&path) ? client_send(place.client, &spec, path.data) : ST_NO_MEMORY;
+        st = client_send(place.client, &spec, path.data);
     while (client_should_retry(place.client, st, &tries));
     (void)interrupt_shield(was_shielded);
 

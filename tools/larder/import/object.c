@@ -189,8 +189,6 @@ static bool put_property(struct import_job *job, const char *key, struct descrip
                                            .headers = headers.data,
                                            .body = &body};
 
-    if (!buf_ok(&headers) || !buf_ok(&body) || !buf_ok(&copy->properties[property]))
-        return remote_reject(&job->larder, status_text(ST_NO_MEMORY));
     return remote_send(&job->larder, &request);
 }
 

@@ -45,11 +45,6 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
         history_begin(job); /* The differences from MinIO depend on object lock. */
 
     buf_adds(&wanted, buf_text(original));
-    if (!buf_ok(&wanted)) {
-        (void)remote_reject(&job->source, status_text(ST_NO_MEMORY));
-        (void)import_fail(job, "translate the policy of", "", &job->source);
-        return;
-    }
     if (!import_translate_policy(job, &wanted, may_replace))
         return;
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "tools/larder/import/minio_policy.h"
 
@@ -322,31 +323,33 @@ bool policy_name_refusals(const struct buf *text, bool is_of_user, const char *l
                           struct buf *out)
 {
     SCOPED_JSON *json = json_parse(buf_text(text), text->len, NULL);
+    if (!json)
+        return false;
+
     struct review review = {.is_of_user = is_of_user};
     const struct json *policy;
 
     size_t most = 1;
     for (size_t i = 0; (policy = policy_item(json, i)); i++)
         most += json_count(json_member(policy, "Statement")) + 1;
-    review.statements = (const struct json **)calloc(most, sizeof(const struct json *));
-    bool ok = json && review.statements;
+    review.statements = (const struct json **)xcalloc(most, sizeof(const struct json *));
 
     /* Collect the statements that apply, and note what their conditions test. */
-    for (size_t i = 0; ok && (policy = policy_item(json, i)); i++)
+    for (size_t i = 0; (policy = policy_item(json, i)); i++)
         for (size_t j = 0; (review.current = policy_item(json_member(policy, "Statement"), j)); j++)
             if (is_of_user || minio_is_for_everyone(review.current)) {
                 review.statements[review.count++] = review.current;
                 json_each(json_member(review.current, "Condition"), review_conditions, &review);
             }
 
-    if (ok && is_of_user)
+    if (is_of_user)
         name_user_refusals(&review, locked_buckets, out);
-    else if (ok)
+    else
         name_anonymous_refusals(&review, locked_buckets, out);
-    if (ok && is_of_user && strstr(text->data, "jwt:"))
+    if (is_of_user && strstr(text->data, "jwt:"))
         buf_adds(out, "requests that lack a claim, or have *, ? or / in it: give the policy only "
                       "to people from single sign-on, and check their tokens\n");
 
     free((void *)review.statements);
-    return ok && buf_ok(out);
+    return true;
 }

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "tools/larder/import/digest.h"
@@ -267,7 +268,6 @@ static void put_values(struct buf *out, const char *name, const struct json *val
             json_add_value(&value, policy_item(values, i));
             json_put_raw(out, NULL, buf_text(&value));
         }
-        out->failed |= !buf_ok(&value);
     }
     json_close_array(out);
 }
@@ -295,7 +295,6 @@ static void put_conditions(struct buf *out, struct statement *statement, const c
             put_values(out, buf_text(&key), at->values);
         else
             json_put_text(out, buf_text(&key), at->value);
-        out->failed |= !buf_ok(&key);
 
         if (at + 1 == end || compare_operators(at, at + 1))
             json_close_object(out);
@@ -448,7 +447,7 @@ bool policy_intersect(const struct buf *first, const struct buf *second, struct 
 
     if (out->len)
         buf_adds(out, "]}");
-    return (a || !first->len) && (b || !second->len) && buf_ok(out);
+    return (a || !first->len) && (b || !second->len);
 }
 
 bool policy_keep_denials(const struct buf *text, struct buf *out)
@@ -461,12 +460,13 @@ bool policy_keep_denials(const struct buf *text, struct buf *out)
 bool policy_translate(const struct buf *text, bool trusts_source_ip, struct policy_translation *out)
 {
     SCOPED_JSON *json = json_parse(buf_text(text), text->len, NULL);
+    if (!json_is_map(json))
+        return false;
+
     const struct json *list = json_member(json, "Statement");
     /* A single statement need not be in a list. */
     size_t count = json_is_list(list) ? json_count(list) : json_is_map(list);
-    struct statement *all = json_is_map(json) ? calloc(count + 1, sizeof *all) : NULL;
-    if (!all)
-        return false;
+    struct statement *all = xcalloc(count + 1, sizeof *all);
 
     for (size_t i = 0; i < count; i++) {
         all[i].json = policy_item(list, i);
@@ -485,9 +485,8 @@ bool policy_translate(const struct buf *text, bool trusts_source_ip, struct poli
     json_close_array(&out->policy);
     json_close_object(&out->policy);
 
-    bool ok = buf_ok(&out->policy) && buf_ok(&out->differences);
     if (is_empty)
         buf_truncate(&out->policy, 0);
     free(all);
-    return ok;
+    return true;
 }

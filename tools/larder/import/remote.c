@@ -60,13 +60,14 @@ bool remote_reject(struct remote *remote, const char *why)
     return false;
 }
 
-static void sign(void *arg, struct buf *lines, const struct http_head *head)
+static bool sign(void *arg, struct buf *lines, const struct http_head *head)
 {
     const struct endpoint *endpoint = arg;
-    if (endpoint->access_key)
-        signature_sign_headers(lines, endpoint->access_key, endpoint->secret_key,
-                               *endpoint->region ? endpoint->region : "us-east-1", head,
-                               loop_wall_ms());
+    if (!endpoint->access_key)
+        return true;
+    return signature_sign_headers(lines, endpoint->access_key, endpoint->secret_key,
+                                  *endpoint->region ? endpoint->region : "us-east-1", head,
+                                  loop_wall_ms());
 }
 
 static bool receive(void *arg, const char *data, size_t len)
@@ -75,9 +76,13 @@ static bool receive(void *arg, const char *data, size_t len)
     if (remote->request->write && http_fetch_status(remote->fetcher) == 200)
         return remote->request->write(remote->request->arg, data, len);
 
-    remote->body.failed |= len > REMOTE_BODY_MAX - remote->body.len;
+    if (len > REMOTE_BODY_MAX - remote->body.len) {
+        remote->is_too_large = true;
+        return false;
+    }
+
     buf_add(&remote->body, data, len);
-    return buf_ok(&remote->body);
+    return true;
 }
 
 static size_t supply(void *arg, char *to, size_t max)
@@ -148,9 +153,7 @@ static enum status fetch(struct remote *remote, const struct remote_request *req
     /* Wait for the response to an upload even after a signal, because the journal needs its result.
      * A long upload ends anyway, when it reads from the source again. */
     bool was_shielded = interrupt_shield(is_put && request->key);
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&url) && buf_ok(&lines))
-        st = http_fetch(remote->fetcher, &spec);
+    enum status st = http_fetch(remote->fetcher, &spec);
     (void)interrupt_shield(was_shielded);
 
     http_signing_override(NULL, NULL);
@@ -162,7 +165,7 @@ static void explain(struct remote *remote)
 {
     const char *name = remote->endpoint.is_source ? "the source" : "larder";
     const char *message = xml_text(remote->error, "Message");
-    if (!buf_ok(&remote->body))
+    if (remote->is_too_large)
         (void)remote_reject(remote, "its response is too large");
     else if (remote->st)
         (void)snprintf(remote->why, sizeof remote->why, "%s at %s: %s%s", name,
@@ -176,6 +179,7 @@ static void explain(struct remote *remote)
 static bool send_once(struct remote *remote, const struct remote_request *request)
 {
     buf_clear(&remote->body);
+    remote->is_too_large = false;
     xml_free(remote->error);
     remote->error = NULL;
 

@@ -27,6 +27,7 @@ struct remote {
     enum status st;
     int http; /* 0 if no complete response arrived. */
     struct buf body;
+    bool is_too_large; /* The body has exceeded REMOTE_BODY_MAX. */
     struct xml *error; /* The parsed body of an error response, or NULL. */
     char why[1024];
 };
@@ -49,7 +50,7 @@ struct remote_request {
 /* Returns NULL, or the reason why the URL is invalid. */
 const char *endpoint_set_url(struct endpoint *endpoint, const char *url) MUST_CHECK;
 
-/* Copies the endpoint. Returns false if memory runs out. */
+/* Copies the endpoint. Returns false if it cannot set up an HTTP client. */
 bool remote_open(struct remote *remote, const struct endpoint *endpoint) MUST_CHECK;
 void remote_close(struct remote *remote); /* Accepts a zeroed struct. */
 

@@ -145,7 +145,7 @@ bool import_translate_policy(struct import_job *job, struct buf *policy, bool re
     if (ok)
         return true;
 
-    (void)remote_reject(&job->source, "the policy is not valid JSON, or memory ran out");
+    (void)remote_reject(&job->source, "the policy is not valid JSON");
     return import_fail(job, "translate the policy of", "", &job->source);
 }
 
@@ -183,8 +183,7 @@ static bool fetch_minio_quota(struct import_job *job, struct buf *out)
     SCOPED_BUF query = {};
     url_put_text(&query, "bucket", job->bucket);
 
-    if (!buf_ok(&query) ||
-        !remote_get(source, "minio", "admin/v3/get-bucket-quota", query.data + 1))
+    if (!remote_get(source, "minio", "admin/v3/get-bucket-quota", query.data + 1))
         return source->http == 404;
 
     SCOPED_JSON *json = json_parse(buf_text(&source->body), source->body.len, NULL);
@@ -213,8 +212,6 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
         else
             xml_add_element(out, root);
     }
-    if (!buf_ok(out))
-        return remote_reject(remote, status_text(ST_NO_MEMORY));
     return true;
 }
 
@@ -318,7 +315,7 @@ static bool remove_grants(struct import_job *job, const struct setting *setting,
 {
     SCOPED_BUF denials = {};
     if (!policy_keep_denials(present, &denials))
-        return remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+        return remote_reject(&job->larder, "the policy is not valid JSON");
 
     const struct remote_request request = {.method = denials.len ? "PUT" : "DELETE",
                                            .bucket = job->bucket,
@@ -368,7 +365,7 @@ static bool find_safe_part(const struct setting *setting, const struct buf *want
 
     *is_complete = !wanted->len || import_digest(present) == import_digest(wanted);
     buf_adds(safe, buf_text(present));
-    return buf_ok(safe);
+    return true;
 }
 
 bool import_spare_own_objects(struct import_job *job, enum record_setting place, struct buf *wanted,
@@ -382,7 +379,7 @@ bool import_spare_own_objects(struct import_job *job, enum record_setting place,
     SCOPED_BUF safe = {};
     bool is_complete;
     if (!find_safe_part(setting, wanted, present, &safe, &is_complete)) {
-        (void)remote_reject(&job->source, "the policy is not valid JSON, or memory ran out");
+        (void)remote_reject(&job->source, "the policy is not valid JSON");
         return import_fail(job, "copy the settings of", "", &job->source);
     }
     if (is_complete)
@@ -650,11 +647,11 @@ static bool fetch_rules(struct import_job *job, struct remote *remote, struct bu
 
     if (!xml_parse(&root, buf_text(&remote->body), remote->body.len))
         expiry_select_rules(root, text, &refused);
-    if (!text->len && buf_ok(text))
+    if (!text->len)
         return true;
 
-    if (!buf_ok(text) || xml_parse(&selected, text->data, text->len))
-        return remote_reject(remote, status_text(ST_NO_MEMORY));
+    if (xml_parse(&selected, text->data, text->len))
+        return remote_reject(remote, "its lifecycle rules are not valid XML");
     *rules = lifecycle_read(selected, &error);
     return *rules || remote_reject(remote, error.why);
 }

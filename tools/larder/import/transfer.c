@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/crc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
@@ -94,11 +95,12 @@ static bool find_parts(struct transfer *transfer)
         transfer->parts > PARTS_MAX)
         return true;
 
-    transfer->part_ends = calloc(transfer->parts, sizeof *transfer->part_ends);
+    transfer->part_ends = xcalloc(transfer->parts, sizeof *transfer->part_ends);
     transfer->of_part = md5_new();
     transfer->of_digests = md5_new();
-    if (!transfer->part_ends || !transfer->of_part || !transfer->of_digests)
-        return remote_reject(transfer->source, status_text(ST_NO_MEMORY));
+    if (!transfer->of_part || !transfer->of_digests)
+        return remote_reject(transfer->source,
+                             "its bytes cannot be verified, because OpenSSL lacks MD5");
 
     if (measure_parts(transfer)) {
         transfer->verifies_parts = etag_suffix(transfer->order) == dash;
@@ -192,7 +194,8 @@ struct remote *transfer_compare(const struct transfer_order *order, const char *
     struct md5 *digest = md5_new();
     bool ok = true;
     if (!digest)
-        ok = remote_reject(transfer.source, status_text(ST_NO_MEMORY));
+        ok = remote_reject(transfer.source,
+                           "its bytes cannot be verified, because OpenSSL lacks MD5");
 
     while (ok && transfer.offset < order->original->size) {
         ok = fetch_piece(&transfer);
@@ -272,11 +275,7 @@ static bool put(struct transfer *transfer, const char *conditions)
     }
 
     request.headers = lines.data;
-    bool ok;
-    if (buf_ok(&lines))
-        ok = remote_send(&job->larder, &request);
-    else
-        ok = remote_reject(&job->larder, status_text(ST_NO_MEMORY));
+    bool ok = remote_send(&job->larder, &request);
     if (xml_has_text(job->larder.error, "Code", "BadDigest"))
         return remote_reject(&job->larder, MISMATCH);
     return ok;

@@ -138,7 +138,6 @@ static bool is_enforceable(struct step *step, const struct buf *document, struct
     json_put_text(&body, "action", "check");
     put_document(&body, buf_text(document));
 
-    body.failed |= !buf_ok(document);
     step->run->tests_addresses |= strcasestr(buf_text(document), "\"aws:SourceIp\"") != NULL;
     return post(step, &body, why);
 }
@@ -441,8 +440,6 @@ static bool import_group(struct step *step, const struct json *entry)
     const struct group *stored = group_list_find(&run->stored_groups, step->name);
     bool is_disabled = strcmp(string_member(entry, "status"), "enabled") != 0;
     const char *status = is_disabled ? STATUS_DISABLED : STATUS_ENABLED;
-    if (!buf_ok(&why))
-        stop(run, status_text(ST_NO_MEMORY));
 
     if (!stored && !check_not_removed(step, GROUP_ENTRY, "larder key group add"))
         return false;
@@ -532,7 +529,7 @@ static void check_group(void *arg, const char *name, const struct json *)
 static bool check_groups(struct step *step)
 {
     json_each(step->run->file.parts[EXPORT_GROUPS], check_group, step);
-    return !step->why.len && buf_ok(&step->why);
+    return !step->why.len;
 }
 
 /* Returns whether the current user has its groups' policies as its own. Release 1.4.0 imported
@@ -542,7 +539,7 @@ static bool has_copies(const struct step *step, const struct grants *stored)
     SCOPED_BUF why = {};
     struct grants copies =
         grants_of_user(&step->run->file, step->name, step->run->policies, NULL, &why);
-    return buf_ok(&why) && !why.len && grants_equal(stored, &copies);
+    return !why.len && grants_equal(stored, &copies);
 }
 
 /* Returns whether this run has created all of the groups. A user may have been taken out of an
@@ -668,8 +665,6 @@ static bool import_user(struct step *step, const struct json *user)
     struct grants old = grants_read(stored);
     struct grants wanted =
         grants_of_user(&run->file, step->name, run->policies, run->groups, &step->restriction);
-    if (!buf_ok(&step->restriction))
-        stop(run, status_text(ST_NO_MEMORY));
 
     struct name_set leaving = {};
     struct grants kept = old;
@@ -827,7 +822,7 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
     if (ok)
         json_put_text(&step->names, name, buf_text(&step->stored_name));
 
-    bool has_failed = !ok && (step->why.len || !buf_ok(&step->why));
+    bool has_failed = !ok && step->why.len;
     if (has_failed && !run->has_stopped)
         NOTE(run, output_error, "cannot import the %s '%s': %s", step->kind, name,
              buf_text(&step->why));
@@ -857,7 +852,7 @@ static struct json *import_part(struct run *run, enum export_part part, const ch
     buf_free(&step.names);
 
     if (!names)
-        stop(run, status_text(ST_NO_MEMORY));
+        stop(run, "the export has an invalid name");
     bool is_unused = part == EXPORT_GROUPS && !step.added && !step.present && !step.skipped;
     if (!run->has_stopped && !run->is_measuring && !is_unused)
         say("%s: %" PRIu64 " %s, %" PRIu64 " already present, %" PRIu64 " not imported\n", title,
@@ -948,10 +943,7 @@ static bool read_inputs(struct run *run, const char *path, struct buf *why)
         return false;
     }
 
-    if (!group_list_read(&run->stored_groups, run->store)) {
-        buf_adds(why, status_text(ST_NO_MEMORY));
-        return false;
-    }
+    group_list_read(&run->stored_groups, run->store);
     return true;
 }
 
@@ -1034,8 +1026,8 @@ bool import_users(struct client *client, const struct users_options *options,
             json_each(run.file.parts[part], report_external, &run);
         import_parts(&run);
         report_surplus(&run);
-        if (!run.has_stopped && !users_report_refusals(&run.file, run.policies, locked_buckets))
-            stop(&run, status_text(ST_NO_MEMORY));
+        if (!run.has_stopped)
+            users_report_refusals(&run.file, run.policies, locked_buckets);
     }
 
     run_free(&run);

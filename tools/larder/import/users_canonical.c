@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 
@@ -63,12 +64,8 @@ void users_canonical_add(struct buf *out, const struct json *value)
     /* Count the elements, and then compute and sort their forms. */
     struct elements elements = {};
     add_elements(&elements, value);
-    struct buf *forms = calloc(elements.count + 1, sizeof *forms);
+    struct buf *forms = xcalloc(elements.count + 1, sizeof *forms);
     elements.forms = forms;
-    if (!forms) {
-        out->failed = true;
-        return;
-    }
     add_elements(&elements, value);
     qsort(forms, elements.count, sizeof *forms, compare_forms);
 
@@ -81,7 +78,6 @@ void users_canonical_add(struct buf *out, const struct json *value)
     for (size_t i = 0; i < elements.count; i++) {
         if (!buf_equal(&forms[i], &forms[i + 1]))
             buf_adds(out, buf_text(&forms[i]));
-        out->failed |= !buf_ok(&forms[i]);
         buf_free(&forms[i]);
     }
     if (!is_single)
@@ -90,11 +86,12 @@ void users_canonical_add(struct buf *out, const struct json *value)
     free(forms);
 }
 
+/* Returns false if the text is not JSON. */
 static bool add_text(struct buf *out, const char *text)
 {
     SCOPED_JSON *value = json_parse(text, strlen(text), NULL);
     users_canonical_add(out, value);
-    return buf_ok(out);
+    return value != NULL;
 }
 
 bool users_canonical_equal(const char *first, const char *second)

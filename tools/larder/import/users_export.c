@@ -8,6 +8,7 @@
 #include <string.h>
 #include <zip.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/iso_time.h"
@@ -26,11 +27,12 @@ static const struct layout {
     [EXPORT_EXTERNAL_POLICIES] = {"iam-assets/stsuser_mappings.json", "policy", NULL},
 };
 
+/* A missing value equals no text, not even "null". */
 static bool is_literally(const struct json *value, const char *json)
 {
     SCOPED_BUF text = {};
     json_add_value(&text, value);
-    return strcmp(buf_text(&text), json) == 0;
+    return value && strcmp(buf_text(&text), json) == 0;
 }
 
 /* --- The archive --- */
@@ -61,7 +63,7 @@ static const char *unpack(zip_t *archive, const char *path, struct buf *text)
     if (!member)
         return "is missing or unreadable";
 
-    while (buf_ok(text) && text->len <= EXPORT_SIZE_MAX) {
+    while (text->len <= EXPORT_SIZE_MAX) {
         len = zip_fread(member, piece, sizeof piece);
         if (len <= 0)
             break;
@@ -70,7 +72,7 @@ static const char *unpack(zip_t *archive, const char *path, struct buf *text)
     zip_fclose(member);
 
     if (len > 0)
-        return buf_ok(text) ? "is larger than 4 MiB" : "does not fit in memory";
+        return "is larger than 4 MiB";
     return len ? "is corrupt" : NULL;
 }
 
@@ -115,7 +117,7 @@ bool users_export_parse(struct users_export *file, const void *bytes, size_t len
 bool users_export_read(struct users_export *file, const char *path, struct buf *why)
 {
     FILE *stream = fopen(path, "rbe");
-    char *bytes = stream ? malloc(EXPORT_SIZE_MAX + 1) : NULL;
+    char *bytes = stream ? xmalloc(EXPORT_SIZE_MAX + 1) : NULL;
     size_t len = bytes ? fread(bytes, 1, EXPORT_SIZE_MAX + 1, stream) : 0;
     bool ok = bytes && !ferror(stream);
 

@@ -102,12 +102,12 @@ struct report {
 static void review(struct report *report, const struct buf *subject, const struct buf *policies)
 {
     SCOPED_BUF found = {};
-    report->lines.failed |= !buf_ok(subject) || !buf_ok(policies);
     if (strstr(buf_text(&report->reviewed), buf_text(subject)))
         return;
 
     buf_adds(&report->reviewed, buf_text(subject));
-    report->lines.failed |= !policy_name_refusals(policies, true, report->locked_buckets, &found);
+    if (!policy_name_refusals(policies, true, report->locked_buckets, &found))
+        return;
     for (char *rest = found.data, *line; (line = strsep(&rest, "\n")) && *line;)
         buf_addf(&report->lines, "%s%s\n", buf_text(subject), line);
 }
@@ -133,7 +133,6 @@ static void review_user(void *arg, const char *user, const struct json *)
         json_add_value(&policies, json_member(report->file->parts[EXPORT_POLICIES], name));
     }
 
-    report->lines.failed |= !buf_ok(&names);
     if (has_rights && policies.len) {
         buf_adds(&subject, ": ");
         buf_addc(&policies, ']');
@@ -164,7 +163,7 @@ static void review_claims(void *arg, const char *name, const struct json *stored
         review(report, &subject, &policy);
 }
 
-bool users_report_refusals(const struct users_export *file, const struct json *imported,
+void users_report_refusals(const struct users_export *file, const struct json *imported,
                            const char *locked_buckets)
 {
     struct report report = {.file = file, .imported = imported, .locked_buckets = locked_buckets};
@@ -172,12 +171,10 @@ bool users_report_refusals(const struct users_export *file, const struct json *i
     json_each(file->parts[EXPORT_SERVICE_ACCOUNTS], review_service_account, &report);
     json_each(imported, review_claims, &report);
 
-    bool ok = buf_ok(&report.lines);
     if (report.lines.len)
         say("Requests that larder may refuse, although MinIO allows them:\n%s"
             "If your applications send these, change the policy; see larder-minio-policies(7).\n",
             buf_text(&report.lines));
     buf_free(&report.lines);
     buf_free(&report.reviewed);
-    return ok;
 }

@@ -13,6 +13,6 @@ bool users_size_check(const struct json *store, const struct users_export *file,
 
 /* Prints the requests that may be refused for each policy that is in use. `imported` maps the names
  * of the imported policies to their names in the store. For `locked_buckets`, see
- * policy_name_refusals(). Returns false if memory runs out. */
-bool users_report_refusals(const struct users_export *file, const struct json *imported,
-                           const char *locked_buckets) MUST_CHECK;
+ * policy_name_refusals(). */
+void users_report_refusals(const struct users_export *file, const struct json *imported,
+                           const char *locked_buckets);

@@ -56,7 +56,6 @@ static struct name_set translate(struct buf *names, const struct json *policies,
             buf_addf(why, "it has more than %d policies", POLICIES_ATTACHED_MAX);
     }
 
-    why->failed |= !buf_ok(names);
     return why->len ? (struct name_set){} : set;
 }
 

@@ -44,7 +44,7 @@ static int write_file(const char *name, const struct buf *text)
     (void)offsite_config_path("", &path);
 
     /* Create the directory and its missing parents. */
-    for (char *slash = path.data; slash && (slash = strchr(slash + 1, '/'));) {
+    for (char *slash = path.data; (slash = strchr(slash + 1, '/'));) {
         *slash = '\0';
         (void)mkdir(path.data, 0755);
         *slash = '/';
@@ -55,9 +55,7 @@ static int write_file(const char *name, const struct buf *text)
         return errno;
 
     mode_t mask = umask(077);
-    int error = ENOMEM;
-    if (buf_ok(text))
-        error = durable_write(dir, name, buf_text(text), text->len) ? errno : 0;
+    int error = durable_write(dir, name, buf_text(text), text->len) ? errno : 0;
 
     (void)umask(mask);
     (void)close(dir);
@@ -308,8 +306,6 @@ bool offsite_config_save(const struct offsite_config *config, const struct offsi
     json_put_text(&text, "token", buf_text(&token_text));
     json_close_object(&text);
     buf_addc(&text, '\n');
-    text.failed |= !buf_ok(&token_text) || !buf_ok(&config->environment) ||
-                   !buf_ok(&config->passphrase) || !buf_ok(&config->ca_files);
     return offsite_config_write(OFFSITE_CONFIG_FILE, &text);
 }
 

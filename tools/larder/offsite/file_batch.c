@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "common/base/table.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/workers.h"
@@ -12,19 +11,13 @@
 /* A remote's small files pass through a temporary directory, which BYTES_MAX must not fill. */
 enum { FILES_MAX = 4000, BYTES_MAX = 256 * 1024 * 1024, THREADS = 4 };
 
-bool file_batch_add(struct file_batch *batch, const char *name, uint64_t size)
+void file_batch_add(struct file_batch *batch, const char *name, uint64_t size)
 {
-    struct batched_file *grown =
-        grow_list(batch->files, batch->count, &batch->capacity, sizeof *grown);
-    if (!grown)
-        return offsite_fail_for_memory();
-    batch->files = grown;
-
-    grown[batch->count++] =
+    batch->files = grow_list(batch->files, batch->count, &batch->capacity, sizeof *batch->files);
+    batch->files[batch->count++] =
         (struct batched_file){.name_at = batch->names.len, .size = size, .status = ST_INTERNAL};
     batch->small_bytes += size < MEDIUM_SMALL ? size : 0;
     buf_add(&batch->names, name, strlen(name) + 1);
-    return buf_ok(&batch->names) ? true : offsite_fail_for_memory();
 }
 
 bool file_batch_is_full(const struct file_batch *batch)
@@ -55,8 +48,6 @@ static bool prefetch(const struct file_batch *batch)
             buf_add(&names, name, strlen(name) + 1);
     }
 
-    if (!buf_ok(&names))
-        return offsite_fail_for_memory();
     return names.len ? medium_prefetch(batch->medium, &names) : true;
 }
 
@@ -85,8 +76,6 @@ static void read_file(void *state, void *item)
     file->status = copy_hash_file(batch->medium, file_batch_name(batch, file), true, file->md5);
     if (file->status && file->status != ST_NOT_FOUND && file->status != ST_CORRUPT)
         reading->has_failed = true;
-    if (file->status == ST_NO_MEMORY)
-        offsite_fail_for_memory();
     if (batch->progress)
         progress_add(batch->progress, 1);
 }
@@ -101,8 +90,10 @@ bool file_batch_read(struct file_batch *batch)
     struct reading reading = {.batch = batch};
     const struct workers_callbacks callbacks = {share_reading, read_file, leave_reading, &reading};
     struct workers *workers = workers_new(THREADS, &callbacks);
-    if (!workers)
-        return offsite_fail_for_memory();
+    if (!workers) {
+        output_error("cannot read the copy's files, because no thread could be started");
+        return false;
+    }
 
     for (size_t i = 0; i < batch->count; i++)
         workers_submit(workers, &batch->files[i]);

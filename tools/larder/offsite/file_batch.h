@@ -23,8 +23,8 @@ struct file_batch {
     uint64_t small_bytes;
 };
 
-/* These two print why if they return false. The second reads from the disk, and not its cache. */
-bool file_batch_add(struct file_batch *batch, const char *name, uint64_t size) MUST_CHECK;
+void file_batch_add(struct file_batch *batch, const char *name, uint64_t size);
+/* Reads the files from the disk, and not from its cache. It prints why if it returns false. */
 bool file_batch_read(struct file_batch *batch) MUST_CHECK;
 
 bool file_batch_is_full(const struct file_batch *batch) MUST_CHECK;

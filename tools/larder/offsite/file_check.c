@@ -5,7 +5,6 @@
 
 #include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/mirror/old_list.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/shown_name.h"
 #include "tools/larder/terminal/output.h"
 
@@ -83,8 +82,6 @@ static void judge_file(struct file_check *check, const struct batched_file *file
 
 static bool finish_batch(struct file_check *check)
 {
-    if (!buf_ok(&check->expected))
-        return offsite_fail_for_memory();
     check->batch.medium = check->copy->medium;
     if (!file_batch_read(&check->batch))
         return false;
@@ -97,13 +94,15 @@ static bool finish_batch(struct file_check *check)
         good = line_parse(&record, text, len);
         if (good)
             judge_file(check, &check->batch.files[i], record.key.bytes, &record.line);
+        else
+            output_error("cannot check the copy, because a list has a malformed line");
         text += len;
     }
 
     wire_memory_free(&record.memory);
     file_batch_clear(&check->batch);
     buf_clear(&check->expected);
-    return good ? true : offsite_fail_for_memory();
+    return good;
 }
 
 /* Adds a missing file to the table, so that it is named only once, however many lists need it. */
@@ -146,8 +145,7 @@ static bool examine_file(struct file_check *check, const struct key *key, struct
     }
 
     line_format_key(&check->expected, &(struct key_lines){.lines = line, .count = 1});
-    if (!file_batch_add(&check->batch, name.data, size))
-        return false;
+    file_batch_add(&check->batch, name.data, size);
     return file_batch_is_full(&check->batch) ? finish_batch(check) : true;
 }
 

@@ -53,7 +53,7 @@ const char *passphrase_parse(struct buf *passphrase, const char *content, size_t
     if (flaw)
         return flaw;
     buf_add(passphrase, start, (size_t)(end - start));
-    return buf_ok(passphrase) ? NULL : "memory has run out";
+    return NULL;
 }
 
 bool passphrase_use_file(const char *path)

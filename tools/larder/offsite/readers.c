@@ -120,7 +120,7 @@ enum readers readers_find(struct copy *copy)
     enum readers readers = READERS_UNKNOWN;
     if (medium_list(copy->medium, CATALOG_FOLDER, judge_mark, &marks) &&
         copy_delete(copy, &marks.dead))
-        readers = marks.seen_now.len || !buf_ok(&marks.seen_now) ? READERS_PRESENT : READERS_NONE;
+        readers = marks.seen_now.len ? READERS_PRESENT : READERS_NONE;
     if (readers == READERS_PRESENT)
         offsite_config_write_record(file, &marks.seen_now);
 

@@ -24,7 +24,7 @@ bool offsite_fetch_settings(struct client *client, const char *bucket, struct js
     }
     json_close_object(&text);
 
-    *settings = good && buf_ok(&text) ? json_parse(text.data, text.len, NULL) : NULL;
+    *settings = good ? json_parse(text.data, text.len, NULL) : NULL;
     if (!*settings)
         output_error("could not read the settings of /%s/%s", bucket, buf_text(&shown.why));
     settings_free(&shown);
@@ -41,10 +41,7 @@ static void add_item(struct buf *array, const struct json *item)
 static struct json *end_array(struct buf *array)
 {
     json_close_array(array);
-    struct json *json = buf_ok(array) ? json_parse(array->data, array->len, NULL) : NULL;
-    if (!json)
-        output_error("cannot save the buckets' settings: out of memory");
-    return json;
+    return json_parse(array->data, array->len, NULL);
 }
 
 static bool add_bucket(struct buf *array, struct client *client, const char *bucket,
@@ -108,7 +105,7 @@ bool offsite_settings_equal(const struct json *a, const struct json *b)
     SCOPED_BUF a_text = {}, b_text = {};
     json_add_value(&a_text, a);
     json_add_value(&b_text, b);
-    return buf_ok(&a_text) && buf_equal(&a_text, &b_text);
+    return buf_equal(&a_text, &b_text);
 }
 
 bool offsite_settings_are_current(struct client *client, const struct json *known,

@@ -16,7 +16,7 @@ struct json;
 struct json *offsite_collect_settings(struct client *client, const struct json *known,
                                       bool *is_complete) MUST_CHECK;
 /* Returns a new array with the buckets of `present`, and those that only `earlier` has. Either may
- * be NULL. */
+ * be NULL, but the result never is. */
 struct json *offsite_join_settings(const struct json *present,
                                    const struct json *earlier) MUST_CHECK;
 bool offsite_settings_equal(const struct json *a, const struct json *b) MUST_CHECK;

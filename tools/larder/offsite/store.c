@@ -190,7 +190,7 @@ struct client *offsite_token_client(const struct offsite_token *token)
 
     /* Read the system's CAs again, because they may change while a job runs. */
     if (!token->ca.len && strstr(masters, "https://"))
-        (void)!http_tls_load_system_cas();
+        http_tls_load_system_cas();
     return offsite_token_further_client(token);
 }
 
@@ -280,6 +280,15 @@ bool offsite_store_connect_saved(struct offsite_store *store, struct offsite_tok
     store->token = *token;
     *token = (struct offsite_token){};
     return offsite_store_connect(store);
+}
+
+bool offsite_store_open_s3(const struct offsite_store *store, struct remote *s3)
+{
+    if (remote_open(s3, &store->s3))
+        return true;
+
+    output_error("cannot connect to the store, because no HTTP client could be set up");
+    return false;
 }
 
 void offsite_store_close(struct offsite_store *store)

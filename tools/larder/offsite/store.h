@@ -31,6 +31,8 @@ bool offsite_store_connect(struct offsite_store *store) MUST_CHECK;
 bool offsite_store_connect_saved(struct offsite_store *store,
                                  struct offsite_token *token) MUST_CHECK;
 void offsite_store_close(struct offsite_store *store);
+/* Works like remote_open() on the store's S3 endpoint. Any thread may call this. */
+bool offsite_store_open_s3(const struct offsite_store *store, struct remote *s3) MUST_CHECK;
 
 /* The result points into the token. */
 struct client_credentials offsite_token_credentials(const struct offsite_token *token);

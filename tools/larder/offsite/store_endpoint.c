@@ -60,7 +60,7 @@ static bool find_endpoints(struct offsite_store *store, struct endpoints *found)
         return false;
 
     struct account_report account;
-    (void)!account_report_read(&account, json); /* The URLs need no memory. */
+    account_report_read(&account, json);
     *found = (struct endpoints){store->s3, store->s3};
     if (endpoint_set_url(&found->direct, account.s3_direct))
         *found->direct.url = '\0';

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "tools/larder/offsite/target_files.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/service.h"
@@ -28,7 +29,7 @@ static bool obscure(const char *passphrase, struct buf *obscured)
     child_set_path(&command, "rclone", "rclone");
     child_add(&command, "obscure");
     child_add(&command, "-");
-    if (!service_run(NULL, &command, &input, obscured) || !buf_ok(&input) || !obscured->len) {
+    if (!service_run(NULL, &command, &input, obscured) || !obscured->len) {
         output_error("cannot pass the passphrase to rclone. Check that 'rclone version' works");
         return false;
     }
@@ -55,12 +56,9 @@ bool target_encryption_begin(struct offsite_target *target, const char *passphra
         {REMOTE_SETTING "DIRECTORY_NAME_ENCRYPTION", "true"},
         {REMOTE_SETTING "NO_DATA_ENCRYPTION", "false"},
     };
-    for (size_t i = 0; i < countof(settings); i++) {
-        if (!buf_ok(&folder) || setenv(settings[i][0], settings[i][1], 1)) {
-            output_error("out of memory");
-            return false;
-        }
-    }
+    for (size_t i = 0; i < countof(settings); i++)
+        if (setenv(settings[i][0], settings[i][1], 1))
+            out_of_memory();
 
     buf_clear(&target->path);
     buf_adds(&target->path, REMOTE);

@@ -25,13 +25,15 @@ bool offsite_target_get(const struct offsite_target *target, const char *name, s
         return true;
 
     struct medium *medium = medium_open(target);
-    struct medium_reader *reader = medium ? medium_read_begin(medium, name, false) : NULL;
+    if (!medium)
+        return false;
+
+    struct medium_reader *reader = medium_read_begin(medium, name, false);
     char chunk[4096];
-    for (size_t len;
-         reader && text->len < SMALL_MAX && (len = medium_read(reader, chunk, sizeof chunk));)
+    for (size_t len; text->len < SMALL_MAX && (len = medium_read(reader, chunk, sizeof chunk));)
         buf_add(text, chunk, len);
 
-    enum status st = reader ? medium_read_end(reader) : ST_IO;
+    enum status st = medium_read_end(reader);
     medium_close(medium);
     if (st)
         buf_clear(text);
@@ -99,11 +101,6 @@ bool offsite_target_create(const struct offsite_target *target)
 bool offsite_target_put(const struct offsite_target *target, const char *name,
                         const struct buf *text)
 {
-    if (!buf_ok(text)) {
-        output_error("cannot write %s in TARGET: out of memory", name);
-        return false;
-    }
-
     /* This struct borrows only the paths, because a medium would miss the marker of a named store.
      */
     const struct offsite_target unmarked = {.path = target->path, .base = target->base};

@@ -13,7 +13,7 @@ static struct json *decode(const char *at)
             buf_addc(&digits, *at);
 
     char *to = buf_extend(&bytes, digits.len);
-    long len = to ? base64_decode(to, digits.len, buf_text(&digits), digits.len) : -1;
+    long len = base64_decode(to, digits.len, buf_text(&digits), digits.len);
     return len < 0 ? NULL : json_parse(to, (size_t)len, NULL);
 }
 
@@ -46,15 +46,15 @@ static bool read_members(struct offsite_token *token, const struct json *json)
      * The last comparison checks that the access key and the secret key are both set, or both
      * empty.
      */
-    return token->masters.len && is_word(buf_text(&token->masters)) && buf_ok(&token->ca) &&
-           buf_ok(&token->tag_readers) && !*token->access_key == !*token->secret_key;
+    return token->masters.len && is_word(buf_text(&token->masters)) &&
+           !*token->access_key == !*token->secret_key;
 }
 
 const char *offsite_token_parse(struct offsite_token *token, const char *text, size_t len)
 {
     SCOPED_BUF utf8 = {};
     if (!text_decode(&utf8, text, len))
-        return "out of memory";
+        return "it cannot be converted to UTF-8";
 
     const char *start = strstr(buf_text(&utf8), OFFSITE_TOKEN_PREFIX);
     if (!start)
@@ -83,7 +83,6 @@ void offsite_token_format(const struct offsite_token *token, struct buf *out)
 
     buf_adds(out, OFFSITE_TOKEN_PREFIX);
     base64_add(out, buf_text(&json), json.len);
-    out->failed |= !buf_ok(&json) || !buf_ok(&token->masters) || !buf_ok(&token->ca);
 }
 
 void offsite_token_free(struct offsite_token *token)

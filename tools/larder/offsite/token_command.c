@@ -139,7 +139,7 @@ int offsite_token_command(const struct offsite_options *options)
     if (fill(&token, options))
         offsite_token_format(&token, &text);
     offsite_token_free(&token);
-    if (!text.len || !buf_ok(&text))
+    if (!text.len)
         return EXIT_FAILED;
 
     say("%s\n", text.data);

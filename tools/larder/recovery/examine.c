@@ -24,6 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/table.h"
 #include "common/format/network/url.h"
@@ -80,7 +81,6 @@ struct comparison {
     const struct record *record; /* The one that has the version's replicas, or NULL. */
     const struct scan_group *group;
     struct findings *findings;
-    enum status st; /* ST_NO_MEMORY if an allocation failed. It is checked once, at the end. */
 };
 
 PRINTF_LIKE(5, 6)
@@ -88,15 +88,10 @@ static void add_finding(struct comparison *comparison, enum problem problem,
                         struct object_file file, uint64_t generation, const char *format, ...)
 {
     struct findings *findings = comparison->findings;
-    struct finding *list =
-        grow_list(findings->list, findings->count, &findings->capacity, sizeof *list);
-    if (!list) {
-        comparison->st = ST_NO_MEMORY;
-        return;
-    }
+    findings->list =
+        grow_list(findings->list, findings->count, &findings->capacity, sizeof *findings->list);
 
-    findings->list = list;
-    struct finding *finding = &list[findings->count++];
+    struct finding *finding = &findings->list[findings->count++];
     *finding = (struct finding){.problem = problem, .generation = generation, .label = file.label};
     (void)snprintf(finding->location, sizeof finding->location, "%s", file.location);
 
@@ -257,13 +252,9 @@ static void check_files(struct comparison *comparison)
 {
     const struct record *record = comparison->record;
     const struct scan_file **intact =
-        calloc(record->location_count + 1, sizeof(struct scan_file *));
+        xcalloc(record->location_count + 1, sizeof(struct scan_file *));
     size_t intact_count = 0;
     uint64_t usable = 0; /* The bits (record_file_bit()) of the files that passed all checks. */
-    if (!intact) {
-        comparison->st = ST_NO_MEMORY;
-        return;
-    }
 
     for (size_t i = 0; i < record->location_count; i++) {
         const char *location = record->locations[i];
@@ -351,19 +342,16 @@ static void add_extra(struct comparison *comparison, const struct scan_file *fil
 {
     add_finding(comparison, PROBLEM_EXTRA, scan_object_file(file), file->generation,
                 "%" PRIu64 " bytes that the index does not refer to", file->size);
-    if (comparison->st)
-        return;
     struct finding *finding = &comparison->findings->list[comparison->findings->count - 1];
     finding->naming = file->naming;
     if (file->has_expected) /* Otherwise no master may have written the file. */
         finding->written_ms = file->created > file->modified ? file->created : file->modified;
 }
 
-enum status examine_compare(const struct inventory *inventory, struct version_records records,
-                            const struct scan_group *group, struct findings *findings)
+void examine_compare(const struct inventory *inventory, struct version_records records,
+                     const struct scan_group *group, struct findings *findings)
 {
-    struct comparison comparison = {inventory, history_find(&group->key, records), group, findings,
-                                    ST_OK};
+    struct comparison comparison = {inventory, history_find(&group->key, records), group, findings};
     *findings = (struct findings){.list = findings->list, .capacity = findings->capacity};
 
     if (comparison.record) {
@@ -381,7 +369,6 @@ enum status examine_compare(const struct inventory *inventory, struct version_re
             !is_accounted_for(&group->key, records.alternate, file))
             add_extra(&comparison, file);
     }
-    return comparison.st;
 }
 
 /* --- Examining the current state of a key --- */
@@ -402,15 +389,12 @@ struct examiner {
 
 struct examiner *examiner_new(const struct examine_options *options)
 {
-    struct examiner *examiner = calloc(1, sizeof *examiner);
-    if (!examiner)
-        return NULL;
-
+    struct examiner *examiner = xcalloc(1, sizeof *examiner);
     examiner->options = *options;
     examiner->client = client_new(options->masters);
     examiner->fetcher = http_fetcher_new();
     examiner->reader = scan_reader_new(options->scan);
-    if (examiner->client && examiner->fetcher && examiner->reader)
+    if (examiner->client && examiner->fetcher)
         return examiner;
 
     examiner_free(examiner);
@@ -496,23 +480,23 @@ static enum status refresh_files(struct examiner *examiner, const struct record 
 {
     struct scan_group *fresh = &examiner->fresh;
     size_t kept = 0;
-    enum status st = ST_OK;
 
     /* Start with the scanned files, and add the record's files that the scan did not find. */
     fresh->files.count = 0;
     fresh->store_labels = examiner->scanned.store_labels;
-    for (size_t i = 0; i < examiner->scanned.files.count && !st; i++)
-        st = scan_list_add(&fresh->files, &examiner->scanned.files.items[i]);
-    for (size_t i = 0; i < record->location_count && !st; i++) {
+    for (size_t i = 0; i < examiner->scanned.files.count; i++)
+        scan_list_add(&fresh->files, &examiner->scanned.files.items[i]);
+    for (size_t i = 0; i < record->location_count; i++) {
         const struct scan_file copy = {.location = record->locations[i],
                                        .generation = record->generation,
                                        .naming = record->naming,
                                        .label = record->labels[i]};
         if (may_check(examiner, record, copy.location) && !find_file(fresh, record, i))
-            st = scan_list_add(&fresh->files, &copy);
+            scan_list_add(&fresh->files, &copy);
     }
 
     /* Check each file on its volume, and keep only those that exist. */
+    enum status st = ST_OK;
     for (size_t i = 0; i < fresh->files.count && !st; i++) {
         struct scan_file file = fresh->files.items[i];
         bool is_replica = is_version(&fresh->key, &file, record->generation, record->naming) &&
@@ -582,7 +566,7 @@ static enum status refresh_tombstones(struct examiner *examiner, const struct re
         if (st)
             output_error("could not read the tombstones: %s", *why ? why : status_text(st));
         else if (search.found)
-            st = scan_list_add(&examiner->fresh.tombstones, &search.tombstone);
+            scan_list_add(&examiner->fresh.tombstones, &search.tombstone);
     }
     return st;
 }
@@ -645,7 +629,7 @@ static enum status check_indexed_label(const struct fetched *fetched, struct fin
     add_finding(&comparison, PROBLEM_LABEL, replica_at(""), findings->generation,
                 "the index has lost the object's label. If its files have their attributes again, "
                 "rebuild the index; see larder-encryption(7), 'Lost labels'");
-    return comparison.st;
+    return ST_OK;
 }
 
 /* Makes one attempt to examine a key. Returns ST_BUSY if a record changed during the attempt. */
@@ -671,8 +655,8 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
     if (!st && has_changed(examiner, &before, &after))
         st = ST_BUSY;
     if (!st)
-        st = examine_compare(examiner->options.inventory, records_of(&after), &examiner->fresh,
-                             findings);
+        examine_compare(examiner->options.inventory, records_of(&after), &examiner->fresh,
+                        findings);
     if (!st && record != &absent)
         st = check_indexed_label(&after, findings);
 
@@ -724,9 +708,7 @@ bool examiner_report(struct examiner *examiner, const struct key *key,
     url_put_text(&path, "fingerprint", findings->fingerprint);
     url_put_bytes(&path, "key", key->bytes, key->len);
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path))
-        st = client_post(examiner->client, buf_text(&path), NULL);
+    enum status st = client_post(examiner->client, buf_text(&path), NULL);
     bool accepted = !st && client_status(examiner->client) == 204;
     if (!accepted && print_error)
         client_explain(examiner->client, st, "report the findings for", key);
@@ -783,8 +765,6 @@ bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
         url_put_uint(&path, "written", file->written_ms);
         url_put_bytes(&path, "key", key->bytes, key->len);
 
-        if (!buf_ok(&path))
-            continue;
         enum status st = client_post(examiner->client, buf_text(&path), NULL);
         dropped |= !st && client_status(examiner->client) == 204;
     }
@@ -822,9 +802,7 @@ static bool drop_tombstone(struct examiner *examiner, const struct key *key, con
     url_put_text(&path, "tombstone", location);
     url_put_bytes(&path, "key", key->bytes, key->len);
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path))
-        st = client_post(examiner->client, buf_text(&path), NULL);
+    enum status st = client_post(examiner->client, buf_text(&path), NULL);
     return !st && client_status(examiner->client) == 204;
 }
 

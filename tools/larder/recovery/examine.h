@@ -75,12 +75,10 @@ struct findings {
     struct label_set lacking;
 };
 
-/* Replaces `findings` with the differences between the records and the files in `group`.
- * Replicas at locations that the user excluded with
- * --without are not checked. Does no I/O. Returns ST_NO_MEMORY if memory ran out, in which case the
- * findings may be incomplete. */
-enum status examine_compare(const struct inventory *inventory, struct version_records records,
-                            const struct scan_group *group, struct findings *findings) MUST_CHECK;
+/* Replaces `findings` with the differences between the records and the files in `group`. Replicas
+ * at locations that the user excluded with --without are not checked. Does no I/O. */
+void examine_compare(const struct inventory *inventory, struct version_records records,
+                     const struct scan_group *group, struct findings *findings);
 
 struct examine_options {
     const char *masters; /* The masters' addresses, for client_new(). */

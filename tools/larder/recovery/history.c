@@ -115,24 +115,21 @@ static struct record earlier_record(const struct key *home, struct version_recor
 
 /* Moves the version in `from` to `to`, which must have none, with the garbage of its generation.
  * The tombstone and all other garbage stay behind. */
-static enum status move_version(struct record *to, struct record *from)
+static void move_version(struct record *to, struct record *from)
 {
-    enum status st = record_copy_version(to, from);
-    for (size_t i = from->garbage.count; i-- > 0 && !st;) {
+    record_copy_version(to, from);
+    for (size_t i = from->garbage.count; i-- > 0;) {
         const struct garbage_entry *file = &from->garbage.list[i];
         if (file->generation != to->generation)
             continue;
-        st = record_add_garbage(to, file->generation, file->naming, garbage_file(file));
-        if (!st)
-            record_drop_file(from, file);
+        record_add_garbage(to, file->generation, file->naming, garbage_file(file));
+        record_drop_file(from, file);
     }
 
     from->under_replicated = from->suspect = false;
     from->md5_pending = 0;
     from->state = from->has_tombstone ? KEY_DELETED : KEY_ABSENT;
-    if (st)
-        return st;
-    return record_set_replicas(from, NULL, 0);
+    record_clear_files(from);
 }
 
 /* Passes an entry to the caller, unless its key belongs to another shard. */
@@ -145,13 +142,14 @@ static enum status store(const struct recovery_history *history, struct history_
 
 /* Moves the null version, if there is one, from the object's key to its version key. An unlinked
  * object is deleted instead, as the master does when it writes a newer version. */
-static enum status displace_null(struct recovery_history *history)
+static void displace_null(struct recovery_history *history)
 {
     if (!info_is_visible(&history->own.record))
-        return ST_OK;
+        return;
     if (history->own.record.state == KEY_UNLINKED) {
         history->own.changed = history->own.reread = true;
-        return record_mark_deleted(&history->own.record);
+        record_mark_deleted(&history->own.record);
+        return;
     }
 
     /* If the earlier index has no entry under the null version's version key (`had_null`), the move
@@ -161,7 +159,7 @@ static enum status displace_null(struct recovery_history *history)
     history->null.reread = history->own.reread || !history->had_null;
     history->null.is_known = history->own.is_known;
     history->own.changed |= !history->had_null;
-    return move_version(&history->null.record, &history->own.record);
+    move_version(&history->null.record, &history->own.record);
 }
 
 /* Stores the entries that were held back for the current object. */
@@ -173,7 +171,7 @@ static enum status store_held(struct recovery_history *history)
 
     /* A delete marker never stays under the object's key. */
     if (naming_is_marker(own->record.naming))
-        st = displace_null(history);
+        displace_null(history);
 
     /* The earlier index has an entry under the null version's version key, but that version is now
      * gone or belongs under the object's key. Storing the empty `null` removes the old entry, and
@@ -182,7 +180,7 @@ static enum status store_held(struct recovery_history *history)
         null->changed = own->changed = own->reread = true;
 
     /* All entries but the last have `more` set, so that they are committed together. */
-    if (!st && history->vacated.len)
+    if (history->vacated.len)
         st = store(history,
                    (struct history_entry){&history->vacated, &(struct record){}, .more = true});
     if (!st && null->changed) {
@@ -241,7 +239,6 @@ static enum status store_sidecar(struct recovery_history *history, const struct 
     const struct key *key = &history->sidecar_key;
     struct record *record = &history->sidecar.record;
     struct version_parts parts;
-    enum status st = ST_OK;
     if (!key->len)
         return ST_OK;
 
@@ -250,14 +247,14 @@ static enum status store_sidecar(struct recovery_history *history, const struct 
                        has_generation(&history->own.record, parts.id.generation) ||
                        has_generation(&history->null.record, parts.id.generation);
     if (!has_version)
-        st = record_mark_deleted(record);
+        record_mark_deleted(record);
     else if (history->sidecar_is_lost)
         history->lost_count++;
     else
         history->report_uncertain(history->arg, key);
 
-    if (!st)
-        st = store(history, (struct history_entry){key, record, .reread = history->sidecar.reread});
+    enum status st =
+        store(history, (struct history_entry){key, record, .reread = history->sidecar.reread});
     record_free(record);
     history->sidecar_key.len = 0;
     return st;
@@ -297,11 +294,8 @@ static enum status place_version(struct recovery_history *history, const struct 
         history->found_newest = true;
         is_newest = !info_is_visible(&own->record) || own->record.generation < record->generation;
     }
-    enum status st = ST_OK;
     if (is_newest)
-        st = displace_null(history);
-    if (st)
-        return st;
+        displace_null(history);
 
     /*
      * The newest version moves to the object's key, unless it is a delete marker. Any entry that
@@ -317,16 +311,17 @@ static enum status place_version(struct recovery_history *history, const struct 
         own->changed |= version->changed || !was_current || stored.home;
         own->reread = version->reread || !was_current;
         own->is_known = version->is_known;
-        return move_version(&own->record, record);
+        move_version(&own->record, record);
+        return ST_OK;
     }
 
     /* Any other version belongs under its home key. If it was current, it moves there from the
      * object's key, so both entries must be stored even if the version itself is unchanged. */
     own->changed |= was_current;
-    if (version->changed || was_current)
-        st = store(history,
-                   (struct history_entry){home, record, version->reread, false, version->is_known});
-    return st;
+    if (!version->changed && !was_current)
+        return ST_OK;
+    return store(history,
+                 (struct history_entry){home, record, version->reread, false, version->is_known});
 }
 
 static void name_hidden(const struct key *home)

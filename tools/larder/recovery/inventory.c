@@ -24,6 +24,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options/options.h"
@@ -187,17 +188,14 @@ static enum status add_exclusion(struct inventory *inventory, const char *text)
 enum status inventory_new(struct inventory **created, const struct option_list *volumes,
                           const struct option_list *without)
 {
-    struct inventory *inventory = calloc(1, sizeof *inventory);
+    struct inventory *inventory = xcalloc(1, sizeof *inventory);
     *created = inventory;
-    if (!inventory)
-        return ST_NO_MEMORY;
 
-    inventory->volumes = calloc(volumes->count + 1, sizeof *inventory->volumes);
-    inventory->names = calloc(volumes->count + 1, sizeof *inventory->names);
-    inventory->excluded = calloc(without->count + 1, sizeof *inventory->excluded);
-    bool allocated = inventory->volumes && inventory->names && inventory->excluded;
-    enum status st = allocated ? ST_OK : ST_NO_MEMORY;
+    inventory->volumes = xcalloc(volumes->count + 1, sizeof *inventory->volumes);
+    inventory->names = xcalloc(volumes->count + 1, sizeof *inventory->names);
+    inventory->excluded = xcalloc(without->count + 1, sizeof *inventory->excluded);
 
+    enum status st = ST_OK;
     for (size_t i = 0; i < volumes->count && !st; i++)
         st = add_volume(inventory, volumes->items[i]);
     for (size_t i = 0; i < without->count && !st; i++)
@@ -246,40 +244,32 @@ static struct inventory_volume *find_volume(const struct inventory *inventory, c
     return NULL;
 }
 
-enum status inventory_add_known(struct inventory *inventory, const char *name, const char *address)
+void inventory_add_known(struct inventory *inventory, const char *name, const char *address)
 {
     struct inventory_volume *volume = find_volume(inventory, name, address);
     if (strlen(name) > VOLUME_NAME_MAX || strlen(address) > VOLUME_NAME_MAX)
-        return ST_OK;
+        return;
 
     if (volume) {
         memcpy(volume->name, name, strlen(name) + 1);
         memcpy(volume->address, address, strlen(address) + 1);
         volume->name_confirmed = true;
-        return ST_OK;
+        return;
     }
 
     if (is_among(inventory->unlisted, inventory->unlisted_count, name))
-        return ST_OK;
-    struct name *unlisted = grow_list(inventory->unlisted, inventory->unlisted_count,
-                                      &inventory->unlisted_capacity, sizeof *unlisted);
-    if (!unlisted)
-        return ST_NO_MEMORY;
-
-    inventory->unlisted = unlisted;
-    memcpy(unlisted[inventory->unlisted_count++].text, name, strlen(name) + 1);
-    return ST_OK;
+        return;
+    inventory->unlisted = grow_list(inventory->unlisted, inventory->unlisted_count,
+                                    &inventory->unlisted_capacity, sizeof *inventory->unlisted);
+    memcpy(inventory->unlisted[inventory->unlisted_count++].text, name, strlen(name) + 1);
 }
 
-enum status inventory_add_given_up(struct inventory *inventory, const char *location)
+void inventory_add_given_up(struct inventory *inventory, const char *location)
 {
-    struct name *list = grow_list(inventory->given_up, inventory->given_up_count,
-                                  &inventory->given_up_capacity, sizeof *list);
-    if (!list)
-        return ST_NO_MEMORY;
-    inventory->given_up = list;
-    (void)snprintf(list[inventory->given_up_count++].text, sizeof list->text, "%s", location);
-    return ST_OK;
+    inventory->given_up = grow_list(inventory->given_up, inventory->given_up_count,
+                                    &inventory->given_up_capacity, sizeof *inventory->given_up);
+    struct name *name = &inventory->given_up[inventory->given_up_count++];
+    (void)snprintf(name->text, sizeof name->text, "%s", location);
 }
 
 bool inventory_is_given_up(const struct inventory *inventory, const char *location)
@@ -363,13 +353,10 @@ enum status inventory_fetch(struct inventory **created, struct client *client,
     if (st)
         return st;
 
-    struct option_list names = {calloc(reported.count + 1, sizeof *names.items), 0};
-    for (; names.items && names.count < reported.count; names.count++)
+    struct option_list names = {xcalloc(reported.count + 1, sizeof *names.items), 0};
+    for (; names.count < reported.count; names.count++)
         names.items[names.count] = (char *)reported.items[names.count].name;
-    if (names.items)
-        st = inventory_new(created, &names, without ? without : &none);
-    else
-        st = client_explain(client, ST_NO_MEMORY, "list the volumes", NULL);
+    st = inventory_new(created, &names, without ? without : &none);
 
     for (size_t i = 0; *created && i < names.count; i++)
         copy_master_entry(&(*created)->volumes[i], &reported.items[i]);
@@ -498,21 +485,17 @@ static enum status apply_health(struct probe *probe, const struct volume_health 
 
 /* Adds a location to scan, unless it is excluded. `subvolume` is "" for the volume's top
  * directory. */
-static enum status add_location(struct inventory *inventory, size_t volume, const char *subvolume)
+static void add_location(struct inventory *inventory, size_t volume, const char *subvolume)
 {
     struct location location = {.volume = volume};
     (void)snprintf(location.name, sizeof location.name, "%s%s%s", inventory->names[volume],
                    *subvolume ? "/" : "", subvolume);
     if (inventory_excludes(inventory, location.name))
-        return ST_OK;
+        return;
 
-    struct location *locations = grow_list(inventory->locations, inventory->location_count,
-                                           &inventory->location_capacity, sizeof *locations);
-    if (!locations)
-        return ST_NO_MEMORY;
-    inventory->locations = locations;
-    locations[inventory->location_count++] = location;
-    return ST_OK;
+    inventory->locations = grow_list(inventory->locations, inventory->location_count,
+                                     &inventory->location_capacity, sizeof location);
+    inventory->locations[inventory->location_count++] = location;
 }
 
 /* --- Ownership --- */
@@ -526,22 +509,18 @@ enum {
 
 /* Adds an epoch. Each disk reports an epoch together with a sequence number of the index. If disks
  * report different sequence numbers for the same epoch, the highest is kept. */
-static enum status add_epoch(struct inventory *inventory, const struct epoch *epoch)
+static void add_epoch(struct inventory *inventory, const struct epoch *epoch)
 {
     for (size_t i = 0; i < inventory->epoch_count; i++)
         if (strcmp(inventory->epochs[i].id, epoch->id) == 0) {
             if (epoch->number > inventory->epochs[i].number)
                 inventory->epochs[i].number = epoch->number;
-            return ST_OK;
+            return;
         }
 
-    struct epoch *epochs = grow_list(inventory->epochs, inventory->epoch_count,
-                                     &inventory->epoch_capacity, sizeof *epochs);
-    if (!epochs)
-        return ST_NO_MEMORY;
-    inventory->epochs = epochs;
-    epochs[inventory->epoch_count++] = *epoch;
-    return ST_OK;
+    inventory->epochs = grow_list(inventory->epochs, inventory->epoch_count,
+                                  &inventory->epoch_capacity, sizeof *epoch);
+    inventory->epochs[inventory->epoch_count++] = *epoch;
 }
 
 /* Processes one owner line (common/format/owner.h), and ignores it if it is invalid. `active` is
@@ -560,7 +539,7 @@ static void add_owner(struct probe *probe, const char *text, bool active)
         memcpy(store, owner.store, sizeof owner.store);
 
     if (strcmp(store, owner.store) == 0) {
-        probe->st = add_epoch(probe->inventory, &owner.epoch);
+        add_epoch(probe->inventory, &owner.epoch);
         return;
     }
     output_error("%s belongs to store %s, but other volumes belong to store %s; list the volumes "
@@ -581,9 +560,7 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
 
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .timeout_ms = WEBDAV_TIMEOUT_MS};
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&url))
-        st = http_fetch(fetcher, &spec);
+    enum status st = http_fetch(fetcher, &spec);
     if (st) {
         output_error("%s: could not read /.larder/%s: %s", volume->name, file,
                      http_fetch_why(fetcher));
@@ -595,7 +572,7 @@ static enum status read_webdav_file(const struct probe *probe, const char *file,
         const char *body = http_fetch_body(fetcher, &len);
         buf_add(text, body, len);
     }
-    return buf_ok(text) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* Reads the volume's shard list into `list`, and keeps it in the inventory if it is the newest so
@@ -754,11 +731,11 @@ static enum status probe_volume(struct inventory *inventory, size_t i, struct ht
     if (!st && volume->is_larder)
         st = apply_health(&probe, &health);
     if (!st)
-        st = add_location(inventory, i, "");
+        add_location(inventory, i, "");
     for (size_t j = 0; j < listing_count(root) && !st; j++) {
         struct listing_item item;
         if (listing_item(root, j, &item) && item.directory && inventory_is_disk_name(item.name))
-            st = add_location(inventory, i, item.name);
+            add_location(inventory, i, item.name);
     }
 
     listing_free(root);
@@ -822,9 +799,9 @@ enum status inventory_probe(struct inventory *inventory)
     if (first)
         return first;
 
-    struct http_fetcher *fetcher = http_fetcher_new();
+    struct http_fetcher *fetcher = response_fetcher_new();
     if (!fetcher)
-        return ST_NO_MEMORY;
+        return ST_IO;
     for (size_t i = 0; i < inventory->count && first != ST_BUSY && first != ST_CONFLICT; i++) {
         if (inventory_excludes(inventory, inventory->names[i]))
             continue;

@@ -76,8 +76,7 @@ void inventory_free(struct inventory *inventory);
 /* Records that the store has a volume with this name and address. If the inventory lists the volume
  * by either of them, its entry is updated. If the inventory does not list the volume, its name is
  * remembered. A later inventory_probe() then fails, unless --without excludes the volume. */
-enum status inventory_add_known(struct inventory *inventory, const char *name,
-                                const char *address) MUST_CHECK;
+void inventory_add_known(struct inventory *inventory, const char *name, const char *address);
 
 /* Sets the zone and weight of the volume that has this name or address, if the inventory lists it,
  * from the JSON object that describes it in an index or a member list. */
@@ -88,7 +87,7 @@ void inventory_set_zoning(struct inventory *inventory, const char *name, const c
 void inventory_set_unverified(struct inventory *inventory, const char *name, uint64_t until_ms);
 
 /* Records that the store has given up a volume or a disk. */
-enum status inventory_add_given_up(struct inventory *inventory, const char *location) MUST_CHECK;
+void inventory_add_given_up(struct inventory *inventory, const char *location);
 /* Returns whether that was recorded for this location or its volume. */
 bool inventory_is_given_up(const struct inventory *inventory, const char *location);
 

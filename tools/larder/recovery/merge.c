@@ -58,8 +58,8 @@ static enum status read_record(struct keylist *list, struct scan *scan, struct i
 static enum status copy_records(struct keylist *list, struct scan *scan, bool work)
 {
     SCOPED_INFO info = {};
-    enum status st = list ? ST_OK : ST_NO_MEMORY;
-    if (list && !work)
+    enum status st = ST_OK;
+    if (!work)
         keylist_seek(list, KEY_HISTORY);
 
     while (!st) {
@@ -208,10 +208,7 @@ enum status merge_run(struct client *client, bool restored, struct scan *scan, m
     info_init(&merger.info);
     merger.list = list_keys(client, restored);
     merger.reader = scan_reader_new(scan);
-    if (merger.list && merger.reader)
-        st = visit_all(&merger);
-    else
-        st = ST_NO_MEMORY;
+    st = visit_all(&merger);
 
     info_free(&merger.info);
     scan_group_free(&merger.group);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/format/objects/guard_keys.h"
@@ -77,15 +78,12 @@ static bool has_had_master(const struct inventory *inventory, const struct scan 
 
 struct metadata *metadata_new(const struct inventory *inventory, const struct scan *scan)
 {
-    struct metadata *metadata = calloc(1, sizeof *metadata);
-    if (!metadata)
-        return NULL;
-
+    struct metadata *metadata = xcalloc(1, sizeof *metadata);
     metadata->inventory = inventory;
     metadata->is_from_mkv = !has_had_master(inventory, scan);
     metadata->reader = scan_reader_new(scan);
     metadata->settings = stored_settings_new(inventory, scan);
-    if (metadata->reader && metadata->settings)
+    if (metadata->settings)
         return metadata;
 
     metadata_free(metadata);
@@ -214,14 +212,14 @@ static void note_loss(struct metadata *metadata, const struct key *object,
 /* Handles an object whose headers are not certain. Delete markers and internal objects do not need
  * theirs, and WebDAV volumes never had any. A file of generation 0 that has no attributes at all
  * may come from minikeyvalue, so it does not count as a loss, unless it seems encrypted. */
-static enum status handle_doubt(struct metadata *metadata, const struct key *key,
-                                const struct record *record, enum meta_verdict verdict)
+static void handle_doubt(struct metadata *metadata, const struct key *key,
+                         const struct record *record, enum meta_verdict verdict)
 {
     struct key object;
     (void)version_key_object(&object, key);
     if (!key_is_client_object(key) || naming_is_marker(record->naming) ||
         !metadata->evidence.on_larder)
-        return ST_OK;
+        return;
 
     bool had_headers = metadata->evidence.bad_headers || lost_label_is_in(metadata->meta.headers);
     bool may_be_mkv = verdict == META_NO_ATTRIBUTES && !record->generation && !had_headers;
@@ -231,14 +229,14 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
      * store tags is no exception, because its files may be copies. */
     bool has_lost_tags =
         verdict == META_NO_ATTRIBUTES && !is_mkv && !lost_label_is_in(metadata->meta.headers);
-    if (has_lost_tags && meta_mark_tags_lost(&metadata->meta, &metadata->text))
-        return ST_NO_MEMORY;
+    if (has_lost_tags)
+        meta_mark_tags_lost(&metadata->meta, &metadata->text);
     metadata->unknown_tags += has_lost_tags;
     metadata->stripped += verdict == META_NO_ATTRIBUTES && !is_mkv;
 
     if (may_be_mkv) {
         metadata->without_attributes++;
-        return ST_OK;
+        return;
     }
 
     /* A version that may have been locked gets a legal hold. */
@@ -247,8 +245,7 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
                 !has_sidecar(metadata, &object, record->generation);
     note_loss(metadata, &object, record, verdict, held);
     if (held)
-        return meta_add_hold(&metadata->meta, &metadata->text);
-    return ST_OK;
+        meta_add_hold(&metadata->meta, &metadata->text);
 }
 
 enum {
@@ -300,9 +297,7 @@ enum status metadata_find(struct metadata *metadata, const struct key *key,
     if (metadata->evidence.unlisted)
         return ST_OK;
     if (verdict != META_CERTAIN)
-        st = handle_doubt(metadata, key, record, verdict);
-    if (st)
-        return st;
+        handle_doubt(metadata, key, record, verdict);
 
     *meta = &metadata->meta;
     return ST_OK;
@@ -322,7 +317,7 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
     meta_encode(&text, meta, record->generation, record->md5);
     key_encode(&encoded, buf_text(&text), text.len);
     json_put_text(out, "meta", buf_text(&encoded));
-    return buf_ok(&text) && buf_ok(&encoded) ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 uint64_t metadata_last_time_ms(const struct metadata *metadata)

@@ -20,8 +20,8 @@ struct meta;
 struct record;
 struct scan;
 
-/* The scan must be complete, and must have been made with headers (walk.h). Returns NULL if memory
- * runs out. One thread at a time may use the result. */
+/* The scan must be complete, and must have been made with headers (walk.h). Prints an error and
+ * returns NULL if file descriptors run out. One thread at a time may use the result. */
 struct metadata *metadata_new(const struct inventory *inventory,
                               const struct scan *scan) MUST_CHECK;
 /* Accepts NULL. */

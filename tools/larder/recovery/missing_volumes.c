@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/format/network/scheme.h"
@@ -79,10 +80,10 @@ static enum status lists_read(struct lists *lists, const struct inventory *inven
     size_t count;
     (void)inventory_volumes(inventory, &count);
     *lists = (struct lists){.inventory = inventory,
-                            .fetcher = http_fetcher_new(),
-                            .by_volume = (struct json **)calloc(count + 1, sizeof(struct json *))};
-    if (!lists->fetcher || !lists->by_volume)
-        return ST_NO_MEMORY;
+                            .fetcher = response_fetcher_new(),
+                            .by_volume = (struct json **)xcalloc(count + 1, sizeof(struct json *))};
+    if (!lists->fetcher)
+        return ST_IO;
 
     for (; lists->count < count; lists->count++) {
         const struct inventory_volume *volume = inventory_volume(inventory, lists->count);
@@ -175,7 +176,7 @@ static bool has_no_files(struct http_fetcher *fetcher, const char *address, cons
             continue;
 
         buf_addf(&path, "%s%s/", directory, item.name);
-        if (item.directory && buf_ok(&path))
+        if (item.directory)
             empty = has_no_files(fetcher, address, buf_text(&path), item.below, depth + 1);
         else
             empty = false;
@@ -204,12 +205,11 @@ static enum status refuse_former_members(const struct lists *lists)
 
 /* Appends the names of the volumes that were given up and are not scanned, each with its NUL. The
  * user need not list such a volume, but may still name it in --without. */
-static enum status collect_given_up(const struct lists *lists, struct inventory *inventory,
-                                    struct buf *given_up)
+static void collect_given_up(const struct lists *lists, struct inventory *inventory,
+                             struct buf *given_up)
 {
     const struct json *names = json_member(lists->newest, "given_up");
-    enum status st = ST_OK;
-    for (size_t i = 0; i < json_count(names) && !st; i++) {
+    for (size_t i = 0; i < json_count(names); i++) {
         char name[VOLUME_NAME_MAX + 1];
         const char *text = json_text(json_item(names, i));
         if (!text || placement_volume_name(text, strlen(text), name) || is_scanned(lists, name))
@@ -217,12 +217,8 @@ static enum status collect_given_up(const struct lists *lists, struct inventory 
 
         buf_add(given_up, name, strlen(name) + 1);
         if (inventory_excludes(inventory, name))
-            st = inventory_add_known(inventory, name, name);
+            inventory_add_known(inventory, name, name);
     }
-
-    if (!st && !buf_ok(given_up))
-        return ST_NO_MEMORY;
-    return st;
 }
 
 /* Returns the name of the member's `i`th disk that was given up, and writes its location. Returns
@@ -243,7 +239,7 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
     if (!st)
         st = refuse_former_members(&lists);
     if (!st)
-        st = collect_given_up(&lists, inventory, given_up);
+        collect_given_up(&lists, inventory, given_up);
 
     /* A member that the inventory lacks is required, unless it is known to have no files. */
     const struct json *members = json_member(lists.newest, "volumes");
@@ -255,11 +251,11 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
         if (volume)
             inventory_set_zoning(inventory, volume->name, volume->address, member);
         else if (!has_no_files(lists.fetcher, address, "", NULL, 0))
-            st = inventory_add_known(inventory, name, address);
+            inventory_add_known(inventory, name, address);
 
         char location[INVENTORY_LOCATION];
-        for (size_t j = 0; !st && given_up_disk(member, j, location); j++)
-            st = inventory_add_given_up(inventory, location);
+        for (size_t j = 0; given_up_disk(member, j, location); j++)
+            inventory_add_given_up(inventory, location);
     }
 
     lists_free(&lists);
@@ -293,7 +289,7 @@ enum status members_find_given_up(struct inventory *inventory)
     for (size_t i = 0; i < json_count(names) && !st; i++) {
         const char *name = json_text(json_item(names, i));
         if (name && !inventory_find(inventory, name))
-            st = inventory_add_given_up(inventory, name);
+            inventory_add_given_up(inventory, name);
     }
     lists_free(&lists);
     return st;
@@ -408,9 +404,7 @@ static enum status restore_zoning(struct client *client, const struct lists *lis
     buf_adds(&path, ROUTE_ADD_VOLUME);
     url_put_text(&path, "zone", listed.zone);
     url_put_text(&path, "weight", zoning_weight_text(&listed, weight));
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&path))
-        st = client_post(client, buf_text(&path), volume->address);
+    enum status st = client_post(client, buf_text(&path), volume->address);
     if (!st && client_status(client) == 409)
         return ST_OK;
     return response_expect(client, st, 200, "restore the zone and weight of a volume");
@@ -490,9 +484,7 @@ static enum status send_disks(struct client *client, const struct json *member)
     json_close_array(&body);
     json_close_object(&body);
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&body))
-        st = client_post(client, ROUTE_RECONCILE, buf_text(&body));
+    enum status st = client_post(client, ROUTE_RECONCILE, buf_text(&body));
     return response_expect(client, st, 204, "record which disks were given up");
 }
 

@@ -36,6 +36,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -316,13 +317,11 @@ static void remove_shadow(const char *shadow)
 /* Calls `read` with an iterator over a shadow of the old index. The old index cannot change in the
  * meantime, because it is locked. */
 static enum status read_old(const struct newindex *index,
-                            enum status (*read)(struct ldb_iter *iter, void *to), void *to)
+                            void (*read)(struct ldb_iter *iter, void *to), void *to)
 {
     const struct ldb_options options = {};
-    char *shadow = NULL;
+    char *shadow = xasprintf("%s.rebuild-old", index->dir);
     struct ldb *db = NULL;
-    if (asprintf(&shadow, "%s.rebuild-old", index->dir) < 0)
-        return ST_NO_MEMORY;
 
     remove_shadow(shadow);
     enum status st = make_shadow(index->dir, shadow);
@@ -331,15 +330,13 @@ static enum status read_old(const struct newindex *index,
     if (st == ST_NOT_FOUND)
         st = ST_CORRUPT; /* The files do not form a complete index. */
 
-    struct ldb_iter *iter = NULL;
     if (!st) {
-        iter = ldb_iter_new(db);
-        st = iter ? read(iter, to) : ST_NO_MEMORY;
-    }
-    if (!st)
+        struct ldb_iter *iter = ldb_iter_new(db);
+        read(iter, to);
         st = ldb_iter_status(iter);
+        ldb_iter_free(iter);
+    }
 
-    ldb_iter_free(iter);
     ldb_close(db);
     remove_shadow(shadow);
     free(shadow);
@@ -360,13 +357,12 @@ static const char *entry_with(const struct ldb_iter *iter, const char *prefix, s
 
 /* Adds the old index's volumes to the inventory `to`. If a volume's JSON has no address, its name
  * is its address. */
-static enum status read_volumes(struct ldb_iter *iter, void *to)
+static void read_volumes(struct ldb_iter *iter, void *to)
 {
-    enum status st = ST_OK;
     const char *key;
     size_t key_len, len;
     ldb_iter_seek(iter, INDEX_VOLUME, strlen(INDEX_VOLUME));
-    for (; !st && (key = entry_with(iter, INDEX_VOLUME, &key_len)); ldb_iter_next(iter)) {
+    for (; (key = entry_with(iter, INDEX_VOLUME, &key_len)); ldb_iter_next(iter)) {
         char name[VOLUME_NAME_MAX + 1];
         (void)snprintf(name, sizeof name, "%.*s", (int)key_len, key);
         const char *value = ldb_iter_value(iter, &len);
@@ -375,10 +371,9 @@ static enum status read_volumes(struct ldb_iter *iter, void *to)
 
         /* A volume that was removed is not required, but --without may name it. */
         if (!json_bool(json_member(json, "removed"), false) || inventory_excludes(to, name))
-            st = inventory_add_known(to, name, address ? address : name);
+            inventory_add_known(to, name, address ? address : name);
         inventory_set_zoning(to, name, address ? address : name, json);
     }
-    return st;
 }
 
 enum status newindex_old_volumes(const struct newindex *index, struct inventory *inventory)
@@ -388,7 +383,7 @@ enum status newindex_old_volumes(const struct newindex *index, struct inventory 
 
 /* Sets the bool at `to` if the index has any key. That includes a key that has no object but still
  * has work for the janitor. */
-static enum status read_any_key(struct ldb_iter *iter, void *to)
+static void read_any_key(struct ldb_iter *iter, void *to)
 {
     bool *any = to;
     size_t len;
@@ -396,7 +391,6 @@ static enum status read_any_key(struct ldb_iter *iter, void *to)
     *any = entry_with(iter, "/", &len);
     ldb_iter_seek(iter, INDEX_WORK, strlen(INDEX_WORK));
     *any = *any || entry_with(iter, INDEX_WORK, &len);
-    return ST_OK;
 }
 
 /* Refuses to restore over an index that has keys. Volumes do not count, because they may have
@@ -424,10 +418,8 @@ static enum status check_no_keys(const struct newindex *index)
 static enum status begin(struct newindex **made, const char *dir, bool restores)
 {
     struct buf why = {};
-    struct newindex *index = calloc(1, sizeof *index);
+    struct newindex *index = xcalloc(1, sizeof *index);
     *made = index;
-    if (!index)
-        return ST_NO_MEMORY;
 
     size_t len = strlen(dir);
     while (len > 1 && dir[len - 1] == '/')
@@ -435,13 +427,10 @@ static enum status begin(struct newindex **made, const char *dir, bool restores)
     index->lock = -1;
     index->restores = restores;
     index->now_ms = loop_wall_ms();
-    index->dir = strndup(dir, len);
-    if (index->dir && asprintf(&index->lock_path, "%s/LOCK", index->dir) < 0)
-        index->lock_path = NULL;
+    index->dir = xstrndup(dir, len);
+    index->lock_path = xasprintf("%s/LOCK", index->dir);
 
-    enum status st = ST_NO_MEMORY;
-    if (index->lock_path)
-        st = acquire(index);
+    enum status st = acquire(index);
     if (!st && restores)
         st = check_no_keys(index);
     else if (!st)
@@ -499,8 +488,6 @@ static enum status put(struct newindex *index, const char *prefix, const void *n
     char key[KEY_CAPACITY + 16];
     size_t prefix_len = (size_t)(stpcpy(key, prefix) - key);
     struct buf why = {};
-    if (!buf_ok(value))
-        return ST_NO_MEMORY;
     if (prefix_len + len > sizeof key)
         return ST_INTERNAL;
 
@@ -663,7 +650,7 @@ const char *newindex_id(const struct newindex *index)
 /* --- Replacing the old index --- */
 
 /* Returns an allocated, unused name for the old index: DIR.old-TIME, or DIR.old-TIME-2 and so on.
- * Returns NULL if out of memory. */
+ * Returns NULL if the clock's time cannot be formatted. */
 static char *old_name(const char *dir)
 {
     time_t now = time(NULL);
@@ -673,11 +660,8 @@ static char *old_name(const char *dir)
         return NULL;
 
     for (int i = 1;; i++) {
-        char *name = NULL;
-        int len = i == 1 ? asprintf(&name, "%s.old-%s", dir, timestamp)
-                         : asprintf(&name, "%s.old-%s-%d", dir, timestamp, i);
-        if (len < 0)
-            return NULL;
+        char *name = i == 1 ? xasprintf("%s.old-%s", dir, timestamp)
+                            : xasprintf("%s.old-%s-%d", dir, timestamp, i);
         if (access(name, F_OK) != 0)
             return name;
         free(name);
@@ -689,11 +673,11 @@ static char *old_name(const char *dir)
  * restore, which only replaces an index without keys. A failure to remove it is harmless. */
 static enum status swap(struct newindex *index, char **old)
 {
-    char *new = NULL;
     *old = old_name(index->dir);
-    if (!*old || asprintf(&new, "%s.checkpoint-new", index->dir) < 0)
-        return ST_NO_MEMORY;
+    if (!*old)
+        return ST_INTERNAL;
 
+    char *new = xasprintf("%s.checkpoint-new", index->dir);
     index->in_place = swap_exchange(index->dir, new, *old);
     enum status st = ST_IO;
     if (index->in_place) {

@@ -30,8 +30,7 @@ enum status newindex_begin(struct newindex **made, const char *dir) MUST_CHECK;
 enum status newindex_restore(struct newindex **made, const char *dir) MUST_CHECK;
 
 /* Adds the old index's volumes to the inventory. Some may have been added even on failure. Returns
- * ST_OK if there is no old index. Any error other than ST_NO_MEMORY means that the old index is
- * unreadable. */
+ * ST_OK if there is no old index. An error means that the old index is unreadable. */
 enum status newindex_old_volumes(const struct newindex *index,
                                  struct inventory *inventory) MUST_CHECK;
 

@@ -77,7 +77,6 @@ void old_attributes_read(const char *path, struct scan_file *file, struct buf *h
         read_headers(path, file, headers);
     }
     file->headers = buf_text(headers);
-    file->bad_headers |= !buf_ok(headers);
 
     file->unlinked = get(path, "user.larder.unlinked", value, sizeof value, file) > 0;
     if (label_is_fragment(file->label)) {
@@ -91,9 +90,6 @@ void old_attributes_read(const char *path, struct scan_file *file, struct buf *h
 static bool has_digest(int fd, const char *expected)
 {
     struct block_digest *digest = block_digest_new();
-    if (!digest)
-        return false;
-
     char block[BLOCK_DIGEST_BLOCK], actual[BLOCK_DIGEST_HEX + 1];
     ssize_t len;
     for (off_t at = 0; (len = pread(fd, block, sizeof block, at)) > 0; at += len)

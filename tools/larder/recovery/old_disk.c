@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/placement/placement.h"
@@ -29,6 +30,7 @@
 #include "tools/larder/recovery/old_sidecar.h"
 #include "tools/larder/recovery/recover/known_files.h"
 #include "tools/larder/recovery/recover/recovered_file.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -550,8 +552,8 @@ static void report_file(const struct old_disks *disks, const struct key *home,
 }
 
 /* Reports an old settings file if the store's newer settings lack some of its content. */
-static enum status report_settings(const struct old_disks *disks, struct comparison *comparison,
-                                   const struct scan_file *file)
+static void report_settings(const struct old_disks *disks, struct comparison *comparison,
+                            const struct scan_file *file)
 {
     SCOPED_BUF why = {};
     old_settings_compare(comparison->settings, &comparison->group, file, &why);
@@ -559,7 +561,6 @@ static enum status report_settings(const struct old_disks *disks, struct compari
         report_file(disks, &comparison->group.key, file, buf_text(&why));
     if (why.len && disks->hooks)
         disks->hooks->cannot_return(disks->hooks->arg);
-    return buf_ok(&why) ? ST_OK : ST_NO_MEMORY;
 }
 
 /*
@@ -598,8 +599,10 @@ static enum status report_group(const struct old_disks *disks, struct comparison
 {
     enum status st = scan_lookup(comparison->store, &group->key, &comparison->group);
     const struct scan_file *newest = old_disk_newest(&group->files);
-    if (!st && key_is_settings(&group->key) && is_known(&comparison->group, newest))
-        return report_settings(disks, comparison, newest);
+    if (!st && key_is_settings(&group->key) && is_known(&comparison->group, newest)) {
+        report_settings(disks, comparison, newest);
+        return ST_OK;
+    }
 
     for (size_t i = 0; i < group->files.count && !st; i++) {
         const struct scan_file *file = &group->files.items[i];
@@ -623,7 +626,7 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
     struct scan_reader *reader = scan_reader_new(comparison->unknown);
     struct scan_reader *lookup = scan_reader_new(comparison->unknown);
     struct scan_group group = {};
-    enum status st = reader && lookup ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
     while (!st) {
         st = scan_next(reader, &group);
         if (!st && !is_replaced_sidecar(comparison, lookup, &group))
@@ -641,19 +644,16 @@ static enum status report(const struct old_disks *disks, struct comparison *comp
 enum status old_disks_compare(const struct old_disks *disks, struct client *client,
                               const struct inventory *inventory, const struct scan *store)
 {
-    struct comparison *comparison = calloc(1, sizeof *comparison);
-    if (!comparison)
-        return ST_NO_MEMORY;
-
+    struct comparison *comparison = xcalloc(1, sizeof *comparison);
     comparison->hooks = disks->hooks;
     comparison->inventory = inventory;
     comparison->client = client;
-    comparison->fetcher = http_fetcher_new();
+    comparison->fetcher = response_fetcher_new();
     comparison->store = scan_reader_new(store);
     comparison->settings = stored_settings_new(inventory, store);
 
-    enum status st = ST_NO_MEMORY;
-    if (comparison->fetcher && comparison->store && comparison->settings)
+    enum status st = ST_IO;
+    if (comparison->fetcher && comparison->settings)
         st = scan_open_temporary(&comparison->unknown, disks->scratch, comparison->locations,
                                  LOCATIONS_MAX);
     for (size_t i = 0; i < disks->count && !st; i++)

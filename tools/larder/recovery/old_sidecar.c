@@ -118,7 +118,7 @@ bool old_sidecar_is_needed(struct http_fetcher *fetcher, const struct inventory 
         buf_adds(&theirs, old->headers);
     else if (!read_properties(&theirs, &store->key, *old))
         return true;
-    if (!buf_ok(&theirs) || !fetch_properties(&ours, fetcher, inventory, store))
+    if (!fetch_properties(&ours, fetcher, inventory, store))
         return true;
 
     return has_weaker_lock(buf_text(&ours), buf_text(&theirs)) ||

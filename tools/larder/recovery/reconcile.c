@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
@@ -100,7 +101,7 @@ static enum status fetch_status(struct client *client, struct store_status *stat
     struct json *json = client_expect_json(client, ROUTE_STATUS "?own", action, &st);
     bool is_taken = store_status_take(status, json);
     if (!is_taken && !st)
-        return client_explain(client, ST_NO_MEMORY, action, NULL);
+        return client_explain(client, ST_PEER, action, NULL);
     return st;
 }
 
@@ -183,7 +184,7 @@ static enum status add_target(struct reconciler *reconciler, unsigned shard, con
     struct target *target = &reconciler->targets[reconciler->count++];
     *target = (struct target){shard, client_new(masters), client_new(masters)};
     if (!target->client || !target->lease_client)
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     client_set_post_header(target->client, reconciler->header);
     return ST_OK;
 }
@@ -217,7 +218,7 @@ static enum status prepare(struct reconciler *reconciler)
     if (st)
         return st;
     if (!thread_spawn(&reconciler->thread, renew, reconciler))
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     return ST_OK;
 }
 
@@ -293,9 +294,7 @@ enum status reconcile_begin(struct reconciler **created, const struct reconcile_
     if (st)
         return st;
 
-    struct reconciler *reconciler = calloc(1, sizeof *reconciler);
-    if (!reconciler)
-        return ST_NO_MEMORY;
+    struct reconciler *reconciler = xcalloc(1, sizeof *reconciler);
     reconciler->options = *options;
     st = prepare(reconciler);
     if (st) {
@@ -340,7 +339,7 @@ void reconcile_end(struct reconciler *reconciler)
 static enum status send_batch(struct reconciler *reconciler)
 {
     SCOPED_BUF text = {};
-    if (!reconciler->batch.len && buf_ok(&reconciler->batch))
+    if (!reconciler->batch.len)
         return ST_OK;
 
     json_begin(&text);
@@ -349,10 +348,8 @@ static enum status send_batch(struct reconciler *reconciler)
     json_close_array(&text);
     json_close_object(&text);
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&text) && buf_ok(&reconciler->batch))
-        st = post(reconciler->client, ROUTE_RECONCILE, buf_text(&text),
-                  "send the recovered records");
+    enum status st =
+        post(reconciler->client, ROUTE_RECONCILE, buf_text(&text), "send the recovered records");
     buf_clear(&reconciler->batch);
     return st;
 }
@@ -365,7 +362,6 @@ static void add_text(struct buf *out, const char *name, bool present, struct buf
         json_put_bytes(out, name, buf_text(text), text->len);
     else
         json_put_raw(out, name, "null");
-    out->failed |= !buf_ok(text);
     buf_free(text);
 }
 
@@ -398,7 +394,7 @@ static enum status add_record(void *arg, const struct history_entry *entry)
     json_close_object(out);
 
     bool may_wait = out->len < BATCH_BYTES || entry->more;
-    if (may_wait && buf_ok(out))
+    if (may_wait)
         return ST_OK;
     return send_batch(reconciler);
 }
@@ -666,7 +662,7 @@ static enum status make_resolver(struct reconciler *reconciler)
     }
 
     reconciler->history.resolver = resolver_new(&options);
-    return reconciler->history.resolver ? ST_OK : ST_NO_MEMORY;
+    return ST_OK;
 }
 
 /* Tells the master which volumes it must still check (unverified.h), and which have missed a
@@ -689,7 +685,7 @@ static enum status report_unverified(const struct reconciler *reconciler)
         SCOPED_BUF path = {};
         buf_adds(&path, ROUTE_RECONCILE);
         url_put_text(&path, volume->unverified_ms ? "unverified" : "trusted", volume->name);
-        st = buf_ok(&path) ? client_post(reconciler->client, buf_text(&path), NULL) : ST_NO_MEMORY;
+        st = client_post(reconciler->client, buf_text(&path), NULL);
         if (st || client_status(reconciler->client) != 400)
             st = response_expect(reconciler->client, st, 204, "record which volumes need a check");
     }
@@ -737,10 +733,9 @@ enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint
     bool writes = true;
     reconciler->progress = progress_new("comparing", "files", files * reconciler->count + 1);
     reconciler->metadata = metadata_new(reconciler->options.inventory, scan);
-    reconciler->fetcher = http_fetcher_new();
+    reconciler->fetcher = response_fetcher_new();
 
-    enum status st =
-        reconciler->progress && reconciler->metadata && reconciler->fetcher ? ST_OK : ST_NO_MEMORY;
+    enum status st = reconciler->metadata && reconciler->fetcher ? ST_OK : ST_IO;
     for (size_t i = 0; i < reconciler->count && !st; i++)
         st = repair(reconciler, &reconciler->targets[i], scan);
     progress_free(reconciler->progress);

@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/version.h"
@@ -52,16 +53,11 @@ struct resolver {
     bool recreated; /* Whether generation 0 was written after the earlier index was saved. */
 };
 
-/* Computes the same effective weights as the master. Returns false if memory runs out. */
-static bool set_weights(struct resolver *resolver)
+/* Computes the same effective weights as the master. */
+static void set_weights(struct resolver *resolver)
 {
-    struct share *shares = calloc(resolver->volume_count + 1, sizeof *shares);
-    struct zoned_volume *zoned = calloc(resolver->volume_count + 1, sizeof *zoned);
-    if (!shares || !zoned) {
-        free(shares);
-        free(zoned);
-        return false;
-    }
+    struct share *shares = xcalloc(resolver->volume_count + 1, sizeof *shares);
+    struct zoned_volume *zoned = xcalloc(resolver->volume_count + 1, sizeof *zoned);
 
     /* The erasure code is not known here. If it rules out the default zones, a record may list its
      * replicas in another order than the master would, which a rebalance corrects. */
@@ -83,26 +79,19 @@ static bool set_weights(struct resolver *resolver)
         resolver->weights[shares[i].volume] = shares[i].effective_weight;
     free(shares);
     free(zoned);
-    return true;
 }
 
 struct resolver *resolver_new(const struct resolve_options *options)
 {
-    struct resolver *resolver = calloc(1, sizeof *resolver);
-    if (!resolver)
-        return NULL;
-
+    struct resolver *resolver = xcalloc(1, sizeof *resolver);
     resolver->options = *options;
     resolver->volumes = inventory_volumes(options->inventory, &resolver->volume_count);
     resolver->trusted_have_all = unverified_trusted_have_all(options->inventory, options->replicas);
-    resolver->ranked = calloc(resolver->volume_count + 1, sizeof *resolver->ranked);
-    resolver->ranks = calloc(resolver->volume_count + 1, sizeof *resolver->ranks);
-    resolver->weights = calloc(resolver->volume_count + 1, sizeof *resolver->weights);
-    if (resolver->ranked && resolver->ranks && resolver->weights && set_weights(resolver))
-        return resolver;
-
-    resolver_free(resolver);
-    return NULL;
+    resolver->ranked = xcalloc(resolver->volume_count + 1, sizeof *resolver->ranked);
+    resolver->ranks = xcalloc(resolver->volume_count + 1, sizeof *resolver->ranks);
+    resolver->weights = xcalloc(resolver->volume_count + 1, sizeof *resolver->weights);
+    set_weights(resolver);
+    return resolver;
 }
 
 void resolver_free(struct resolver *resolver)
@@ -530,15 +519,14 @@ static const struct scan_file *apply_version(const struct resolver *resolver,
  * Also decides whether the object is under-replicated. Replicas on two disks of one volume count as
  * one, because they can be lost together.
  */
-static enum status assign_files(const struct resolver *resolver, const struct scan_list *files,
-                                const struct scan_file *chosen, struct resolution *resolution)
+static void assign_files(const struct resolver *resolver, const struct scan_list *files,
+                         const struct scan_file *chosen, struct resolution *resolution)
 {
     struct record *record = &resolution->record;
     bool none_is_sound = resolution->none_intact;
-    enum status st = ST_OK;
     size_t volumes = 0, last = SIZE_MAX;
 
-    for (size_t i = 0; i < files->count && !st; i++) {
+    for (size_t i = 0; i < files->count; i++) {
         const struct scan_file *file = &files->items[i];
         bool is_replica = chosen && file->generation == chosen->generation;
         bool is_good = is_replica && (none_is_sound || content_matches(file, chosen));
@@ -550,21 +538,19 @@ static enum status assign_files(const struct resolver *resolver, const struct sc
         }
 
         if (is_location && record->location_count < RECORD_REPLICAS_MAX)
-            st = record_add_file(record, scan_object_file(file));
+            (void)!record_add_file(record, scan_object_file(file));
         else if (!none_is_sound || is_obsolete(resolver, file->generation))
-            st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+            record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
 
     record->under_replicated = chosen && (none_is_sound || volumes < resolver->options.replicas);
-    return st;
 }
 
 /* Lists the version's quarantined files as missing, so that the master can use their intact
  * blocks. A fragment of another object does no harm, because it lacks the manifest's MD5. */
-static enum status list_quarantined(const struct scan_list *quarantined, struct record *record)
+static void list_quarantined(const struct scan_list *quarantined, struct record *record)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < quarantined->count && !st; i++) {
+    for (size_t i = 0; i < quarantined->count; i++) {
         const struct scan_file *file = &quarantined->items[i];
         bool fits = label_is_fragment(file->label)
                         ? record_manifest(record, file->label.code) != NULL
@@ -577,51 +563,46 @@ static enum status list_quarantined(const struct scan_list *quarantined, struct 
 
         record->bad.missing |= UINT64_C(1) << record->location_count;
         record->suspect = true;
-        st = record_add_file(record, scan_object_file(file));
+        (void)!record_add_file(record, scan_object_file(file));
     }
-    return st;
 }
 
 /* Replaces assign_files() for a version with fragments. */
-static enum status assign_forms(const struct resolver *resolver, const struct version *version,
-                                const struct scan_file *chosen, struct resolution *resolution)
+static void assign_forms(const struct resolver *resolver, const struct version *version,
+                         const struct scan_file *chosen, struct resolution *resolution)
 {
     const struct scan_list *files = &resolver->group->files;
-    enum status st = resolve_forms_assign(version, chosen, resolver->known,
-                                          resolver->options.replicas, resolution);
-    if (!st && resolution->lacks_fragments)
-        st = list_quarantined(&resolver->group->quarantined, &resolution->record);
+    resolve_forms_assign(version, chosen, resolver->known, resolver->options.replicas, resolution);
+    if (resolution->lacks_fragments)
+        list_quarantined(&resolver->group->quarantined, &resolution->record);
 
     /* The other generations become garbage. If this version is unreadable, only obsolete ones
      * do. */
-    for (size_t i = 0; i < files->count && !st; i++) {
+    for (size_t i = 0; i < files->count; i++) {
         const struct scan_file *file = &files->items[i];
         if (file->generation != chosen->generation &&
             (!resolution->lacks_fragments || is_obsolete(resolver, file->generation)))
-            st = record_add_garbage(&resolution->record, file->generation, file->naming,
-                                    scan_object_file(file));
+            record_add_garbage(&resolution->record, file->generation, file->naming,
+                               scan_object_file(file));
     }
-    return st;
 }
 
 /* --- Tombstones --- */
 
 /* Gives the record the highest tombstone from the volumes and the earlier index. It also records
  * each location that holds a tombstone, so that the janitor can remove it later. */
-static enum status apply_tombstones(const struct resolver *resolver, const struct scan_list *list,
-                                    struct record *record)
+static void apply_tombstones(const struct resolver *resolver, const struct scan_list *list,
+                             struct record *record)
 {
-    enum status st = ST_OK;
     bool had_tombstone = resolver->known && resolver->known->has_tombstone;
     record->has_tombstone = list->count || had_tombstone;
     record->tombstone = had_tombstone ? resolver->known->tombstone : 0;
 
-    for (size_t i = 0; i < list->count && !st; i++) {
+    for (size_t i = 0; i < list->count; i++) {
         if (list->items[i].generation > record->tombstone)
             record->tombstone = list->items[i].generation;
-        st = record_add_holder(record, list->items[i].location);
+        record_add_holder(record, list->items[i].location);
     }
-    return st;
 }
 
 /* Keeps only the tombstones on the volumes, because the key has started again. */
@@ -682,16 +663,14 @@ static bool is_replaced(const struct scan_list *files, const struct scan_file *q
 }
 
 /* Lets the quarantined files that are still needed stand in for their versions. */
-static enum status add_stand_ins(struct scan_group *group)
+static void add_stand_ins(struct scan_group *group)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < group->quarantined.count && !st; i++) {
+    for (size_t i = 0; i < group->quarantined.count; i++) {
         const struct scan_file *file = &group->quarantined.items[i];
         if (file->is_needed && !is_replaced(&group->files, file, true) &&
             !is_path_in_use(&group->files, file))
-            st = scan_list_add(&group->files, file);
+            scan_list_add(&group->files, file);
     }
-    return st;
 }
 
 /* Marks all files of a version that was made from stand-ins as missing. */
@@ -710,10 +689,9 @@ static void remember_loss(struct resolution *resolution)
 /* Adds the quarantined files that were deleted or replaced to the garbage. Their volumes would
  * otherwise never get a DELETE, and a later rebuild would take the files for a lost object. If only
  * the times suggest that a needed file was replaced, it stays, and is reported as uncertain. */
-static enum status retire_quarantined(const struct scan_group *group, struct record *record)
+static void retire_quarantined(const struct scan_group *group, struct record *record)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < group->quarantined.count && !st; i++) {
+    for (size_t i = 0; i < group->quarantined.count; i++) {
         const struct scan_file *file = &group->quarantined.items[i];
         bool is_listed = file->generation == record->generation &&
                          record_has_file(record, scan_object_file(file));
@@ -721,9 +699,8 @@ static enum status retire_quarantined(const struct scan_group *group, struct rec
             continue;
         if (is_deleted(group, file->generation) ||
             is_replaced(&group->files, file, !file->is_needed))
-            st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+            record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
-    return st;
 }
 
 /* Returns whether the key's newest version is in quarantine and is not known to have been deleted.
@@ -749,8 +726,8 @@ static bool is_quarantined(const struct scan_group *group, const struct record *
 /* If the key has a tombstone, adds garbage for each excluded location at which placement would put
  * the key. A replica or fragment may remain there, and it would bring the deleted object back at
  * the next rebuild. */
-static enum status add_excluded_garbage(const struct resolver *resolver, const struct key *key,
-                                        struct record *record)
+static void add_excluded_garbage(const struct resolver *resolver, const struct key *key,
+                                 struct record *record)
 {
     struct version_parts parts;
     bool is_history = version_key_split(key->bytes, key->len, &parts);
@@ -760,24 +737,22 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
     else if (parts.id.kind == VERSION_MARKER)
         naming = NAMING_MARKER;
 
-    enum status st = ST_OK;
-    for (size_t i = 0; i < resolver->volume_count && record->has_tombstone && !st; i++) {
+    for (size_t i = 0; i < resolver->volume_count && record->has_tombstone; i++) {
         const char *location = resolver->ranked[i].name;
         if (!is_excluded(resolver, location))
             continue;
-        st = record_add_garbage(record, record->tombstone, naming, replica_at(location));
+        record_add_garbage(record, record->tombstone, naming, replica_at(location));
 
         /* The volume may also have a file with a minikeyvalue name, which only generation 0 can
          * have. */
-        if (!st && !is_history && !name_is_same_in_both(key))
-            st = record_add_garbage(record, 0, NAMING_MKV, replica_at(location));
+        if (!is_history && !name_is_same_in_both(key))
+            record_add_garbage(record, 0, NAMING_MKV, replica_at(location));
 
         struct label_set labels = resolver->group->store_labels;
         struct object_file fragment = {.location = location};
-        while (!st && !naming_is_marker(naming) && label_set_take(&labels, &fragment.label))
-            st = record_add_garbage(record, record->tombstone, naming, fragment);
+        while (!naming_is_marker(naming) && label_set_take(&labels, &fragment.label))
+            record_add_garbage(record, record->tombstone, naming, fragment);
     }
-    return st;
 }
 
 /*
@@ -790,39 +765,36 @@ static enum status add_excluded_garbage(const struct resolver *resolver, const s
  * - A location that had a tombstone file, or may have had one, is added to the record's `maybes`,
  *   so that the janitor later asks it to remove that file.
  */
-static enum status keep_excluded(const struct resolver *resolver, const struct key *key,
-                                 const struct record *known, struct record *record)
+static void keep_excluded(const struct resolver *resolver, const struct key *key,
+                          const struct record *known, struct record *record)
 {
     bool is_internal = key_is_internal(key->bytes, key->len);
-    enum status st = ST_OK;
     bool visible = info_is_visible(record);
 
-    for (size_t i = 0; i < known->location_count && info_is_visible(known) && !st; i++) {
+    for (size_t i = 0; i < known->location_count && info_is_visible(known); i++) {
         if (!is_excluded(resolver, known->locations[i]))
             continue;
         if (!visible || record->generation != known->generation)
-            st =
-                record_add_garbage(record, known->generation, known->naming, record_file(known, i));
+            record_add_garbage(record, known->generation, known->naming, record_file(known, i));
         else
-            st = resolve_forms_keep(record, known, i);
+            resolve_forms_keep(record, known, i);
     }
 
-    for (size_t i = 0; i < known->garbage.count && !st; i++) {
+    for (size_t i = 0; i < known->garbage.count; i++) {
         const struct garbage_entry *copy = &known->garbage.list[i];
         if (is_excluded(resolver, copy->location) &&
             (is_internal || naming_is_null(copy->naming)) &&
             !(visible && copy->generation == record->generation))
-            st = record_add_garbage(record, copy->generation, copy->naming, garbage_file(copy));
+            record_add_garbage(record, copy->generation, copy->naming, garbage_file(copy));
     }
 
     /* This loop covers the `holders` first, and then the `maybes`. */
-    for (size_t i = 0; i < known->holder_count + known->maybe_count && !st; i++) {
+    for (size_t i = 0; i < known->holder_count + known->maybe_count; i++) {
         const char *location =
             i < known->holder_count ? known->holders[i] : known->maybes[i - known->holder_count];
         if (is_excluded(resolver, location))
-            st = record_add_maybe(record, location);
+            record_add_maybe(record, location);
     }
-    return st;
 }
 
 /* --- Files that may be the object after all --- */
@@ -1024,8 +996,6 @@ static enum status copy_record(struct record *to, const struct key *key, const s
     SCOPED_BUF value = {}, work = {};
     bool has_value = record_encode(from, key, &value);
     bool has_work = record_encode_work(from, &work);
-    if (!buf_ok(&value) || !buf_ok(&work))
-        return ST_NO_MEMORY;
     return record_decode(to, has_value ? buf_text(&value) : NULL, value.len,
                          has_work ? buf_text(&work) : NULL, work.len);
 }
@@ -1060,13 +1030,13 @@ static enum status merge_known(const struct resolver *resolver, const struct sca
         record_is_lost(record))
         record->loss_acknowledged = record->suspect = true;
 
-    enum status st = keep_excluded(resolver, &group->key, known, record);
+    keep_excluded(resolver, &group->key, known, record);
     /* A KEY_ABSENT record is not stored, so a record that still has work for the janitor must be
      * KEY_PENDING instead. */
-    if (!st && record->state == KEY_ABSENT && has_work(record))
+    if (record->state == KEY_ABSENT && has_work(record))
         record_move(record, KEY_PENDING);
     resolution->change = classify_change(&group->key, known, record);
-    return st;
+    return ST_OK;
 }
 
 /* --- Lost sidecars and settings --- */
@@ -1098,33 +1068,28 @@ static bool has_vanished(const struct resolver *resolver, const struct scan_grou
 
 /* Gives the record a version whose replicas are all missing. If the earlier index has that very
  * version, it keeps its MD5, so that the master can write it again from that index. */
-static enum status record_loss(const struct resolver *resolver, const struct scan_group *group,
-                               struct resolution *resolution)
+static void record_loss(const struct resolver *resolver, const struct scan_group *group,
+                        struct resolution *resolution)
 {
     const struct scan_list *list = &group->quarantined;
     const struct record *known = resolver->known;
     struct record *record = &resolution->record;
-    enum status st = ST_OK;
 
     /* Any files of the version that was chosen become garbage. */
-    for (size_t i = 0; i < record->location_count && !st; i++)
-        st = record_add_garbage(record, record->generation, record->naming, record_file(record, i));
-    if (!st)
-        st = record_set_replicas(record, NULL, 0);
-    if (st)
-        return st;
+    for (size_t i = 0; i < record->location_count; i++)
+        record_add_garbage(record, record->generation, record->naming, record_file(record, i));
+    record_clear_files(record);
 
     if (resolution->quarantined) {
         record->generation = list->items[list->count - 1].generation;
         record->naming = list->items[list->count - 1].naming;
-        for (size_t i = 0; i < list->count && record->location_count < RECORD_REPLICAS_MAX && !st;
-             i++)
+        for (size_t i = 0; i < list->count && record->location_count < RECORD_REPLICAS_MAX; i++)
             if (list->items[i].generation == record->generation)
-                st = record_add_file(record, replica_at(list->items[i].location));
+                (void)!record_add_file(record, replica_at(list->items[i].location));
     } else { /* It may have been changed before it vanished, so it gets a new generation. */
         record->generation = known->generation + 1;
         record->naming = NAMING_LARDER;
-        st = record_copy_files(record, known);
+        record_copy_files(record, known);
     }
 
     for (size_t i = 0; i < record->location_count; i++) {
@@ -1138,7 +1103,6 @@ static enum status record_loss(const struct resolver *resolver, const struct sca
     record->suspect = true;
     resolution->lost = true;
     resolution->reread = false;
-    return st;
 }
 
 enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
@@ -1154,14 +1118,12 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         unverified_filter(resolver->options.inventory, resolver->trusted_have_all, known, group);
 
     enum status st = rank_volumes(resolver, &group->key);
-    if (!st)
-        st = apply_tombstones(resolver, &group->tombstones, record);
-    if (!st)
-        st = resolve_forms_drop_unsealed(&group->files, known, may_be_elsewhere(resolver), record);
-    if (!st)
-        st = add_stand_ins(group);
     if (st)
         return st;
+
+    apply_tombstones(resolver, &group->tombstones, record);
+    resolve_forms_drop_unsealed(&group->files, known, may_be_elsewhere(resolver), record);
+    add_stand_ins(group);
 
     resolver->recreated = was_recreated(resolver, group);
     if (group->files.count)
@@ -1173,9 +1135,9 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         chosen = apply_version(resolver, &version, resolution);
 
     if (chosen && resolve_forms_apply_to(&version))
-        st = assign_forms(resolver, &version, chosen, resolution);
+        assign_forms(resolver, &version, chosen, resolution);
     else
-        st = assign_files(resolver, &group->files, chosen, resolution);
+        assign_files(resolver, &group->files, chosen, resolution);
 
     /* If the chosen generation had been deleted or overwritten, the key has started again. */
     if (chosen && was_passed(known, chosen->generation)) {
@@ -1183,25 +1145,23 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
         resolution->may_be_old = !is_dated_later(resolver, chosen->generation);
     }
 
-    if (!st)
-        st = add_excluded_garbage(resolver, &group->key, record);
-    if (!st && chosen && record->under_replicated && !record_has_fragments(record))
-        st = list_quarantined(&group->quarantined, record);
-    if (!st)
-        st = retire_quarantined(group, record);
-    if (!st && !chosen)
+    add_excluded_garbage(resolver, &group->key, record);
+    if (chosen && record->under_replicated && !record_has_fragments(record))
+        list_quarantined(&group->quarantined, record);
+    retire_quarantined(group, record);
+    if (!chosen)
         set_absent(resolver, record);
 
     resolution->quarantined = is_quarantined(group, known, record);
     if (chosen && chosen->is_needed)
         remember_loss(resolution);
-    if (!st && (key_is_sidecar(&group->key) || key_is_settings(&group->key))) {
+    if (key_is_sidecar(&group->key) || key_is_settings(&group->key)) {
         resolution->quarantined = quarantine_has_newest(group, resolution, chosen);
         if (resolution->quarantined || has_vanished(resolver, group, record))
-            st = record_loss(resolver, group, resolution);
+            record_loss(resolver, group, resolution);
     }
 
-    if (!st && known)
+    if (known)
         st = merge_known(resolver, group, known, resolution);
     if (!st && !resolution->lost)
         spare_files(resolver, chosen, resolution);

@@ -52,19 +52,17 @@ static bool was_committed(const struct record *known, const struct scan_file *fi
     return was_listed(known, file) && strcmp(file->md5, record_file_md5(known, file->label)) == 0;
 }
 
-enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        bool is_partial, struct record *record)
+void resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
+                                 bool is_partial, struct record *record)
 {
-    enum status st = ST_OK;
-    for (size_t i = files->count; i-- > 0 && !st;) {
+    for (size_t i = files->count; i-- > 0;) {
         struct scan_file *file = &files->items[i];
         if (!file->is_unsealed || was_committed(known, file) ||
             may_be_needed(files, file, is_partial))
             continue;
-        st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+        record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
         *file = files->items[--files->count];
     }
-    return st;
 }
 
 bool resolve_forms_apply_to(const struct version *version)
@@ -94,36 +92,33 @@ static size_t count_support(const struct version *version, const struct manifest
 }
 
 /* Gives the record the earlier index's manifest for a code, if it has none and that one fits. */
-static enum status inherit_manifest(struct record *record, const struct record *known,
-                                    struct code code)
+static void inherit_manifest(struct record *record, const struct record *known, struct code code)
 {
     const struct manifest *manifest = known ? record_manifest(known, code) : NULL;
     if (!manifest || record_manifest(record, code) || strcmp(manifest->md5, record->md5) != 0)
-        return ST_OK;
-    return record_set_manifest(record, manifest);
+        return;
+    record_set_manifest(record, manifest);
 }
 
 /*
  * Gives the record a manifest for each code. The candidates are the earlier index's manifest and
  * those of the winner's fragments, and the one with the most support wins.
  */
-static enum status choose_manifests(const struct version *version, const struct scan_file *chosen,
-                                    const struct record *known, struct record *record)
+static void choose_manifests(const struct version *version, const struct scan_file *chosen,
+                             const struct record *known, struct record *record)
 {
-    enum status st = ST_OK;
-    for (size_t i = 0; i < version->count && !st; i++) {
+    for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
-        st = inherit_manifest(record, known, file->label.code);
-        if (st || !file->has_manifest || !content_matches(file, chosen) ||
+        inherit_manifest(record, known, file->label.code);
+        if (!file->has_manifest || !content_matches(file, chosen) ||
             strcmp(file->manifest.md5, record->md5) != 0)
             continue;
 
         const struct manifest *best = record_manifest(record, file->label.code);
         if (!best || (!manifest_equal(best, &file->manifest) &&
                       count_support(version, &file->manifest) > count_support(version, best)))
-            st = record_set_manifest(record, &file->manifest);
+            record_set_manifest(record, &file->manifest);
     }
-    return st;
 }
 
 /* --- Files --- */
@@ -210,16 +205,16 @@ static bool has_surplus(const struct record *record)
            record->location_count;
 }
 
-enum status resolve_forms_assign(const struct version *version, const struct scan_file *chosen,
-                                 const struct record *known, unsigned replicas,
-                                 struct resolution *resolution)
+void resolve_forms_assign(const struct version *version, const struct scan_file *chosen,
+                          const struct record *known, unsigned replicas,
+                          struct resolution *resolution)
 {
     struct record *record = &resolution->record;
     size_t volumes[RECORD_REPLICAS_MAX] = {};
     uint64_t usable = 0; /* The bits of the files that are good, or that the store can restore. */
-    enum status st = choose_manifests(version, chosen, known, record);
+    choose_manifests(version, chosen, known, record);
 
-    for (size_t i = 0; i < version->count && !st; i++) {
+    for (size_t i = 0; i < version->count; i++) {
         const struct scan_file *file = &version->files[i];
         enum verdict verdict = label_is_fragment(file->label)
                                    ? judge_fragment(file, chosen, known, record)
@@ -232,7 +227,7 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
             resolution->may_hide_newer = true;
         } else if (verdict == OTHER_OBJECT || record->location_count == RECORD_REPLICAS_MAX ||
                    (!label_is_fragment(file->label) && file->naming != record->naming)) {
-            st = record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
+            record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
         } else {
             uint64_t bit = UINT64_C(1) << record->location_count;
             bool is_restorable = verdict == UNPROVEN && record_manifest(record, file->label.code);
@@ -243,33 +238,30 @@ enum status resolve_forms_assign(const struct version *version, const struct sca
             if (verdict == CORRUPT)
                 record->bad.corrupt |= bit;
             volumes[record->location_count] = file->volume;
-            st = record_add_file(record, scan_object_file(file));
+            (void)!record_add_file(record, scan_object_file(file));
         }
     }
-    if (st)
-        return st;
 
     assert(record->location_count > 0);
     resolution->lacks_fragments = !form_is_readable(record->labels, record->location_count, usable);
     record->under_replicated = !has_complete_form(record, volumes, replicas);
     record->suspect = record_bad_bits(record) || has_surplus(record);
-    return ST_OK;
 }
 
-enum status resolve_forms_keep(struct record *record, const struct record *known, size_t i)
+void resolve_forms_keep(struct record *record, const struct record *known, size_t i)
 {
     const struct object_file file = record_file(known, i);
     if (record_has_file(record, file))
-        return ST_OK;
+        return;
 
     /* A fragment of another object is of no use. */
     if (record->location_count == RECORD_REPLICAS_MAX ||
-        (label_is_fragment(file.label) && strcmp(known->md5, record->md5) != 0))
-        return record_add_garbage(record, known->generation, known->naming, file);
+        (label_is_fragment(file.label) && strcmp(known->md5, record->md5) != 0)) {
+        record_add_garbage(record, known->generation, known->naming, file);
+        return;
+    }
 
-    enum status st = record_add_file(record, file);
+    (void)!record_add_file(record, file);
     record->suspect |= has_surplus(record);
-    if (st)
-        return st;
-    return inherit_manifest(record, known, file.label.code);
+    inherit_manifest(record, known, file.label.code);
 }

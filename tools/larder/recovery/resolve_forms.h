@@ -30,18 +30,17 @@ struct version;
 
 /* Adds the garbage of rule 2 to the record, and removes it from `files`. `is_partial` says that the
  * key may have files that the scan could not see. */
-enum status resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
-                                        bool is_partial, struct record *record) MUST_CHECK;
+void resolve_forms_drop_unsealed(struct scan_list *files, const struct record *known,
+                                 bool is_partial, struct record *record);
 
 /* Returns whether the version has a fragment. */
 bool resolve_forms_apply_to(const struct version *version);
 
 /* Adds the files and manifests of such a version to a resolution whose record already has its
  * generation, naming and MD5. `chosen` has won the vote, and `replicas` is --replicas. */
-enum status resolve_forms_assign(const struct version *version, const struct scan_file *chosen,
-                                 const struct record *known, unsigned replicas,
-                                 struct resolution *resolution) MUST_CHECK;
+void resolve_forms_assign(const struct version *version, const struct scan_file *chosen,
+                          const struct record *known, unsigned replicas,
+                          struct resolution *resolution);
 
 /* Adds file `i` of `known`, which could not be scanned, to a record of the same generation. */
-enum status resolve_forms_keep(struct record *record, const struct record *known,
-                               size_t i) MUST_CHECK;
+void resolve_forms_keep(struct record *record, const struct record *known, size_t i);

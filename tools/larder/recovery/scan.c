@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/table.h"
@@ -80,14 +81,10 @@ void scan_group_free(struct scan_group *group)
     memset(group, 0, sizeof *group);
 }
 
-enum status scan_list_add(struct scan_list *list, const struct scan_file *file)
+void scan_list_add(struct scan_list *list, const struct scan_file *file)
 {
-    struct scan_file *items = grow_list(list->items, list->count, &list->capacity, sizeof *items);
-    if (!items)
-        return ST_NO_MEMORY;
-    list->items = items;
-    items[list->count++] = *file;
-    return ST_OK;
+    list->items = grow_list(list->items, list->count, &list->capacity, sizeof *file);
+    list->items[list->count++] = *file;
 }
 
 /* --- Creating and removing a scan --- */
@@ -112,22 +109,19 @@ static enum status create(struct scan **created, char *path, const struct locati
         .create = true, .exclusive = true, .buffer_bytes = BUFFER_BYTES};
     char *why = NULL;
     struct ldb *db = NULL;
-    struct scan *scan = malloc(sizeof *scan);
-    struct ldb_batch *batch = ldb_batch_new();
-
-    enum status st = ST_NO_MEMORY;
-    if (scan && batch)
-        st = ldb_open(&db, path, &options, &why);
+    enum status st = ldb_open(&db, path, &options, &why);
     if (st) {
-        ldb_batch_free(batch);
-        free(scan);
         st = report_error("could not create the scratch database", path, st, why);
         free(path);
         return st;
     }
 
-    *scan = (struct scan){
-        .db = db, .path = path, .locations = locations, .location_count = count, .batch = batch};
+    struct scan *scan = xmalloc(sizeof *scan);
+    *scan = (struct scan){.db = db,
+                          .path = path,
+                          .locations = locations,
+                          .location_count = count,
+                          .batch = ldb_batch_new()};
     (void)pthread_mutex_init(&scan->lock, NULL);
     *created = scan;
     return ST_OK;
@@ -145,25 +139,20 @@ enum status scan_open(struct scan **created, const char *path, const struct loca
     if (st)
         return report_error("could not remove the old scratch database", path, st, NULL);
 
-    char *copy = strdup(path);
-    if (!copy)
-        return ST_NO_MEMORY;
-    return create(created, copy, locations, count);
+    return create(created, xstrdup(path), locations, count);
 }
 
 /* The directory gets a random name, because other users can write to /tmp. */
 enum status scan_open_temporary(struct scan **created, const char *dir,
                                 const struct location *locations, size_t count)
 {
-    char *path = NULL;
     *created = NULL;
     if (!dir)
         dir = getenv("TMPDIR");
     if (!dir || !*dir)
         dir = "/tmp";
 
-    if (asprintf(&path, "%s/larder-verify-XXXXXX", dir) < 0)
-        return ST_NO_MEMORY;
+    char *path = xasprintf("%s/larder-verify-XXXXXX", dir);
     if (mkdtemp(path))
         return create(created, path, locations, count);
 
@@ -327,8 +316,6 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
     (void)!record_encode(record, key, &value);
     buf_addc(&value, 0);
     (void)!record_encode_work(record, &value);
-    if (!buf_ok(&value))
-        return ST_NO_MEMORY;
     return put(scan, entry, len, value.data, value.len);
 }
 
@@ -349,15 +336,9 @@ enum status scan_add_suspect(struct scan *scan, const struct key *key)
 
 struct scan_reader *scan_reader_new(const struct scan *scan)
 {
-    struct scan_reader *reader = calloc(1, sizeof *reader);
-    if (!reader)
-        return NULL;
-    reader->scan = scan;
-    reader->iter = ldb_iter_new(scan->db);
-    if (reader->iter)
-        return reader;
-    free(reader);
-    return NULL;
+    struct scan_reader *reader = xmalloc(sizeof *reader);
+    *reader = (struct scan_reader){.scan = scan, .iter = ldb_iter_new(scan->db)};
+    return reader;
 }
 
 void scan_reader_free(struct scan_reader *reader)
@@ -457,10 +438,12 @@ static enum status read_entry(const struct scan_reader *reader, const char *tail
     file.etag = multipart_etag(file.headers);
     file.headers = NULL;
     if (tail[0] == SCAN_FILE)
-        return scan_list_add(&group->files, &file);
-    if (tail[0] == SCAN_TOMBSTONE)
-        return scan_list_add(&group->tombstones, &file);
-    return scan_list_add(&group->quarantined, &file);
+        scan_list_add(&group->files, &file);
+    else if (tail[0] == SCAN_TOMBSTONE)
+        scan_list_add(&group->tombstones, &file);
+    else
+        scan_list_add(&group->quarantined, &file);
+    return ST_OK;
 }
 
 /* Fills `group` with the entries of `group->key`, starting at the iterator. Leaves the iterator at

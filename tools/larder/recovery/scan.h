@@ -140,7 +140,7 @@ struct scan_group {
 /* Empties a group, but keeps its memory for the next key. */
 void scan_group_clear(struct scan_group *group);
 void scan_group_free(struct scan_group *group);
-enum status scan_list_add(struct scan_list *list, const struct scan_file *file) MUST_CHECK;
+void scan_list_add(struct scan_list *list, const struct scan_file *file);
 
 /* Creates an empty scan in the directory `path`, after removing any scan that an interrupted run
  * left there. `locations` lists the locations of all files, and must outlive the scan. Prints an
@@ -172,8 +172,8 @@ bool scan_has_larder_names(const struct scan *scan) MUST_CHECK;
 /* Hides all records that have been added so far. No reader may exist during the call. */
 void scan_forget_records(struct scan *scan);
 
-/* Creates a reader for use by one thread, or returns NULL if memory runs out. The reader sees only
- * the entries that have already been flushed. */
+/* Creates a reader for use by one thread. The reader sees only the entries that have already been
+ * flushed. */
 struct scan_reader *scan_reader_new(const struct scan *scan) MUST_CHECK;
 void scan_reader_free(struct scan_reader *reader);
 

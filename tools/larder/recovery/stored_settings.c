@@ -6,12 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/index_keys.h"
 #include "common/http/client/http_fetch.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/recovery/scan.h"
 
 struct stored_settings {
@@ -26,18 +28,15 @@ struct stored_settings {
 struct stored_settings *stored_settings_new(const struct inventory *inventory,
                                             const struct scan *scan)
 {
-    struct stored_settings *settings = calloc(1, sizeof *settings);
-    if (!settings)
+    struct http_fetcher *fetcher = response_fetcher_new();
+    if (!fetcher)
         return NULL;
 
+    struct stored_settings *settings = xcalloc(1, sizeof *settings);
     settings->inventory = inventory;
-    settings->fetcher = http_fetcher_new();
+    settings->fetcher = fetcher;
     settings->reader = scan_reader_new(scan);
-    if (settings->fetcher && settings->reader)
-        return settings;
-
-    stored_settings_free(settings);
-    return NULL;
+    return settings;
 }
 
 void stored_settings_free(struct stored_settings *settings)
@@ -73,13 +72,13 @@ enum status stored_settings_read(struct stored_settings *settings, const struct 
                                  const struct record *record, struct buf *json)
 {
     struct scan_file file = {.generation = record->generation, .naming = record->naming};
-    for (size_t i = 0; i < record->location_count && buf_ok(json); i++) {
+    for (size_t i = 0; i < record->location_count; i++) {
         file.location = record->locations[i];
         SCOPED_JSON *parsed = read_replica(settings, key, &file, record->md5, json);
         if (parsed)
             return ST_OK;
     }
-    return buf_ok(json) ? ST_UNAVAILABLE : ST_NO_MEMORY;
+    return ST_UNAVAILABLE;
 }
 
 /* Returns true if the newest settings have object lock, or cannot be read. Object lock cannot be

@@ -11,14 +11,14 @@ struct key;
 struct record;
 struct scan;
 
-/* The scan must be complete. Returns NULL if memory runs out. */
+/* The scan must be complete. Prints an error and returns NULL if file descriptors run out. */
 struct stored_settings *stored_settings_new(const struct inventory *inventory,
                                             const struct scan *scan) MUST_CHECK;
 /* Accepts NULL. */
 void stored_settings_free(struct stored_settings *settings);
 
 /* Reads the settings object that has this key and record into `json`. Returns ST_UNAVAILABLE if no
- * replica has valid settings, or ST_NO_MEMORY. */
+ * replica has valid settings. */
 enum status stored_settings_read(struct stored_settings *settings, const struct key *key,
                                  const struct record *record, struct buf *json) MUST_CHECK;
 

@@ -55,8 +55,7 @@ static void count_braces(struct parser *parser, char c)
  * key are skipped. */
 static void parse_item(struct parser *parser)
 {
-    SCOPED_JSON *item =
-        buf_ok(&parser->item) ? json_parse(buf_text(&parser->item), parser->item.len, NULL) : NULL;
+    SCOPED_JSON *item = json_parse(buf_text(&parser->item), parser->item.len, NULL);
     const char *path = json_text(json_member(item, "path"));
     int64_t generation = json_int(json_member(item, "generation"), -1);
     struct key key;

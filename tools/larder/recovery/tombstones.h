@@ -21,7 +21,7 @@ typedef enum status tombstone_visit(void *arg, const struct key *key, uint64_t g
 /* Calls `visit` for each tombstone on a disk, which is "svXX", or "" for the volume's top
  * directory. If the connection breaks, some tombstones may be visited twice. WebDAV volumes have
  * none. Blocks. If the download fails or is malformed, `why` (VOLUME_WHY bytes) holds the reason.
- * It is "" after an error from `visit` or name_parse(), and may be "" if memory runs out. */
+ * It is "" after an error from `visit` or name_parse(). */
 enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory_volume *volume,
                             const char *disk, tombstone_visit *visit, void *arg,
                             char *why) MUST_CHECK;

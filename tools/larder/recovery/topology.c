@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -19,6 +20,7 @@
 #include "common/protocol/headers.h"
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
@@ -56,8 +58,6 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
     size_t len;
     struct shard_report *report = &topology->reports[i];
     url_begin(&url, address, ROUTE_SHARDS);
-    if (!buf_ok(&url))
-        return status_text(ST_NO_MEMORY);
 
     const struct http_call_spec spec = {.method = heartbeat ? "PUT" : "GET",
                                         .url = buf_text(&url),
@@ -101,9 +101,9 @@ static const char *fetch_report(struct topology *topology, struct http_fetcher *
 static enum status fetch_reports(struct topology *topology, const struct buf *heartbeat)
 {
     struct shard_map *map = topology->map;
-    struct http_fetcher *fetcher = http_fetcher_new();
+    struct http_fetcher *fetcher = response_fetcher_new();
     if (!fetcher)
-        return ST_NO_MEMORY;
+        return ST_IO;
 
     for (size_t next = 0; next < map->count && !interrupt_seen();) {
         char address[SHARD_ADDRESS];
@@ -166,10 +166,8 @@ enum status topology_fetch(struct topology *topology, struct client *client)
 
     memcpy(topology->store, report.store, sizeof topology->store);
     topology->map = shard_map_copy(report.map, SHARDS_MAX);
-    topology->reports = calloc(SHARDS_MAX, sizeof *topology->reports);
+    topology->reports = xcalloc(SHARDS_MAX, sizeof *topology->reports);
     free(report.map);
-    if (!topology->map || !topology->reports)
-        return ST_NO_MEMORY;
     return fetch_reports(topology, NULL);
 }
 
@@ -268,8 +266,6 @@ static enum status send_heartbeats(struct topology *topology, const struct shard
     json_begin(&text);
     shard_report_write(&report, &text);
     json_close_object(&text);
-    if (!buf_ok(&text))
-        return ST_NO_MEMORY;
     return fetch_reports(topology, &text);
 }
 
@@ -293,8 +289,8 @@ enum status topology_announce(struct topology *topology)
 {
     struct shard_map *map = topology->map;
     struct shard *self = shard_map_find(map, map->self);
-    struct peer_status *peers = calloc(SHARDS_MAX, sizeof *peers);
-    enum status st = peers ? ST_OK : ST_NO_MEMORY;
+    struct peer_status *peers = xcalloc(SHARDS_MAX, sizeof *peers);
+    enum status st = ST_OK;
     uint64_t until = loop_now_ms() + ANNOUNCE_MS;
     self->incarnation = next_incarnation(topology);
 

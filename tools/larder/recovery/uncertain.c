@@ -11,6 +11,7 @@
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/recovery/scan.h"
 #include "tools/larder/terminal/output.h"
 
@@ -115,9 +116,9 @@ enum status uncertain_find(struct client *client, const struct inventory *invent
                            uncertain_visit *visit, void *arg)
 {
     SCOPED_VOLUME_LIST volumes = {};
-    struct search search = {client, http_fetcher_new(), 0, visit, arg};
+    struct search search = {client, response_fetcher_new(), 0, visit, arg};
     if (!search.fetcher)
-        return ST_NO_MEMORY;
+        return ST_IO;
     enum status st = inventory_fetch_list(&volumes, client);
 
     for (size_t i = 0; i < volumes.count; i++) {

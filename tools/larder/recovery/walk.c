@@ -24,6 +24,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
@@ -122,17 +123,13 @@ static enum status report_failure(struct walker *walker, enum status st, const c
 
 /* --- Files --- */
 
-/* Returns the URL of a file for use in messages, or NULL if memory runs out. The caller must free
- * it. */
+/* Returns the URL of a file for use in messages. The caller must free it. */
 static char *url_of(const struct walker *walker, const char *directory, const char *name)
 {
     char address[INVENTORY_LOCATION];
-    char *url;
     inventory_address(walker->walk->inventory, walker->walk->locations[walker->location].name,
                       address);
-    if (asprintf(&url, "%s%s/%s%s", url_scheme(), address, directory, name) < 0)
-        return NULL;
-    return url;
+    return xasprintf("%s%s/%s%s", url_scheme(), address, directory, name);
 }
 
 /* Counts a stray file. The URLs of the first few are kept for the summary. */
@@ -262,14 +259,12 @@ static enum status add_listing(struct walker *walker, const char *directory,
 
     for (size_t i = 0; i < listing_count(listing) && !st; i++) {
         struct listing_item item;
-        char *below = NULL;
         if (!listing_item(listing, i, &item)) {
             count_stray(walker, directory, "(an entry with an invalid name)");
         } else if (is_object_directory(directory, &item) && level == AT_LOCATION) {
             add_start(&walk->starts[walker->location], item.name);
         } else if (is_object_directory(directory, &item)) {
-            if (asprintf(&below, "%s%s/", directory, item.name) < 0)
-                return ST_NO_MEMORY;
+            char *below = xasprintf("%s%s/", directory, item.name);
             if (level == AT_AA && item.below)
                 st = add_listing(walker, below, item.below);
             else
@@ -443,13 +438,13 @@ static void walker_end(void *state)
 
 static void *walker_begin(void *arg)
 {
-    struct walker *walker = calloc(1, sizeof *walker);
-    if (walker)
-        *walker = (struct walker){.walk = arg, .fetcher = http_fetcher_new()};
-    if (walker && walker->fetcher)
-        return walker;
-    free(walker);
-    return NULL;
+    struct http_fetcher *fetcher = http_fetcher_new();
+    if (!fetcher)
+        return NULL;
+
+    struct walker *walker = xmalloc(sizeof *walker);
+    *walker = (struct walker){.walk = arg, .fetcher = fetcher};
+    return walker;
 }
 
 /* Reads a location's tombstones, quarantine list and top directory, and collects its aa
@@ -501,6 +496,13 @@ static void walk_starts(void *state, void *)
     }
 }
 
+static enum status report_no_workers(void)
+{
+    output_error("could not start the threads for the scan; raise the limits with 'ulimit -n' and "
+                 "'ulimit -u'");
+    return ST_INTERNAL;
+}
+
 static enum status walk_locations(struct walk *walk, unsigned threads)
 {
     const struct workers_callbacks finding = {walker_begin, find_starts, walker_end, walk};
@@ -511,7 +513,7 @@ static enum status walk_locations(struct walk *walk, unsigned threads)
         workers_submit(workers, &walk->starts[i]);
     workers_finish(workers);
     if (!workers)
-        return ST_NO_MEMORY;
+        return report_no_workers();
 
     /* The second pool gets one item per thread, and each takes directories until none is left. */
     for (size_t i = 0; i < walk->location_count; i++)
@@ -520,7 +522,7 @@ static enum status walk_locations(struct walk *walk, unsigned threads)
     for (unsigned i = 0; workers && i < threads; i++)
         workers_submit(workers, walk);
     workers_finish(workers);
-    return workers ? walk_status(walk) : ST_NO_MEMORY;
+    return workers ? walk_status(walk) : report_no_workers();
 }
 
 static unsigned default_threads(size_t locations)
@@ -558,11 +560,10 @@ enum status walk_run(const struct inventory *inventory, unsigned threads, bool w
 
     keep_freed_memory();
     client_raise_fd_limit();
-    walk.starts = calloc(walk.location_count + 1, sizeof *walk.starts);
+    walk.starts = xcalloc(walk.location_count + 1, sizeof *walk.starts);
 
-    enum status st = walk.progress && walk.starts ? ST_OK : ST_NO_MEMORY;
-    if (!st)
-        st = walk_locations(&walk, threads ? threads : default_threads(walk.location_count));
+    enum status st =
+        walk_locations(&walk, threads ? threads : default_threads(walk.location_count));
     if (!st)
         st = scan_flush(scan);
     if (!st && result->unreadable > UNREADABLE_SHOWN)

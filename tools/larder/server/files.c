@@ -69,10 +69,6 @@ static int open_parent(const struct disk *disk, const char *name)
 bool files_write(const struct disk *disk, const char *name, const struct buf *content,
                  enum file_access access)
 {
-    if (!buf_ok(content)) {
-        output_error("out of memory");
-        return false;
-    }
     if (has_content(disk, name, content))
         return true;
 
@@ -226,7 +222,7 @@ const char *files_make_absolute(const char *typed, bool resolve, char path[DISK_
 
     if (!*typed)
         why = "the path is empty";
-    else if (!buf_ok(&full) || full.len >= DISK_PATH_SIZE)
+    else if (full.len >= DISK_PATH_SIZE)
         why = "the path is longer than 1023 bytes";
     else if (!is_storable(buf_text(&full)))
         why = "a path must be UTF-8, without control characters or double quotes";

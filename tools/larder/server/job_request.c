@@ -72,8 +72,6 @@ static int write_draft(int dir, const char *name, const struct buf *text)
 int job_request_write_file(int dir, const char *name, const struct buf *text, bool replaces)
 {
     char id[IDENTITY_SIZE + 1], draft[NAME_MAX + 1];
-    if (!buf_ok(text))
-        return ENOMEM;
     if (text->len > REQUEST_MAX)
         return EFBIG;
     if (durable_new_identity(id))
@@ -98,9 +96,7 @@ bool job_request_read_file(int dir, const char *name, struct buf *text)
 
     buf_clear(text);
     char *bytes = buf_extend(text, REQUEST_MAX);
-    ssize_t len = -1;
-    if (bytes)
-        len = fd < 0 ? readlinkat(dir, name, bytes, REQUEST_MAX) : read(fd, bytes, REQUEST_MAX);
+    ssize_t len = fd < 0 ? readlinkat(dir, name, bytes, REQUEST_MAX) : read(fd, bytes, REQUEST_MAX);
     buf_truncate(text, len > 0 ? (size_t)len : 0);
 
     if (fd >= 0)
@@ -133,9 +129,6 @@ static int write_request(const char *path, const char *member, const char *value
     json_close_object(&text);
 
     const char *slash = strrchr(path, '/');
-    if (!slash)
-        return ENOMEM;
-
     buf_add(&dir, path, (size_t)(slash - path) + 1);
     int fd = open(buf_text(&dir), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
@@ -239,13 +232,11 @@ bool job_request_accept(const char *dir, enum job_request_kind kind, const char 
         return false;
     }
 
-    if (kind == JOB_REQUEST_RESTART) {
+    if (kind == JOB_REQUEST_RESTART)
         buf_assign(&restart, &path);
-        return buf_ok(&restart);
-    }
-
-    buf_add(&accepted, buf_text(&path), path.len + 1);
-    return buf_ok(&accepted);
+    else
+        buf_add(&accepted, buf_text(&path), path.len + 1);
+    return true;
 }
 
 bool job_requests_are_open(void)

@@ -204,7 +204,7 @@ static bool is_in_member_list(const struct membership *members, const char *name
 /*
  * `now` has the master's present volumes. This adds each volume of the record that the master no
  * longer lists, but that the member list on the disks still names, and marks it as removed. Returns
- * false if memory runs out.
+ * false if an address is invalid.
  *
  * The master updates the member list shortly after a removal. Until then, `larder rebuild` requires
  * the volume, so the record must know it in order to exclude it. Its flag `lost` stays as it was,

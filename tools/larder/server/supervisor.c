@@ -214,9 +214,8 @@ static bool rebuild_index(struct supervisor *supervisor)
      * it was first asked may have a cluster by now, and its roster then ends the takeover. */
     if (index_state_of(members) == INDEX_STATE_TAKING_OVER)
         (void)roster_client_ask_all(machine);
-    if (index_state_of(members) == INDEX_STATE_TAKING_OVER &&
-        !roster_client_make_sole(machine, true))
-        return false;
+    if (index_state_of(members) == INDEX_STATE_TAKING_OVER)
+        roster_client_make_sole(machine, true);
 
     (void)unlinkat(directories_home(machine)->fd, REBUILD_CONSENT_FILE, 0);
     index_state_finish_rebuild(members);

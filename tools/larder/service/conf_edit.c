@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/base/buf.h"
 #include "common/base/options/options.h"
 
 struct line {
@@ -32,9 +31,14 @@ static void end_line(struct buf *out, const struct buf *model)
 
 static void replace_text(struct buf *text, struct buf *with)
 {
-    with->failed |= text->failed;
     buf_free(text);
     *text = *with;
+}
+
+void conf_edit_assign(struct conf_text *text, const struct buf *lines)
+{
+    buf_assign(&text->lines, lines);
+    text->is_invalid = false;
 }
 
 /* --- Options --- */
@@ -96,18 +100,17 @@ static void copy_rest(struct buf *out, const struct buf *text, const struct line
     if (has_changed && kept.len)
         add_setting(out, change->name, kept.data);
     end_line(out, text);
-
-    out->failed |= kept.failed;
 }
 
 /* Handles a line without a value, which can only be a flag. If that is the option, this copies only
  * the line's comment, and returns true. */
-static bool copy_flag(struct buf *out, const struct line *line, const char *name)
+static bool copy_flag(struct buf *out, struct conf_text *text, const struct line *line,
+                      const char *name)
 {
     enum option_switch flag = OPTION_UNSET;
     const struct option_spec spec = {.name = name, .kind = OPTION_SWITCH, .target = &flag};
     const struct option_program program = {.name = "larder", .options = &spec, .count = 1};
-    out->failed |= !options_config_subset(&program, line->text, line->len, "server.conf");
+    text->is_invalid |= !options_config_subset(&program, line->text, line->len, "server.conf");
 
     const char *kept = flag == OPTION_UNSET ? line->text : memchr(line->text, '#', line->len);
     if (kept)
@@ -116,11 +119,11 @@ static bool copy_flag(struct buf *out, const struct line *line, const char *name
 }
 
 /* Copies the line with the removal applied. Returns whether the line sets the option. */
-static bool copy_line(struct buf *out, const struct buf *text, const struct line *line,
+static bool copy_line(struct buf *out, struct conf_text *text, const struct line *line,
                       const struct change *change)
 {
     if (change->is_whole && line->text[strcspn(line->text, "=#\r\n")] != '=')
-        return copy_flag(out, line, change->name);
+        return copy_flag(out, text, line, change->name);
 
     char *value = NULL;
     struct option_list items = {};
@@ -134,12 +137,12 @@ static bool copy_line(struct buf *out, const struct buf *text, const struct line
         {.name = change->name, .kind = OPTION_LIST, .target = &items, .argument = argument}};
     for (size_t i = 0; i < 2; i++) {
         const struct option_program program = {.name = "larder", .options = &specs[i], .count = 1};
-        out->failed |= !options_config_subset(&program, line->text, line->len, "server.conf");
+        text->is_invalid |= !options_config_subset(&program, line->text, line->len, "server.conf");
     }
 
     bool is_match = value && memchr(line->text, '=', line->len);
     if (is_match)
-        copy_rest(out, text, line, &items, change);
+        copy_rest(out, &text->lines, line, &items, change);
     else
         buf_add(out, line->text, line->full_len);
 
@@ -147,47 +150,47 @@ static bool copy_line(struct buf *out, const struct buf *text, const struct line
     return is_match;
 }
 
-static void apply(struct buf *text, const struct change *change)
+static void apply(struct conf_text *text, const struct change *change)
 {
     SCOPED_BUF lines = {};
     struct buf out = {};
     size_t split = SIZE_MAX;
 
     /* The new line goes after the option's last line, or at the end if it has none. */
-    for (struct line line = {}; next_line(text, &line);)
+    for (struct line line = {}; next_line(&text->lines, &line);)
         if (copy_line(&lines, text, &line, change))
             split = lines.len;
     split = split < lines.len ? split : lines.len;
 
     buf_add(&out, buf_text(&lines), split);
     if (change->added) {
-        end_line(&out, text);
+        end_line(&out, &text->lines);
         add_setting(&out, change->name, change->added);
-        end_line(&out, text);
+        end_line(&out, &text->lines);
     }
     buf_adds(&out, buf_text(&lines) + split);
 
     bool (*is_valid)(const char *) = change->is_whole ? conf_edit_can_put : conf_edit_can_hold;
-    out.failed |= lines.failed || (change->added && !is_valid(change->added));
-    replace_text(text, &out);
+    text->is_invalid |= change->added && !is_valid(change->added);
+    replace_text(&text->lines, &out);
 }
 
-void conf_edit_add(struct buf *text, const char *name, const char *value)
+void conf_edit_add(struct conf_text *text, const char *name, const char *value)
 {
     apply(text, &(struct change){.name = name, .added = value});
 }
 
-void conf_edit_remove(struct buf *text, const char *name, const char *item)
+void conf_edit_remove(struct conf_text *text, const char *name, const char *item)
 {
     apply(text, &(struct change){.name = name, .removes = true, .removed = item});
 }
 
-void conf_edit_set(struct buf *text, const char *name, const char *value)
+void conf_edit_set(struct conf_text *text, const char *name, const char *value)
 {
     apply(text, &(struct change){.name = name, .removes = true, .added = value});
 }
 
-void conf_edit_put(struct buf *text, const char *name, const char *value)
+void conf_edit_put(struct conf_text *text, const char *name, const char *value)
 {
     apply(text, &(struct change){.name = name, .removes = true, .added = value, .is_whole = true});
 }

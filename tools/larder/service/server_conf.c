@@ -13,7 +13,6 @@
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/settings/report.h"
 #include "tools/larder/server/settings/table.h"
-#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/output.h"
 
 enum { DEFAULT_PORT = 3000, LISTED = 11, SPECS = LISTED + SETTINGS };
@@ -40,7 +39,7 @@ static bool close_file(const struct service *service, struct edited_file *file, 
     edited_file_close(file);
     service_become_user(service);
     if (!ok)
-        output_error("%s", why->len ? why->data : "out of memory");
+        output_error("%s", buf_text(why));
     return ok;
 }
 
@@ -49,8 +48,11 @@ static bool read_file(const struct service *service, const struct buf *path, str
     SCOPED_BUF why = {};
     struct edited_file file;
     gain_access(service);
-    bool ok = edited_file_open(&file, buf_text(path), false, &why) &&
-              text_decode(text, buf_text(&file.content), file.content.len);
+    bool ok = edited_file_open(&file, buf_text(path), false, &why);
+    if (ok && !text_decode(text, buf_text(&file.content), file.content.len)) {
+        buf_addf(&why, "cannot convert %s from UTF-16. Save it as UTF-8", buf_text(path));
+        ok = false;
+    }
     return close_file(service, &file, ok, &why);
 }
 
@@ -60,7 +62,7 @@ static bool write_file(const struct service *service, const struct buf *path,
     SCOPED_BUF why = {};
     struct edited_file file;
     gain_access(service);
-    bool ok = edited_file_open(&file, buf_text(path), true, &why) && buf_ok(text);
+    bool ok = edited_file_open(&file, buf_text(path), true, &why);
     if (ok)
         ok = edited_file_replace(&file, text, &why);
     return close_file(service, &file, ok, &why);
@@ -70,7 +72,7 @@ static bool write_file(const struct service *service, const struct buf *path,
 static bool write_or_delete(const struct service *service, const struct buf *path,
                             const struct buf *text)
 {
-    if (text->len || !buf_ok(text))
+    if (text->len)
         return write_file(service, path, text);
 
     gain_access(service);
@@ -96,7 +98,7 @@ bool server_conf_write_secret(const struct service *service, const struct buf *s
     return write_file(service, &service->secret_path, secret);
 }
 
-bool server_conf_install_secret(const struct service *service, struct buf *text,
+bool server_conf_install_secret(const struct service *service, struct conf_text *text,
                                 const struct buf *secret)
 {
     conf_edit_set(text, "secret", buf_text(&service->secret_path));
@@ -178,9 +180,9 @@ void server_conf_free(struct server_conf *conf)
     struct option_spec specs[SPECS];
     struct option_program program = describe(conf, specs);
     options_free(&program);
-    buf_free(&conf->text);
+    buf_free(&conf->text.lines);
     buf_free(&conf->saved);
-    buf_free(&conf->marks);
+    buf_free(&conf->marks.lines);
     buf_free(&conf->saved_marks);
     buf_free(&conf->marks_file);
     memset(conf, 0, sizeof *conf);
@@ -194,17 +196,14 @@ static bool load_marks(struct server_conf *conf, const struct service *service)
     if (!unfinished_check(&conf->marks_file, buf_text(&service->marks_path)))
         return false;
 
-    buf_assign(&conf->saved_marks, &conf->marks_file);
-    unfinished_read_comments(&conf->saved_marks, &conf->saved);
-    buf_assign(&conf->marks, &conf->saved_marks);
-    if (buf_ok(&conf->saved_marks))
-        return true;
-    output_error("out of memory");
-    return false;
+    conf_edit_assign(&conf->marks, &conf->marks_file);
+    unfinished_read_comments(&conf->marks, &conf->saved);
+    buf_assign(&conf->saved_marks, &conf->marks.lines);
+    return true;
 }
 
 /* Writes lines for the settings that the jobs need to know, as the last start has reported them. */
-static void describe_last_start(const struct service *service, struct buf *text)
+static void describe_last_start(const struct service *service, struct conf_text *text)
 {
     static const char *const names[] = {"without", "machines", "port", "volume-port",
                                         "encrypted-disks"};
@@ -227,16 +226,17 @@ bool server_conf_load(struct server_conf *conf, const struct service *service)
     server_conf_free(conf);
     options->port = DEFAULT_PORT;
     if (!service->has_unit)
-        describe_last_start(service, &conf->saved);
-    else if (!read_file(service, &service->conf_path, &conf->saved))
+        describe_last_start(service, &conf->text);
+    else if (!read_file(service, &service->conf_path, &conf->text.lines))
         return false;
+
+    buf_assign(&conf->saved, &conf->text.lines);
     if (!options_config_subset(&program, buf_text(&conf->saved), conf->saved.len,
                                buf_text(&service->conf_path)))
         return false;
     if (!load_marks(conf, service))
         return false;
 
-    buf_adds(&conf->text, buf_text(&conf->saved));
     if (!options->volume_port)
         options->volume_port = options->port + 1;
     return peers_parse(&options->peers, &conf->machines, options->port);
@@ -288,12 +288,26 @@ static bool check_unedited(const struct service *service, const struct buf *path
     return false;
 }
 
+/* Checks that all edits of the text were valid. */
+static bool check_edits(const struct conf_text *text, const struct buf *path)
+{
+    if (text->is_invalid)
+        output_error("cannot change %s, because one of its lines is invalid, or a new value cannot "
+                     "be written as a line",
+                     buf_text(path));
+    return !text->is_invalid;
+}
+
 bool server_conf_save(struct server_conf *conf, const struct service *service)
 {
-    unfinished_remove_comments(&conf->text);
-    bool changes_text =
-        service->has_unit && (!buf_ok(&conf->text) || !buf_equal(&conf->text, &conf->saved));
-    bool changes_marks = !buf_ok(&conf->marks) || !buf_equal(&conf->marks, &conf->marks_file);
+    if (service->has_unit && !check_edits(&conf->text, &service->conf_path))
+        return false;
+    if (!check_edits(&conf->marks, &service->marks_path))
+        return false;
+
+    unfinished_remove_comments(&conf->text.lines);
+    bool changes_text = service->has_unit && !buf_equal(&conf->text.lines, &conf->saved);
+    bool changes_marks = !buf_equal(&conf->marks.lines, &conf->marks_file);
     if (!changes_text && !changes_marks)
         return true;
 
@@ -302,9 +316,9 @@ bool server_conf_save(struct server_conf *conf, const struct service *service)
     if (changes_marks && !check_unedited(service, &service->marks_path, &conf->marks_file))
         return false;
 
-    if (changes_marks && !write_or_delete(service, &service->marks_path, &conf->marks))
+    if (changes_marks && !write_or_delete(service, &service->marks_path, &conf->marks.lines))
         return false;
-    if (changes_text && !write_file(service, &service->conf_path, &conf->text))
+    if (changes_text && !write_file(service, &service->conf_path, &conf->text.lines))
         return false;
     return server_conf_load(conf, service);
 }

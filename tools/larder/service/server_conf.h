@@ -9,14 +9,16 @@
 
 #include "common/base/options/options.h"
 #include "tools/larder/server/machine.h"
+#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/service.h"
 #include "tools/larder/service/unfinished.h"
 
 struct server_conf {
-    struct buf text;
+    struct conf_text text;
     struct buf saved; /* The text as it was last loaded or saved. */
     /* The same for the marks of unfinished jobs, including those in comments of `saved`. */
-    struct buf marks, saved_marks;
+    struct conf_text marks;
+    struct buf saved_marks;
     struct buf marks_file; /* The text of their own file. */
     /* The options in `saved` that concern directories, addresses, TLS and the root access key.
      * The others are zero. */
@@ -30,7 +32,7 @@ bool server_conf_load(struct server_conf *conf, const struct service *service) M
 /* Checks that `larder server` accepts every line, so that a restart does not end in an outage. */
 bool server_conf_check(const struct service *service) MUST_CHECK;
 /* Saves `marks` and then `text`, each atomically, so that a job is marked before it changes the
- * service. It fails if someone else has changed either file. */
+ * service. It fails if an edit was invalid, or if someone else has changed either file. */
 bool server_conf_save(struct server_conf *conf, const struct service *service) MUST_CHECK;
 /* Appends a sentence that names the ports that a firewall must open. */
 void server_conf_describe_ports(const struct server_conf *conf, struct buf *text);
@@ -43,7 +45,7 @@ bool server_conf_write_token(const struct service *service, const struct buf *to
 /* Writes the cluster secret to the file `secret` beside server.conf. */
 bool server_conf_write_secret(const struct service *service, const struct buf *secret) MUST_CHECK;
 /* Writes that file, and names it in the line `secret` of `text`. */
-bool server_conf_install_secret(const struct service *service, struct buf *text,
+bool server_conf_install_secret(const struct service *service, struct conf_text *text,
                                 const struct buf *secret) MUST_CHECK;
 
 /* Appends the path of the file root-password beside server.conf. */

@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/files/durable.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/files.h"
@@ -67,8 +68,8 @@ void service_become_user(const struct service *service)
 static void execute(const struct service *user, const struct buf *words, int input, int output,
                     int errors)
 {
-    char **argv = (char **)calloc(words->len + 1, sizeof *argv);
-    if (!argv || !words->len || dup2(input, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
+    char **argv = (char **)xcalloc(words->len + 1, sizeof *argv);
+    if (!words->len || dup2(input, STDIN_FILENO) < 0 || dup2(output, STDOUT_FILENO) < 0 ||
         dup2(errors, STDERR_FILENO) < 0)
         _exit(NOT_EXECUTED);
 
@@ -133,7 +134,9 @@ bool service_run(const struct service *service, struct child *command, const str
     (void)!output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
     pid_t pid = -1;
-    if (has_pipe && in >= 0 && out >= 0 && buf_ok(&command->arguments))
+    if (command->is_too_long)
+        errno = E2BIG;
+    else if (has_pipe && in >= 0 && out >= 0)
         pid = fork();
     if (pid == 0)
         execute(service, &command->arguments, in, out, ends[1]);

@@ -53,20 +53,20 @@ size_t unfinished_count(const struct buf *marks, const char *kind, const char *s
     return count;
 }
 
-void unfinished_set(struct buf *marks, const char *kind, const char *subject, bool is_unfinished)
+void unfinished_set(struct conf_text *marks, const char *kind, const char *subject,
+                    bool is_unfinished)
 {
     if (!is_unfinished)
         conf_edit_remove(marks, kind, subject);
-    else if (!unfinished_count(marks, kind, subject))
+    else if (!unfinished_count(&marks->lines, kind, subject))
         conf_edit_add(marks, kind, subject);
 }
 
-void unfinished_read_comments(struct buf *marks, const struct buf *conf)
+void unfinished_read_comments(struct conf_text *marks, const struct buf *conf)
 {
     for (size_t i = 0; i < KINDS; i++) {
         SCOPED_BUF subjects = {};
         conf_edit_list_comments(conf, kinds[i].comment, &subjects);
-        marks->failed |= subjects.failed;
 
         for (size_t at = 0; at < subjects.len; at += strlen(subjects.data + at) + 1)
             if (conf_edit_can_hold(subjects.data + at))

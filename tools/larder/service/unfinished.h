@@ -13,6 +13,7 @@
 #include "common/base/attr.h"
 
 struct buf;
+struct conf_text;
 
 #define UNFINISHED_FILE "unfinished-jobs"
 
@@ -27,11 +28,11 @@ struct buf;
 bool unfinished_check(const struct buf *marks, const char *path) MUST_CHECK;
 /* Counts the marks of a kind that have this subject, or any subject if that is NULL. */
 size_t unfinished_count(const struct buf *marks, const char *kind, const char *subject) MUST_CHECK;
-/* Adds or removes a mark. If `subject` is NULL, it removes all marks of that kind. The caller
- * checks buf_ok(). */
-void unfinished_set(struct buf *marks, const char *kind, const char *subject, bool is_unfinished);
+/* Adds or removes a mark. If `subject` is NULL, it removes all marks of that kind. */
+void unfinished_set(struct conf_text *marks, const char *kind, const char *subject,
+                    bool is_unfinished);
 
 /* Releases up to 1.7.0 kept the marks as comments in server.conf. This adds those to `marks`. */
-void unfinished_read_comments(struct buf *marks, const struct buf *conf);
+void unfinished_read_comments(struct conf_text *marks, const struct buf *conf);
 /* Removes those comments from the text of server.conf. */
 void unfinished_remove_comments(struct buf *conf);

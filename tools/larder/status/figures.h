@@ -23,7 +23,7 @@ void figures_add_bytes_of(struct buf *out, uint64_t bytes, uint64_t total);
 
 /* The master does not track scrubs, so each volume server is asked, within a common deadline. */
 struct scrub_lines {
-    struct http_fetcher *fetcher; /* NULL if it could not be allocated. */
+    struct http_fetcher *fetcher; /* NULL if it could not be created. */
     uint64_t until_ms;
 };
 

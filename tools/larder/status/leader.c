@@ -27,7 +27,7 @@ static struct json *ask_leader(const struct store_status *status, const char *pa
                                         .timeout_ms = LEADER_MS,
                                         .name_timeout_ms = LEADER_MS};
 
-    if (buf_ok(&url) && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
+    if (!http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *text = http_fetch_body(fetcher, &len);
         json = json_parse(text, len, NULL);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
 #include "common/protocol/reports/store_status.h"
@@ -30,10 +31,10 @@ void section_line(unsigned columns, const char *format, ...)
     va_list args;
     va_start(args, format);
     if (vasprintf(&line, format, args) < 0)
-        line = NULL;
+        out_of_memory();
     va_end(args);
 
-    const char *text = line ? line : "(out of memory)";
+    const char *text = line;
     int indent = *text == ' ' ? (int)strspn(text, " ") : 2, column = 0;
     while (*text) {
         int len = word_length(text);

@@ -25,25 +25,24 @@ enum { WORD_SIZE = 1024 };
 
 static char name[WORD_SIZE], secret[WORD_SIZE];
 
-void access_key_sign(const char *access_key, const char *secret_key, const char *token,
+bool access_key_sign(const char *access_key, const char *secret_key, const char *token,
                      struct buf *lines, const struct http_head *head)
 {
     /* A request that has x-amz- headers of its own includes this one, and needs them all signed. */
-    if (!token && http_head_header(head, "x-amz-content-sha256")) {
-        signature_sign_headers(lines, access_key, secret_key, "us-east-1", head, loop_wall_ms());
-        return;
-    }
+    if (!token && http_head_header(head, "x-amz-content-sha256"))
+        return signature_sign_headers(lines, access_key, secret_key, "us-east-1", head,
+                                      loop_wall_ms());
 
     char target[HTTP_HEAD_MAX];
     (void)snprintf(target, sizeof target, "%.*s?%.*s", (int)head->path_len, head->path,
                    (int)head->query_len, head->query);
-    signature_sign(lines, access_key, secret_key, token, head->method_name,
-                   http_head_header(head, "Host"), target, loop_wall_ms());
+    return signature_sign(lines, access_key, secret_key, token, head->method_name,
+                          http_head_header(head, "Host"), target, loop_wall_ms());
 }
 
-static void sign(struct buf *lines, const struct http_head *head)
+static bool sign(struct buf *lines, const struct http_head *head)
 {
-    access_key_sign(name, secret, NULL, lines, head);
+    return access_key_sign(name, secret, NULL, lines, head);
 }
 
 /* Copies the next word of `text` to `word`, and returns the text after the word's delimiter. A word
@@ -171,10 +170,9 @@ static void load_local_admin(const char *path)
         *name = *secret = 0;
 }
 
-static void sign_if_set(void *, struct buf *lines, const struct http_head *head)
+static bool sign_if_set(void *, struct buf *lines, const struct http_head *head)
 {
-    if (*name)
-        sign(lines, head);
+    return *name ? sign(lines, head) : true;
 }
 
 void access_key_drop_secret(void)

@@ -17,9 +17,9 @@ const char *access_key_name(void);
 const char *access_key_secret(void);
 
 /* Appends the headers that sign a request with any access key. `token` is the session token of a
- * temporary access key, and otherwise NULL. */
-void access_key_sign(const char *access_key, const char *secret_key, const char *token,
-                     struct buf *lines, const struct http_head *head);
+ * temporary access key, and otherwise NULL. Returns false if the request cannot be signed. */
+bool access_key_sign(const char *access_key, const char *secret_key, const char *token,
+                     struct buf *lines, const struct http_head *head) MUST_CHECK;
 
 /* Makes the calling thread sign its requests with the access key alone, and never with the cluster
  * secret. Without an access key, the requests are not signed. */

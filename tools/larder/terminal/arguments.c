@@ -11,6 +11,7 @@
 #include <strings.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/options/options.h"
 #include "common/format/network/address.h"
@@ -37,12 +38,12 @@ bool arguments_check_count(const char *command, int count, int min, int max)
     return false;
 }
 
-/* Appends the percent-decoded text. Returns false if an escape is invalid or memory runs out.
- * Decoding never makes the text longer. */
+/* Appends the percent-decoded text. Returns false if an escape is invalid. Decoding never makes
+ * the text longer. */
 static bool add_decoded(struct buf *out, const char *text, size_t len)
 {
-    char *decoded = malloc(len + 1);
-    long n = decoded ? key_decode(decoded, len, text, len) : -1;
+    char *decoded = xmalloc(len + 1);
+    long n = key_decode(decoded, len, text, len);
     if (n > 0)
         buf_add(out, decoded, (size_t)n);
     free(decoded);
@@ -66,7 +67,7 @@ bool arguments_prefix(const char *text, bool raw, struct buf *out)
         output_error("'%s' is not a valid key: a %% must be followed by two hex digits. Write %%25 "
                      "for a literal %%%s",
                      text, has_raw_option ? ", or use --raw" : "");
-    return ok && buf_ok(out);
+    return ok;
 }
 
 bool arguments_key(const char *text, bool raw, struct key *key)
@@ -88,7 +89,7 @@ bool arguments_folder(const char *text, bool raw, struct buf *out)
         return false;
     if (!arguments_is_folder(buf_text(out)))
         buf_addc(out, '/');
-    return buf_ok(out);
+    return true;
 }
 
 bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *out)
@@ -112,9 +113,8 @@ const char *arguments_join(const struct buf *prefix, const char *rest, struct ke
     SCOPED_BUF bytes = {};
     buf_add(&bytes, prefix->data, prefix->len);
     buf_adds(&bytes, rest);
-    enum status st = buf_ok(&bytes) ? key_from_bytes(key, bytes.data, bytes.len) : ST_NO_MEMORY;
-    if (st)
-        return st == ST_NO_MEMORY ? status_text(st) : "a key must have 2 to 1024 bytes and no NUL";
+    if (key_from_bytes(key, bytes.data, bytes.len))
+        return "a key must have 2 to 1024 bytes and no NUL";
     if (key_is_admin(key->bytes, key->len))
         return "keys that begin with /admin/ are reserved; use another prefix";
     return NULL;
@@ -127,11 +127,7 @@ static int by_name(const void *a, const void *b)
 
 bool arguments_names_differ(char *const *args, size_t count, bool raw)
 {
-    struct buf *paths = calloc(count, sizeof *paths);
-    if (!paths) {
-        output_error("out of memory");
-        return false;
-    }
+    struct buf *paths = xcalloc(count, sizeof *paths);
 
     bool ok = true;
     for (size_t i = 0; i < count && ok; i++)
@@ -376,11 +372,7 @@ static enum options_result parse(const struct option_program *program, int argc,
     size_t shared_count = countof(shared);
     struct option_program combined = *program;
     combined.count += shared_count;
-    struct option_spec *options = calloc(combined.count, sizeof *options);
-    if (!options) {
-        output_error("out of memory");
-        return OPTIONS_BAD;
-    }
+    struct option_spec *options = xcalloc(combined.count, sizeof *options);
     memcpy(options, program->options, program->count * sizeof *options);
     memcpy(options + program->count, shared, sizeof shared);
     combined.options = options;

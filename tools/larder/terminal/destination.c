@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "tools/larder/files/tree.h"
@@ -34,12 +35,11 @@ bool destination_fail(struct destination *output, const char *what)
 static bool open_temp(struct destination *output)
 {
     uint32_t suffix;
-    char *temp;
     size_t name_len = strlen(tree_name(output->file));
     size_t len = strlen(output->file) - (name_len > NAME_MAX / 2 ? name_len : 0);
-    if (getrandom(&suffix, sizeof suffix, 0) < 0 ||
-        asprintf(&temp, "%.*s.larder-%08" PRIx32, (int)len, output->file, suffix) < 0)
+    if (getrandom(&suffix, sizeof suffix, 0) < 0)
         return destination_fail(output, "could not write");
+    char *temp = xasprintf("%.*s.larder-%08" PRIx32, (int)len, output->file, suffix);
 
     struct stat old;
     bool replaces =
@@ -80,9 +80,7 @@ bool destination_open(struct destination *output, const char *file, int dir, con
     *output = (struct destination){.fd = -1, .dir = AT_FDCWD, .shown = file};
     if (name) {
         output->dir = dir;
-        output->file = strdup(name);
-        if (!output->file)
-            return destination_fail(output, "could not write");
+        output->file = xstrdup(name);
         return open_temp(output);
     }
 
@@ -104,9 +102,7 @@ bool destination_open(struct destination *output, const char *file, int dir, con
 
     output->file = realpath(file, NULL);
     if (!output->file)
-        output->file = strdup(file);
-    if (!output->file)
-        return destination_fail(output, "could not write");
+        output->file = xstrdup(file);
 
     if (stat(output->file, &info) != 0 || S_ISREG(info.st_mode))
         return open_temp(output);
@@ -156,11 +152,7 @@ bool destination_show(struct destination *output, const char *data, size_t len)
     else
         control_filter_end(&output->filter, &shown);
 
-    bool good;
-    if (buf_ok(&shown))
-        good = destination_write(output, shown.data, shown.len);
-    else
-        good = destination_fail(output, "could not write to");
+    bool good = destination_write(output, shown.data, shown.len);
     output->written = before + len; /* This includes bytes that the filter has buffered. */
     return good;
 }

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
@@ -86,10 +87,8 @@ static PRINTF_LIKE(2, 0) void print_locked(FILE *stream, const char *format, va_
     }
 
     int len = vasprintf(&text, format, args);
-    if (len < 0) {
-        (void)fputs("(out of memory)", stream);
-        return;
-    }
+    if (len < 0)
+        out_of_memory();
     if (current_observer)
         current_observer(stream == stdout ? OUTPUT_RESULT : OUTPUT_ERROR, text);
     write_locked(stream, text, (size_t)len);
@@ -190,9 +189,7 @@ struct progress {
 
 struct progress *progress_new(const char *label, const char *unit, uint64_t total)
 {
-    struct progress *progress = calloc(1, sizeof *progress);
-    if (!progress)
-        return NULL;
+    struct progress *progress = xcalloc(1, sizeof *progress);
     (void)pthread_mutex_init(&progress->lock, NULL);
     progress->figures =
         (struct progress_figures){.label = label, .unit = unit, .total = total, .part = -1};

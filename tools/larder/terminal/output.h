@@ -44,9 +44,9 @@ bool output_flush(void) MUST_CHECK;
 struct progress;
 struct buf;
 
-/* Creates a progress indicator, or returns NULL if memory runs out. `label` ("scanning") and `unit`
- * ("files") must outlive it. `total` is the expected number of units. If that is not known, pass 0,
- * and optionally report fractions with progress_advance(). */
+/* Creates a progress indicator. `label` ("scanning") and `unit` ("files") must outlive it. `total`
+ * is the expected number of units. If that is not known, pass 0, and optionally report fractions
+ * with progress_advance(). */
 struct progress *progress_new(const char *label, const char *unit, uint64_t total) MUST_CHECK;
 
 /* Creates an indicator that counts bytes. Also returns NULL if standard error is not a terminal. */

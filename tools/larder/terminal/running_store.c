@@ -18,8 +18,7 @@ static bool contains(int at, const char *dir, const char *name, const char *text
 {
     SCOPED_BUF path = {}, content = {};
     buf_addf(&path, "%s/%s", dir, name);
-    return buf_ok(&path) && !durable_read(at, path.data, &content) &&
-           strstr(buf_text(&content), text);
+    return !durable_read(at, path.data, &content) && strstr(buf_text(&content), text);
 }
 
 static bool shares_namespace(const char *pid, const char *kind)

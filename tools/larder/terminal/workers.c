@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -69,10 +70,7 @@ static void *worker_run(void *arg)
  * failure indicates a problem that the user has to fix. */
 struct workers *workers_new(unsigned threads, const struct workers_callbacks *work)
 {
-    struct workers *workers = calloc(1, sizeof *workers + threads * sizeof(struct worker));
-    if (!workers)
-        return NULL;
-
+    struct workers *workers = xcalloc(1, sizeof *workers + threads * sizeof(struct worker));
     workers->work = *work;
     (void)pthread_mutex_init(&workers->lock, NULL);
     (void)pthread_cond_init(&workers->has_item, NULL);
@@ -110,14 +108,11 @@ void workers_submit(struct workers *workers, void *item)
     (void)pthread_cond_signal(&workers->has_item);
 }
 
-enum status workers_submit_copy(struct workers *workers, const void *item, size_t size)
+void workers_submit_copy(struct workers *workers, const void *item, size_t size)
 {
-    void *copy = malloc(size);
-    if (!copy)
-        return ST_NO_MEMORY;
+    void *copy = xmalloc(size);
     memcpy(copy, item, size);
     workers_submit(workers, copy);
-    return ST_OK;
 }
 
 /* workers_new() also calls this to clean up after a failure, when there are states but no
@@ -154,9 +149,7 @@ struct throttle {
 
 struct throttle *throttle_new(unsigned long long rate)
 {
-    struct throttle *throttle = calloc(1, sizeof *throttle);
-    if (!throttle)
-        return NULL;
+    struct throttle *throttle = xcalloc(1, sizeof *throttle);
     throttle->rate = (double)rate / 1000;
     (void)pthread_mutex_init(&throttle->lock, NULL);
     return throttle;

@@ -28,7 +28,7 @@ struct workers *workers_new(unsigned threads, const struct workers_callbacks *wo
 void workers_submit(struct workers *workers, void *item);
 
 /* Like workers_submit(), but adds a copy of `size` bytes, which work() must free. */
-enum status workers_submit_copy(struct workers *workers, const void *item, size_t size) MUST_CHECK;
+void workers_submit_copy(struct workers *workers, const void *item, size_t size);
 
 /* Waits until all items are processed, then stops and frees the workers. `workers` may be NULL. */
 void workers_finish(struct workers *workers);
@@ -36,8 +36,7 @@ void workers_finish(struct workers *workers);
 /* A limit on the combined transfer rate of several threads. */
 struct throttle;
 
-/* Creates a throttle for `rate` bytes per second, or without a limit if `rate` is 0. Returns NULL
- * if memory runs out. */
+/* Creates a throttle for `rate` bytes per second, or without a limit if `rate` is 0. */
 struct throttle *throttle_new(unsigned long long rate) MUST_CHECK;
 void throttle_free(struct throttle *throttle);
 

@@ -12,6 +12,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/access/accounts/link_entry.h"
 #include "common/access/checksum.h"
 #include "common/access/payload.h"
 #include "common/access/signature.h"
@@ -378,13 +379,23 @@ TEST(basic_authentication_needs_the_secret_key_of_a_real_account)
         ck_row(authenticate(row->request) == row->expected);
 }
 
+TEST(a_target_with_an_invalid_escape_cannot_be_signed)
+{
+    SCOPED_BUF lines = {}, target = {};
+    buf_adds(&target, "/b/%zz");
+
+    ck_assert(!signature_sign(&lines, "K", "secret", NULL, "GET", "h", target.data, 0));
+    ck_assert(!signature_presign_link(&target, LINK_ENTRY "a", "secret", 0));
+    ck_assert(!signature_presign(&target, "K", "secret", NULL, "h", 60, 0));
+}
+
 /* --- Signing keys. Each is derived from a secret key and a scope, which includes the day. --- */
 
 static enum status check_signed_by(const char *access_key, const char *secret)
 {
     struct buf text = {};
     buf_adds(&text, "GET /b/k HTTP/1.1\r\nHost: h\r\n");
-    signature_sign(&text, access_key, secret, NULL, "GET", "h", "/b/k", context.now_ms);
+    ck_assert(signature_sign(&text, access_key, secret, NULL, "GET", "h", "/b/k", context.now_ms));
     enum status st = authenticate(buf_text(&text));
     buf_free(&text);
     return st;
@@ -490,8 +501,8 @@ TEST(any_key_can_be_granted_and_signed_for)
         key_encode(&target, key, random_below(sizeof key));
         SCOPED_BUF request = {};
         buf_addf(&request, "GET %s HTTP/1.1\r\nHost: h\r\n", buf_text(&target));
-        signature_sign(&request, "K", "secret", NULL, "GET", "h", buf_text(&target),
-                       context.now_ms);
+        ck_assert(signature_sign(&request, "K", "secret", NULL, "GET", "h", buf_text(&target),
+                                 context.now_ms));
 
         ck_ok(authenticate(buf_text(&request)));
         ck_assert(account_may(signer.account, RIGHT_READ, key, sizeof key));

@@ -44,7 +44,7 @@ static void export_lines(const char *lines, struct buf *file)
     struct account_table table = {};
     load(&table, lines);
     account_table_set(&table, WEB_SECRET_ENTRY, WEB_SECRET_ENTRY " hidden download");
-    account_export(&table, GUARD, file);
+    ck_assert(account_export(&table, GUARD, file));
     account_table_free(&table);
 }
 

@@ -14,7 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/access/accounts/account_export.h"
 #include "common/access/accounts/account_groups.h"
+#include "common/access/accounts/account_links.h"
 #include "common/access/accounts/account_merge.h"
 #include "common/access/accounts/account_overrides.h"
 #include "common/access/accounts/account_request.h"
@@ -49,7 +51,7 @@ static enum status import_into(struct account_table *into, const char *lines)
     for (struct account_entry *entry = into->first; entry; entry = entry->next)
         entry->in_file = false;
     enum status st = account_merge(into, &file, SOURCE_IMPORT, &why);
-    account_overrides_update(into);
+    ck_assert(account_overrides_update(into));
     return st;
 }
 
@@ -115,7 +117,9 @@ static bool post(const char *action, const char *json_members)
 
     bool is_for_group = strstr(json_members, "'group'") != NULL;
     bool is_accepted = is_for_group ? apply_group_request(&body) : apply_account_request(&body);
-    account_overrides_update(&table);
+
+    /* A refused request may leave an invalid line. */
+    ck_assert(account_overrides_update(&table) || !is_accepted);
     return is_accepted;
 }
 
@@ -505,6 +509,37 @@ TEST(a_user_can_be_in_32_groups_of_32_policies_but_no_more)
     ck_assert_str_eq(group->policies.names[0], "64");
     ck_assert_str_eq(group->policies.names[MOST_POLICIES - 1], "95");
     wire_memory_free(&list.memory);
+}
+
+/* A later release may store a line that this one cannot parse. That line may be a member's or a
+ * service account's, so nothing that depends on those may succeed. */
+TEST(an_invalid_stored_line_is_not_skipped)
+{
+    struct account_table stored = {};
+    ck_assert(account_table_parse(&stored, "5 0\n"
+                                           "5 0 0 root s admin #+keys\n"
+                                           "5 0 0 " GROUP_G "policies=\n"));
+    account_table_set(&stored, "ann", "ann" IAM "later=1 parent=root #+groups overrides=readonly");
+
+    SCOPED_ACCOUNT_TEXT ann = {};
+    ck_assert_int_eq(account_request_find(&stored, "ann", &ann), ST_CORRUPT);
+    ck_assert(!account_links_remove_children(&stored, "root"));
+    ck_assert(!account_overrides_update(&stored));
+
+    account_text_set(&ann, DETAIL_POLICIES, "readonly");
+    ck_assert(!account_overrides_keep(&stored, "ann", &ann));
+
+    struct group_list list;
+    ck_assert(!account_groups_list(&stored, &list));
+    wire_memory_free(&list.memory);
+
+    SCOPED_BUF text = {};
+    ck_assert(!account_export(&stored, "", &text));
+    ck_assert_uint_eq(text.len, 0);
+
+    buf_adds(&text, "bob s read\n");
+    ck_assert_int_eq(account_merge(&stored, &text, SOURCE_IMPORT, &why), ST_CORRUPT);
+    account_table_free(&stored);
 }
 
 int main(void)

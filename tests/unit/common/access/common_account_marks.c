@@ -270,7 +270,7 @@ TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
     struct account_table normalized = {};
     SCOPED_BUF why = {};
     ck_assert_int_eq(account_merge(&normalized, &mirror, SOURCE_SEPARATE, &why), ST_OK);
-    revision_line_add(&mirror, table.revision, &normalized);
+    ck_assert(revision_line_add(&mirror, table.revision, &normalized));
 
     ck_assert_int_eq(account_merge(&table, &mirror, SOURCE_MIRROR, &why), ST_OK);
     ck_assert_str_eq(buf_text(&table.refused), "");

@@ -38,7 +38,6 @@ static void commit(struct account_table *table, uint64_t now_ms)
 {
     buf_clear(&stored_form);
     account_table_commit(table, now_ms, &stored_form);
-    ck_assert(buf_ok(&stored_form));
 
     account_table_free(table);
     ck_assert(account_table_parse(table, stored_form.data));
@@ -67,7 +66,7 @@ static void write_mirror(const struct account_table *table)
     buf_clear(&file);
     const bool only_confirmed = false;
     account_table_add_lines(table, only_confirmed, &file);
-    revision_line_add(&file, table->revision, table);
+    ck_assert(revision_line_add(&file, table->revision, table));
 }
 
 /* Writes a mirror as an earlier release did. */
@@ -77,14 +76,14 @@ static void write_mirror_without_base(const struct account_table *table)
     buf_clear(&file);
     const bool only_confirmed = false;
     account_table_add_lines(table, only_confirmed, &file);
-    revision_line_add(&file, table->revision, &no_base);
+    ck_assert(revision_line_add(&file, table->revision, &no_base));
 }
 
 /* Writes a mirror of the table in which an operator has replaced the accounts with `lines`. */
 static void write_edited_mirror(const struct account_table *table, const char *lines)
 {
     write_file(lines);
-    revision_line_add(&file, table->revision, table);
+    ck_assert(revision_line_add(&file, table->revision, table));
 }
 
 /* Merges the file that was written last into the store, and commits any change. */
@@ -377,7 +376,7 @@ static void add_revision_line(uint64_t revision, const char *base_lines)
     SCOPED_BUF why = {};
     ck_assert_int_eq(account_merge(&base, &lines, SOURCE_SEPARATE, &why), ST_OK);
 
-    revision_line_add(&file, revision, &base);
+    ck_assert(revision_line_add(&file, revision, &base));
     account_table_free(&base);
 }
 

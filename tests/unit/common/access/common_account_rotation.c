@@ -238,7 +238,7 @@ TEST(no_old_file_revives_a_secret_key)
 
         /* Complete the mirror of that table, and then rotate all secret keys. */
         buf_adds(&mirror, imported.data);
-        revision_line_add(&mirror, table.revision, &table);
+        ck_assert(revision_line_add(&mirror, table.revision, &table));
         size_t limit = stored_form.len + row->spare_bytes;
         ck_row(rotate(table.revision, secrets.data, limit) == ST_OK);
         commit(limit);
@@ -313,7 +313,7 @@ TEST(a_leak_demands_a_rotation_that_no_edit_undoes)
 
         /* `larder server` makes this edit if its root password is changed back. */
         buf_adds(&mirror, "root old admin #+keys\n");
-        revision_line_add(&mirror, table.revision, &table);
+        ck_assert(revision_line_add(&mirror, table.revision, &table));
         ck_row(revives(mirror.data, SOURCE_MIRROR) == row->can_return);
         reset();
     }

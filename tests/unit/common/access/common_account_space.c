@@ -33,7 +33,6 @@ static void commit(void)
     buf_clear(&stored_form);
     account_table_commit(&table, 0, &stored_form);
     account_table_free(&table);
-    ck_assert(buf_ok(&stored_form));
     ck_assert(account_table_parse(&table, stored_form.data));
 }
 
@@ -103,7 +102,7 @@ TEST(no_old_file_brings_back_a_dropped_service_account)
         ck_row(account_merge(&table, &file, row->source, &why) == ST_OK);
         commit();
         if (row->has_revision_line)
-            revision_line_add(&file, table.revision, &table);
+            ck_assert(revision_line_add(&file, table.revision, &table));
 
         const size_t tiny_limit = 1;
         account_space_reclaim(&table, tiny_limit, DAYS_AFTER_EXPIRY(99), &removed_names);

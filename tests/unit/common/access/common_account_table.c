@@ -27,7 +27,6 @@ static void commit(void)
     now_ms += 1000;
     buf_clear(&text);
     account_table_commit(&table, now_ms, &text);
-    ck_assert(buf_ok(&text));
 
     account_table_free(&table);
     ck_assert(account_table_parse(&table, text.data));

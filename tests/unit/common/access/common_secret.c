@@ -60,7 +60,7 @@ TEST(a_signature_is_for_one_request_and_15_minutes)
         struct http_head head;
         elapsed_s = 0;
         buf_adds(&text, "GET /path?a=1 HTTP/1.1\r\nHost: h\r\n\r\n");
-        http_signing_apply(&text);
+        ck_assert(http_signing_apply(&text));
 
         replace(&text, row->from, row->to);
         elapsed_s = row->after_s;
@@ -79,7 +79,7 @@ static void redirect(struct buf *target, enum ticket_for server, const char *hol
     replace(target, "/", "http://h/");
     if (holder)
         secret_add_holder(target, holder);
-    secret_add_ticket(target, server, request);
+    ck_assert(secret_add_ticket(target, server, request));
     replace(target, "http://h", "");
 }
 
@@ -187,13 +187,25 @@ TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
     FOR_EACH (row, rows) {
         SCOPED_BUF lines = {};
         elapsed_s = 0;
-        secret_add_browser(&lines, head_of("GET", "/path", ""), "192.0.2.1");
+        ck_assert(secret_add_browser(&lines, head_of("GET", "/path", ""), "192.0.2.1"));
         replace(&lines, row->from, row->to);
         elapsed_s = row->after_s;
         const struct http_head *head = head_of("GET", or_else(row->target, "/path"), lines.data);
         assert_text(row->name, secret_proven_browser(head), row->proven);
         ck_assert(!secret_has_signed(head));
     }
+}
+
+TEST(a_path_with_an_invalid_escape_cannot_be_signed)
+{
+    SCOPED_BUF lines = {}, url = {};
+    struct http_head head = {.method_name = "GET", .path = "/%zz", .path_len = 4, .query = ""};
+    buf_adds(&url, "http://h/%zz");
+    use_secret(CLUSTER_SECRET);
+
+    ck_assert(!secret_sign(secret_of_process(), &lines, &head));
+    ck_assert(!secret_add_browser(&lines, &head, "192.0.2.1"));
+    ck_assert(!secret_add_ticket(&url, TICKET_FOR_VOLUME, &head));
 }
 
 TEST(without_a_secret_no_signature_is_valid)

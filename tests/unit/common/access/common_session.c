@@ -161,8 +161,8 @@ static enum status send_request(const struct session_key *key, unsigned after_s,
     const struct signature_context context = {.now_ms = (NOW_S + after_s) * 1000,
                                               .age_ms = age_s * UINT64_C(1000),
                                               .sessions = !is_native};
-    signature_sign(&lines, key->access_key, key->secret, key->token.data, "GET", "h", "/",
-                   context.now_ms);
+    ck_assert(signature_sign(&lines, key->access_key, key->secret, key->token.data, "GET", "h", "/",
+                             context.now_ms));
     credentials_set_time(credentials, context.now_ms);
     enum status status =
         signature_check(credentials, head_of("GET", "/", lines.data), &context, &signer);
@@ -309,6 +309,9 @@ TEST(an_identity_gets_what_the_options_grant_now)
         {"an admin", "admin ann   larder", .grants = "(admin)"},
         {"an unknown kind", .description = "root ann   larder"},
         {"another audience", .description = "s3 job   other"},
+        {"33 claimed policies",
+         .description =
+             "s3 ann  a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q,r,s,t,u,v,w,x,y,z,0,1,2,3,4,5,6 jobs"},
         {"a NUL", .description = "s3 job%00x   jobs"},
     };
 

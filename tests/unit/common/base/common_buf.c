@@ -1,7 +1,6 @@
-/* Tests the growing byte buffer: it keeps what is added, and remembers a failure. */
+/* Tests the growing byte buffer: it keeps what is added in order. */
 #include "common/base/buf.h"
 
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +9,6 @@
 TEST(empty_buffer_is_an_empty_text)
 {
     struct buf b = {};
-    ck_assert(buf_ok(&b));
     ck_assert_str_eq(buf_text(&b), "");
     ck_assert_uint_eq(b.len, 0);
     buf_free(&b);
@@ -24,7 +22,6 @@ TEST(additions_follow_each_other)
     buf_addc(&b, ' ');
     buf_add(&b, "two!!", 3);
     buf_addf(&b, " %d%s", 3, "!");
-    ck_assert(buf_ok(&b));
     ck_assert_str_eq(buf_text(&b), "one two 3!");
     ck_assert_uint_eq(b.len, strlen("one two 3!"));
     buf_free(&b);
@@ -47,7 +44,6 @@ TEST(grows_to_megabytes)
     struct buf b = {};
     for (int i = 0; i < 300000; i++)
         buf_addf(&b, "%07d,", i);
-    ck_assert(buf_ok(&b));
     ck_assert_uint_eq(b.len, (size_t)8 * 300000);
     ck_assert_int_eq(memcmp(b.data + (size_t)8 * 299999, "0299999,", 9), 0);
     buf_free(&b);
@@ -91,34 +87,6 @@ TEST(clear_keeps_the_memory)
     ck_assert_uint_eq(b.len, 0);
     ck_assert_str_eq(buf_text(&b), "");
     ck_assert_uint_eq(b.cap, cap);
-    buf_free(&b);
-}
-
-/* An addition that exceeds any memory fails. The buffer remembers that, and ignores later
- * additions. */
-TEST(failure_is_remembered)
-{
-    struct buf b = {};
-    buf_adds(&b, "kept");
-    volatile size_t far_too_much = SIZE_MAX - 2;
-    buf_add(&b, "x", far_too_much);
-    ck_assert(!buf_ok(&b));
-    buf_adds(&b, "dropped");
-    ck_assert(!buf_ok(&b));
-    ck_assert_str_eq(buf_text(&b), "kept");
-    buf_free(&b);
-}
-
-TEST(clear_forgets_the_failure)
-{
-    struct buf b = {};
-    volatile size_t far_too_much = SIZE_MAX - 2;
-    buf_add(&b, "x", far_too_much);
-    ck_assert(!buf_ok(&b));
-    buf_clear(&b);
-    ck_assert(buf_ok(&b));
-    buf_adds(&b, "again");
-    ck_assert_str_eq(buf_text(&b), "again");
     buf_free(&b);
 }
 

@@ -11,7 +11,6 @@ static void check_string(const char *bytes, size_t len, const char *expected)
 {
     struct buf out = {};
     json_add_string(&out, bytes, len);
-    ck_assert(buf_ok(&out));
     ck_assert_str_eq(buf_text(&out), expected);
     buf_free(&out);
 }

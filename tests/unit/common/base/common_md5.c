@@ -197,14 +197,15 @@ static enum status hash_abc_incrementally(unsigned char digest[MD5_SIZE])
 {
     struct md5 *md5 = md5_new();
     if (!md5)
-        return ST_NO_MEMORY;
+        return ST_INTERNAL;
     md5_update(md5, "abc", 3);
     enum status st = md5_finish(md5, digest);
     md5_free(md5);
     return st;
 }
 
-/* OpenSSL gets one more allocation in each round, until the digest succeeds. */
+/* OpenSSL gets one more allocation in each round, until the digest succeeds. It always gets the
+ * first, because the process exits if it cannot allocate a context. */
 TEST(reports_failures_and_recovers)
 {
     unsigned char digest[MD5_SIZE];
@@ -215,7 +216,7 @@ TEST(reports_failures_and_recovers)
 
     for (int incremental = 0; incremental <= 1; incremental++) {
         enum status st;
-        long limit = 0;
+        long limit = 1;
         do {
             ck_assert_int_lt(limit, 100);
             memset(digest, 0, sizeof digest);
@@ -223,7 +224,7 @@ TEST(reports_failures_and_recovers)
             st = incremental ? hash_abc_incrementally(digest) : md5_pair("a", 1, "bc", 2, digest);
             allocations_left = -1;
         } while (st);
-        ck_assert_int_gt(limit, 1);
+        ck_assert_int_gt(limit, 2);
         check_digest(digest, "900150983cd24fb0d6963f7d28e17f72");
     }
 }

@@ -9,7 +9,6 @@
 
 static void assert_text_and_free(struct buf *out, const char *text)
 {
-    ck_assert(buf_ok(out));
     ck_assert_str_eq(buf_text(out), text);
     buf_free(out);
 }

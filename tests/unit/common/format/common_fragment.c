@@ -174,7 +174,7 @@ TEST(a_record_has_the_form_for_fragments_only_while_it_has_fragments)
     const struct key key = key_a();
     struct record record = sample_record();
     struct record copy = {.state = KEY_LIVE, .naming = NAMING_MKV, .md5 = MD5_A};
-    ck_assert_int_eq(record_copy_files(&copy, &record), ST_OK);
+    record_copy_files(&copy, &record);
 
     SCOPED_BUF value = {};
     ck_assert(record_encode(&copy, &key, &value));
@@ -214,8 +214,7 @@ TEST(a_current_file_as_garbage_and_a_manifest_with_another_md5_are_violations)
 
     record.md5[0] = 'b';
     const struct object_file first_file = record_file(&record, 0);
-    ck_assert_int_eq(record_add_garbage(&record, record.generation, NAMING_LARDER, first_file),
-                     ST_OK);
+    record_add_garbage(&record, record.generation, NAMING_LARDER, first_file);
 
     ck_assert_uint_eq(record_violations(&record, &key),
                       CURRENT_FILE_IS_GARBAGE | MANIFEST_HAS_ANOTHER_MD5);

@@ -121,7 +121,6 @@ TEST(every_byte_survives_a_round_trip)
         bytes[i] = (char)i;
     struct buf out = {};
     key_encode(&out, bytes, sizeof bytes);
-    ck_assert(buf_ok(&out));
     struct key key;
     ck_assert_int_eq(key_from_path(&key, out.data, out.len), ST_OK);
     ck_assert_uint_eq(key.len, sizeof bytes);

@@ -129,7 +129,7 @@ TEST(a_hold_keeps_the_other_headers)
     struct buf text = {};
     buf_adds(&text, "Larder-Legal-Hold: OFF\n" LOCK TYPE);
     struct meta meta = {.headers = buf_text(&text)};
-    ck_assert_int_eq(meta_add_hold(&meta, &text), ST_OK);
+    meta_add_hold(&meta, &text);
     ck_assert_str_eq(meta.headers, TYPE LOCK "Larder-Legal-Hold: ON\n");
     buf_free(&text);
 }

@@ -129,18 +129,16 @@ START_TEST(garbage_is_due_copy_by_copy)
     record_init(&rec);
     rec.state = KEY_LIVE;
 
-    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 100),
-                     ST_OK);
-    ck_assert_int_eq(record_add_late_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1"), 200),
-                     ST_OK);
+    record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 100);
+    record_add_late_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1"), 200);
     ck_assert(!record_has_due(&rec, 99));
     ck_assert(record_has_due(&rec, 100));
 
-    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 50), ST_OK);
+    record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"), 50);
     ck_assert(!record_has_due(&rec, 99)); /* The later time counts. */
 
     /* Garbage without a time is due at once. */
-    ck_assert_int_eq(record_add_garbage(&rec, 3, NAMING_LARDER, replica_at("h:1")), ST_OK);
+    record_add_garbage(&rec, 3, NAMING_LARDER, replica_at("h:1"));
     ck_assert(record_has_due(&rec, 1));
 
     record_drop_garbage(&rec, 3, replica_at("h:1"));
@@ -367,7 +365,7 @@ START_TEST(generations_only_grow)
     rec.has_tombstone = true;
     rec.tombstone = 7000;
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 7001);
-    ck_assert_int_eq(record_add_garbage(&rec, 9000, NAMING_LARDER, replica_at("h:1")), ST_OK);
+    record_add_garbage(&rec, 9000, NAMING_LARDER, replica_at("h:1"));
     ck_assert_uint_eq(record_next_generation(&rec, 1000), 9001);
     ck_assert_uint_eq(record_next_generation(&rec, 9500), 9500);
     record_free(&rec);
@@ -443,9 +441,9 @@ START_TEST(lists_of_garbage_and_holders)
     struct record rec;
     record_init(&rec);
 
-    ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1")), ST_OK);
-    ck_assert_int_eq(record_add_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1")), ST_OK);
-    ck_assert_int_eq(record_add_garbage(&rec, 1, NAMING_MKV, replica_at("h:2")), ST_OK);
+    record_add_garbage(&rec, 1, NAMING_LARDER, replica_at("h:1"));
+    record_add_garbage(&rec, 2, NAMING_LARDER, replica_at("h:1"));
+    record_add_garbage(&rec, 1, NAMING_MKV, replica_at("h:2"));
     ck_assert_uint_eq(rec.garbage.count, 3);
 
     /* Dropping garbage removes only that generation at that location, and may be repeated. */
@@ -456,8 +454,8 @@ START_TEST(lists_of_garbage_and_holders)
     ck_assert_str_eq(rec.garbage.list[1].location, "h:2");
     ck_assert_int_eq(rec.garbage.list[1].naming, NAMING_MKV);
 
-    ck_assert_int_eq(record_add_holder(&rec, "h:1"), ST_OK);
-    ck_assert_int_eq(record_add_holder(&rec, "h:2"), ST_OK);
+    record_add_holder(&rec, "h:1");
+    record_add_holder(&rec, "h:2");
     record_drop_holder(&rec, "h:1");
     ck_assert_uint_eq(rec.holder_count, 1);
     ck_assert_str_eq(rec.holders[0], "h:2");
@@ -473,22 +471,22 @@ START_TEST(holders_and_maybes)
     struct record rec;
     record_init(&rec);
 
-    ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
-    ck_assert_int_eq(record_add_maybe(&rec, "h:2"), ST_OK);
-    ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
+    record_add_maybe(&rec, "h:1");
+    record_add_maybe(&rec, "h:2");
+    record_add_maybe(&rec, "h:1");
     ck_assert_uint_eq(rec.maybe_count, 2);
 
     /* A holder leaves the other list, and is not added to it again. */
-    ck_assert_int_eq(record_add_holder(&rec, "h:1"), ST_OK);
+    record_add_holder(&rec, "h:1");
     ck_assert_uint_eq(rec.maybe_count, 1);
     ck_assert_str_eq(rec.maybes[0], "h:2");
-    ck_assert_int_eq(record_add_maybe(&rec, "h:1"), ST_OK);
+    record_add_maybe(&rec, "h:1");
     ck_assert_uint_eq(rec.maybe_count, 1);
 
     /* A deletion makes all garbage due, and moves the holders to the other list. */
     rec.state = KEY_LIVE;
-    ck_assert_int_eq(record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:3"), 99), ST_OK);
-    ck_assert_int_eq(record_mark_deleted(&rec), ST_OK);
+    record_add_late_garbage(&rec, 1, NAMING_LARDER, replica_at("h:3"), 99);
+    record_mark_deleted(&rec);
     ck_assert(record_has_due(&rec, 1));
     ck_assert_uint_eq(rec.holder_count, 0);
     ck_assert_uint_eq(rec.maybe_count, 2);

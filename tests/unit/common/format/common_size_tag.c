@@ -2,17 +2,15 @@
 #include "common/format/objects/size_tag.h"
 #include "tests/unit/suite.h"
 
-TEST(a_lost_etag_does_not_leave_only_the_size)
+TEST(the_etag_is_kept)
 {
-    struct buf match = {};
-    /* The buffer is empty because the allocation for its ETag has failed. */
-    match.failed = true;
+    SCOPED_BUF match = {};
+    buf_adds(&match, "\"abc\"");
 
     const uint64_t object_size = 5;
-    ck_assert(!size_tag_add(&match, object_size));
+    ck_assert(size_tag_add(&match, object_size));
 
-    ck_assert(!buf_ok(&match));
-    buf_free(&match);
+    ck_assert_str_eq(match.data, "\"size=5;abc\"");
 }
 
 int main(void)

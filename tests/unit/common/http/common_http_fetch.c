@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/loop.h"
+#include "common/http/client/http_signing.h"
 #include "tests/unit/common/http/http_peer.h"
 #include "tests/unit/suite.h"
 
@@ -50,6 +51,39 @@ TEST(blocking_fetches)
 
     http_fetcher_free(fetcher);
     http_fetcher_free(NULL);
+}
+
+TEST(an_endless_response_is_refused)
+{
+    struct http_fetcher *fetcher = http_fetcher_new();
+    struct http_call_spec spec = {.method = "GET", .url = url("/endless")};
+
+    ck_assert_int_eq(http_fetch(fetcher, &spec), ST_PEER);
+    ck_assert_str_eq(http_fetch_why(fetcher), "the response is too large");
+
+    spec.url = url("/hello");
+    ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
+    http_fetcher_free(fetcher);
+}
+
+static bool fail_to_sign(void *, struct buf *, const struct http_head *)
+{
+    return false;
+}
+
+TEST(a_request_that_cannot_be_signed_is_not_sent)
+{
+    struct http_fetcher *fetcher = http_fetcher_new();
+    const struct http_call_spec spec = {.method = "GET", .url = url("/hello")};
+
+    http_signing_override(fail_to_sign, NULL);
+    ck_assert_int_eq(http_fetch(fetcher, &spec), ST_INTERNAL);
+    ck_assert_str_eq(http_fetch_why(fetcher), "internal error (the request could not be signed)");
+    ck_assert_int_eq(atomic_load(&connections), 0);
+
+    http_signing_override(NULL, NULL);
+    ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
+    http_fetcher_free(fetcher);
 }
 
 static void *interrupt_soon(void *arg)

@@ -472,23 +472,14 @@ END_TEST
 /* Only a reset tells an HTTP/1.0 client that the response is incomplete. */
 START_TEST(pieces_that_break_off)
 {
-    static const char *const requests[] = {"GET /cut?3 HTTP/1.0\r\n\r\n",
-                                           "GET /starved HTTP/1.0\r\n\r\n",
-                                           "GET /starved?end HTTP/1.0\r\n\r\n"};
-    log_set_level((enum log_level)(LOG_ERROR + 1)); /* The server rightly logs an error. */
+    client_send(client, "GET /cut?3 HTTP/1.0\r\n\r\n");
 
-    for (size_t i = 0; i < countof(requests); i++) {
-        client_free(client);
-        client = client_new();
-        client_send(client, requests[i]);
-
-        ssize_t n;
-        do
-            n = recv(client->fd, client->bytes, sizeof client->bytes, 0);
-        while (n > 0);
-        ck_assert_int_lt(n, 0);
-        ck_assert_int_eq(errno, ECONNRESET);
-    }
+    ssize_t n;
+    do
+        n = recv(client->fd, client->bytes, sizeof client->bytes, 0);
+    while (n > 0);
+    ck_assert_int_lt(n, 0);
+    ck_assert_int_eq(errno, ECONNRESET);
 }
 END_TEST
 

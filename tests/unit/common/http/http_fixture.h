@@ -185,32 +185,6 @@ static inline void start_pieces(struct http_request *req)
     http_reply_piece(req, "", 0, piece_drained, flow);
 }
 
-static inline void starved_drained(void *arg, bool alive)
-{
-    struct flow *flow = arg;
-    ck_assert(!alive);
-    http_reply_end(flow->req, true);
-    flow_free(flow);
-}
-
-/* Sends a piece that is too large for any memory. /starved?end does not wait for the result. */
-static inline void starve(void *arg, bool)
-{
-    size_t len;
-    struct flow *flow = arg;
-    http_reply_piece(flow->req, flow->body.data, SIZE_MAX / 2, starved_drained, flow);
-    if (*http_request_query(flow->req, &len)) {
-        http_reply_end(flow->req, true);
-        flow_free(flow);
-    }
-}
-
-static inline void start_starved(struct http_request *req)
-{
-    http_reply_start(req, 200);
-    http_reply_piece(req, "begun", 5, starve, flow_new(req));
-}
-
 /* /length?NUMBER works like /pieces, but announces the length. */
 static inline void start_length(struct http_request *req)
 {
@@ -344,8 +318,6 @@ static inline void handle(struct http_request *req, void *)
         send_test_file(req);
     else if (strcmp(path, "/pieces") == 0 || strcmp(path, "/cut") == 0)
         start_pieces(req);
-    else if (strcmp(path, "/starved") == 0)
-        start_starved(req);
     else if (strcmp(path, "/length") == 0)
         start_length(req);
     else if (strcmp(path, "/block") == 0)

@@ -89,6 +89,15 @@ static inline void send_big(int fd)
     send_all(fd, big, sizeof big);
 }
 
+/* Sends a response that lasts until the client disconnects. */
+static inline void send_endless(int fd)
+{
+    static const char zeros[64 * 1024];
+    send_text(fd, "HTTP/1.1 200 OK\r\n\r\n");
+    while (send(fd, zeros, sizeof zeros, MSG_NOSIGNAL) > 0)
+        continue;
+}
+
 /* Returns a line of 1 KiB. */
 static inline const char *long_line(void)
 {
@@ -125,6 +134,8 @@ static inline bool answer(int fd, const char *text)
         send_text(fd, "HTTP/1.1 302 Found\r\nLocation: /hello\r\nContent-Length: 0\r\n\r\n");
     else if (strncmp(path, "/big ", 5) == 0)
         send_big(fd);
+    else if (strncmp(path, "/endless ", 9) == 0)
+        send_endless(fd);
     else if (strncmp(path, "/long ", 6) == 0) { /* This is more than a client keeps. */
         send_text(fd, "HTTP/1.1 200 OK\r\nContent-Length: 2097152\r\n\r\n");
         for (int i = 0; i < 2 * BIG / 1024; i++)

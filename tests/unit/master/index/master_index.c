@@ -172,12 +172,12 @@ TEST(closing_commits_what_is_queued)
     ck_assert(is_at("/a", "v:1"));
 }
 
-TEST(a_change_without_memory_fails_alone)
+TEST(a_refused_change_fails_alone)
 {
     struct commit bad;
     struct commit good;
     fill(&bad, "/a", "v:1");
-    bad.change.ops.failed = true;
+    bad.change.refusal = ST_INTERNAL;
     fill(&good, "/b", "v:1");
 
     outstanding = 2;
@@ -185,7 +185,7 @@ TEST(a_change_without_memory_fails_alone)
     index_commit(tested, &good.change);
     wait_for_commits();
 
-    ck_assert_int_eq(bad.st, ST_NO_MEMORY);
+    ck_assert_int_eq(bad.st, ST_INTERNAL);
     ck_assert_int_eq(good.st, ST_OK);
     ck_assert(!is_at("/a", "v:1"));
     index_change_free(&bad.change);

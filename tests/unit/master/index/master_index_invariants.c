@@ -112,7 +112,7 @@ TEST(a_live_record_without_a_replica_is_refused)
     struct record rec;
     store_and_read_valid_record(&rec);
 
-    ck_assert_int_eq(record_set_replicas(&rec, NULL, 0), ST_OK);
+    record_clear_files(&rec);
 
     assert_refused_for_invariant(&rec, 1);
     record_free(&rec);
@@ -134,8 +134,7 @@ TEST(a_current_file_on_the_garbage_list_is_refused)
     struct record rec;
     store_and_read_valid_record(&rec);
 
-    ck_assert_int_eq(record_add_garbage(&rec, rec.generation, NAMING_LARDER, replica_at("a:1")),
-                     ST_OK);
+    record_add_garbage(&rec, rec.generation, NAMING_LARDER, replica_at("a:1"));
 
     assert_refused_for_invariant(&rec, 3);
     record_free(&rec);
@@ -163,7 +162,7 @@ TEST(a_manifest_without_md5s_is_refused)
     const struct object_file first_fragment = {.location = "b:1",
                                                .label = {.code = code, .number = 1}};
     ck_assert_int_eq(record_add_file(&rec, first_fragment), ST_OK);
-    ck_assert_int_eq(record_set_manifest(&rec, &(struct manifest){.code = code}), ST_OK);
+    record_set_manifest(&rec, &(struct manifest){.code = code});
 
     assert_refused_for_invariant(&rec, 5);
     record_free(&rec);
@@ -205,15 +204,15 @@ TEST(an_inherited_violation_does_not_block_changes)
 
     /* A change that adds no violation is accepted, such as listing the file of an unfinished
      * write. */
-    ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, replica_at("a:1")), ST_OK);
+    record_add_garbage(&rec, 9, NAMING_LARDER, replica_at("a:1"));
     ck_assert_int_eq(commit_record(&rec), ST_OK);
 
     /* A new violation is still refused, and the key can still be deleted. */
-    ck_assert_int_eq(record_set_replicas(&rec, NULL, 0), ST_OK);
+    record_clear_files(&rec);
     ck_assert_int_eq(commit_record(&rec), ST_INTERNAL);
     record_free(&rec);
     read_record(&rec);
-    ck_assert_int_eq(record_mark_deleted(&rec), ST_OK);
+    record_mark_deleted(&rec);
     ck_assert_int_eq(commit_record(&rec), ST_OK);
     record_free(&rec);
 }
@@ -237,7 +236,7 @@ static void make_random_record(struct record *rec, const struct key *key, unsign
     for (int garbage_left = rand_r(seed) % 3; garbage_left > 0; garbage_left--) {
         uint64_t generation = (uint64_t)rand_r(seed) % GENERATIONS;
         struct object_file file = replica_at(locations[rand_r(seed) % ROW_COUNT(locations)]);
-        ck_assert_int_eq(record_add_garbage(rec, generation, NAMING_LARDER, file), ST_OK);
+        record_add_garbage(rec, generation, NAMING_LARDER, file);
     }
 }
 
@@ -265,7 +264,7 @@ TEST(accepted_records_are_read_back_intact)
         }
 
         if (stored.location_count) {
-            ck_assert_int_eq(record_mark_deleted(&stored), ST_OK);
+            record_mark_deleted(&stored);
             ck_assert_int_eq(commit_record(&stored), ST_OK);
         }
 

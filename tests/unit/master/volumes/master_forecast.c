@@ -44,7 +44,7 @@ static void add_volume(struct volumes *volumes, const struct sample *samples, si
     ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, samples[i].zone ? samples[i].zone : ""));
     facts.zoning.weight = samples[i].weight * 1000000ULL; /* Weights are in millionths. */
     facts.draining = samples[i].condition == DRAINING;
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
 
     /* Record a health check. */
     struct volume_report report = {.address = name, .responded = samples[i].condition != DOWN};

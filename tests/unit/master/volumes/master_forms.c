@@ -76,7 +76,7 @@ static void make_store(const char *zones, enum disks disks)
         (void)snprintf(name, sizeof name, "node%u:1", i);
         ck_assert(!volumes_facts(volumes, name, &facts));
         facts.zoning.zone[0] = zones[i];
-        ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+        volumes_set(volumes, name, &facts);
         domain_of[DOMAIN_VOLUME][i] = i;
         domain_of[DOMAIN_DISK][i] = disks == SHARED_DISKS ? random_below(i + 1) : i;
         domain_of[DOMAIN_ZONE][i] = (unsigned)(zones[i] - 'a');
@@ -248,13 +248,13 @@ TEST(a_form_must_use_a_zone_until_its_last_volume_is_removed)
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, "node3:1", &facts));
     facts.draining = true;
-    ck_assert_int_eq(volumes_set(volumes, "node3:1", &facts), ST_OK);
+    volumes_set(volumes, "node3:1", &facts);
     report_health(3, VOLUME_DOWN, FEATURE_FRAGMENTS);
     ck_assert(!is_complete(CODE(2, 1), "012"));
 
     /* It no longer counts once the volume is removed. */
     facts.removed = true;
-    ck_assert_int_eq(volumes_set(volumes, "node3:1", &facts), ST_OK);
+    volumes_set(volumes, "node3:1", &facts);
     ck_assert(is_complete(CODE(2, 1), "012"));
 }
 
@@ -375,7 +375,7 @@ static void make_store_with_disks(enum volume_state sv00)
     struct volume_facts facts;
     volumes = volumes_new(2, LOST_AFTER_MS);
     ck_assert(!volumes_facts(volumes, "node:1", &facts));
-    ck_assert_int_eq(volumes_set(volumes, "node:1", &facts), ST_OK);
+    volumes_set(volumes, "node:1", &facts);
     struct subvolume_report *disks = calloc(3, sizeof *disks);
     ck_assert_ptr_nonnull(disks);
     disks[0] =

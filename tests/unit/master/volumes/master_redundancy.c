@@ -27,7 +27,7 @@ static void add_volume(struct volumes *volumes, const char *zone, uint64_t devic
     (void)snprintf(name, sizeof name, "node%zu:1", number);
     ck_assert(!volumes_facts(volumes, name, &facts));
     ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, zone));
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
     struct volume_report report = {.address = name,
                                    .responded = true,
                                    .kind = VOLUME_LARDER,

@@ -10,7 +10,7 @@ TEST(volumes_are_added_once)
 {
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, "a:1", &facts));
-    ck_assert_int_eq(volumes_set(volumes, "a:1", &facts), ST_OK);
+    volumes_set(volumes, "a:1", &facts);
     ck_assert_uint_eq(volumes_count(volumes), 3);
     ck_assert_str_eq(volumes_name(volumes, 2), "b:1/sub");
 }
@@ -225,10 +225,10 @@ TEST(another_directory_is_foreign)
     struct volume_facts facts;
     (void)volumes_facts(volumes, "a:1", &facts);
     facts.id[0] = 0;
-    ck_assert_int_eq(volumes_set(volumes, "a:1", &facts), ST_OK);
+    volumes_set(volumes, "a:1", &facts);
     ck_assert(!checked(0, ID_B)); /* A change that lacks the ID does not erase it. */
     facts.forgets_id = true;
-    ck_assert_int_eq(volumes_set(volumes, "a:1", &facts), ST_OK);
+    volumes_set(volumes, "a:1", &facts);
     ck_assert(checked(0, ID_B)); /* The new ID must be stored. */
     ck_state("a:1/sv00", VOLUME_UP);
 }
@@ -251,29 +251,7 @@ TEST(a_second_name_of_a_volume_is_foreign)
     ck_state("a:1/sv00", VOLUME_UP);
 }
 
-/* --- Memory and threads --- */
-
-static void play_without_memory(unsigned k)
-{
-    struct ranked *list = NULL;
-    size_t count;
-    const struct volume_facts facts = {.added_ms = 1};
-    memory_arm(k);
-    struct volumes *table = volumes_new(3, 600000);
-    enum status added = table ? volumes_set(table, "a:1", &facts) : ST_NO_MEMORY;
-    enum status ranked = added ? added : volumes_rank(table, &key, &list, &count);
-    memory.left = 0;
-    ck_assert_int_eq(ranked, memory.failed ? ST_NO_MEMORY : ST_OK);
-    ck_assert(!table || volumes_count(table) == (added == ST_OK));
-    ck_assert_int_eq(list != NULL, ranked == ST_OK);
-    free(list);
-    volumes_free(table);
-}
-
-TEST(memory_may_run_out_anywhere)
-{
-    memory_sweep(play_without_memory);
-}
+/* --- Threads --- */
 
 static void *use(void *arg)
 {

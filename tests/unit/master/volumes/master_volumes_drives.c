@@ -4,6 +4,7 @@
  */
 #include "master/volumes/volumes.h"
 
+#include "common/base/alloc.h"
 #include "master/volumes/placement/redundancy.h"
 #include "tests/unit/master/volumes/volumes_fixture.h"
 #include "tests/unit/rows.h"
@@ -54,15 +55,14 @@ static void add_volume(const struct row *row, size_t i)
     (void)volumes_facts(volumes, name, &facts);
     if (row->zones)
         facts.zoning.zone[0] = row->zones[i];
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
 
     struct volume_report report = {.address = name,
                                    .responded = true,
                                    .kind = VOLUME_LARDER,
                                    .features = FEATURE_FRAGMENTS,
-                                   .subvolumes = __real_calloc(1, sizeof *report.subvolumes),
+                                   .subvolumes = xcalloc(1, sizeof *report.subvolumes),
                                    .subvolume_count = 1};
-    ck_assert_ptr_nonnull(report.subvolumes);
     *report.subvolumes = (struct subvolume_report){.state = VOLUME_UP, .device = i + 1};
     for (const char *drive = row->drives[i]; *drive; drive++)
         drives_add(&report.subvolumes->drives, (uint64_t)*drive);

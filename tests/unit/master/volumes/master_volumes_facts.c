@@ -27,7 +27,7 @@ static void add(const char *name, const char *id, const char *address)
     struct volume_facts facts = {.added_ms = 7};
     (void)snprintf(facts.id, sizeof facts.id, "%s", id);
     (void)snprintf(facts.address, sizeof facts.address, "%s", address);
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
 }
 
 static void setup(void)
@@ -52,7 +52,7 @@ static void mark_removed(const char *name)
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, name, &facts));
     facts.removed = true;
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
 }
 
 static void mark_draining(const char *name)
@@ -60,7 +60,7 @@ static void mark_draining(const char *name)
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, name, &facts));
     facts.draining = true;
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
 }
 
 #define ck_address(location, expected)                                                             \
@@ -214,7 +214,7 @@ TEST(a_moved_volume_is_unknown_until_its_new_address_responds)
     /* A new address resets the state. */
     (void)volumes_facts(volumes, "a:1/sub", &facts);
     memcpy(facts.address, "y:1", sizeof "y:1");
-    ck_assert_int_eq(volumes_set(volumes, "a:1/sub", &facts), ST_OK);
+    volumes_set(volumes, "a:1/sub", &facts);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
 
     /* Another server responds at the old address. */
@@ -238,7 +238,7 @@ TEST(unchanged_facts_do_not_raise_the_loss_count)
     struct volume_facts facts;
     ck_assert(volumes_facts(volumes, "b:1", &facts));
 
-    ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
+    volumes_set(volumes, "b:1", &facts);
 
     ck_assert_uint_eq(volumes_loss_count(volumes), loss_count);
 }

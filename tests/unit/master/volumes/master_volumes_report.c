@@ -137,11 +137,11 @@ TEST(a_new_volume_must_declare_encryption_unless_it_is_removed)
 
     struct volume_facts facts;
     ck_assert(!volumes_facts(volumes, "new:1", &facts));
-    ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
+    volumes_set(volumes, "new:1", &facts);
     ck_assert(!volumes_all_encrypted(volumes));
 
     facts.removed = true;
-    ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
+    volumes_set(volumes, "new:1", &facts);
     ck_assert(volumes_all_encrypted(volumes));
 }
 

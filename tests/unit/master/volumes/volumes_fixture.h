@@ -2,6 +2,7 @@
  * lookups. */
 #pragma once
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -19,7 +20,7 @@ static inline void add(const char *name, const char *id)
     struct volume_facts facts;
     ck_assert(!volumes_facts(volumes, name, &facts));
     (void)snprintf(facts.id, sizeof facts.id, "%s", id ? id : "");
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+    volumes_set(volumes, name, &facts);
 }
 
 /* Sets up three volumes with three subvolumes each. A volume counts as lost after ten minutes
@@ -70,8 +71,7 @@ static inline void checked_disk(size_t i, const struct subvolume_report *disk)
                                    .free = 7,
                                    .subvolume_count = 1};
     memcpy(report.id, facts.id, sizeof report.id);
-    report.subvolumes = __real_calloc(1, sizeof *report.subvolumes);
-    ck_assert_ptr_nonnull(report.subvolumes);
+    report.subvolumes = xcalloc(1, sizeof *report.subvolumes);
     *report.subvolumes = *disk;
     (void)volumes_checked(volumes, i, &report);
 }

@@ -134,7 +134,6 @@ static void add_rules(struct buf *out, const struct change *change, enum bucket_
     bucket_document_describe(&rules, document, field, selection, &change->wanted);
     for (const char *line = buf_text(&rules), *end; (end = strchr(line, '\n')); line = end + 1)
         buf_addf(out, " %.*s", (int)(end - line), line);
-    out->failed |= !buf_ok(&rules);
 }
 
 /* Returns false, and appends the reason to `why`, if rules would defeat the wanted value. */
@@ -144,7 +143,7 @@ static bool check_rules(const struct change *change, enum bucket_field field,
     SCOPED_BUF rules = {};
     add_rules(&rules, change, field, document, RULES_IN_THE_WAY);
 
-    bool is_clear = buf_ok(&rules) && !rules.len;
+    bool is_clear = !rules.len;
     if (!is_clear) {
         buf_addf(why, "%s setting '%s: ", why->len ? ". The" : ": the", bucket_field_title(field));
         bucket_values_format(why, &change->wanted, field);
@@ -209,12 +208,12 @@ static bool store(const struct change *change, enum bucket_field field,
     bucket_document_write(&before, document, change->bucket, field, &present);
     bucket_document_write(&after, document, change->bucket, field, &change->wanted);
 
-    bool unchanged = buf_ok(&before) && buf_ok(&after) && buf_equal(&before, &after) &&
+    bool unchanged = buf_equal(&before, &after) &&
                      !bucket_document_needs_rewrite(document, field, &change->wanted);
     if (unchanged)
         return true;
 
-    bool deletes = buf_ok(&after) && !after.len;
+    bool deletes = !after.len;
     if (!bucket_route_change(change->client, deletes ? "DELETE" : "PUT", change->bucket,
                              bucket_document_name(field), deletes ? NULL : &after, change->why))
         return false;
@@ -222,7 +221,7 @@ static bool store(const struct change *change, enum bucket_field field,
     add_rules(notes, change, field, document, RULES_REPLACED);
     bucket_document_free(document);
     if (!bucket_document_parse(document, field, &after))
-        return refuse(change->why, status_text(ST_NO_MEMORY));
+        return refuse(change->why, "the new setting was stored, but cannot be parsed");
     return true;
 }
 
@@ -243,7 +242,6 @@ static void report_field(const struct change *change, enum bucket_field field,
     else if (notes->len)
         buf_addc(report, '.');
     buf_addf(report, "%s\n", buf_text(notes));
-    report->failed |= !buf_ok(&effect) || !buf_ok(notes);
 }
 
 /* --- Closing a bucket --- */
@@ -297,7 +295,7 @@ static bool examine_uploads(const struct change *change, bool may_block, struct 
                  "%s open upload of %s will become a public object. Abort it, or try again when it "
                  "is complete",
                  start, name.data);
-    else if (!is_listed || !buf_ok(&name))
+    else if (!is_listed)
         buf_addf(change->unmet,
                  "%s open uploads may become public objects, because they could not be examined%s",
                  start, buf_text(&cause));
@@ -490,5 +488,5 @@ bool bucket_changes_apply(struct client *client, const char *bucket,
         buf_clear(why);
     }
     buf_adds(why, buf_text(&unmet));
-    return field == BUCKET_FIELDS && buf_ok(&unmet) && !unmet.len;
+    return field == BUCKET_FIELDS && !unmet.len;
 }

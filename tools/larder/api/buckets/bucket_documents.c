@@ -42,8 +42,8 @@ bool bucket_document_parse(struct bucket_document *document, enum bucket_field f
                            const struct buf *text)
 {
     *document = (struct bucket_document){};
-    if (!buf_ok(text) || !text->len)
-        return buf_ok(text);
+    if (!text->len)
+        return true;
 
     if (field != BUCKET_PUBLIC)
         return !xml_parse(&document->xml, text->data, text->len);
@@ -371,7 +371,7 @@ void bucket_document_describe(struct buf *out, const struct bucket_document *doc
         public_policy_describe(out, document->policy, selection, wanted->public_downloads);
 
     /* Keep the first DESCRIBED_MAX lines, and only count the others. */
-    for (size_t i = start; buf_ok(out) && i < out->len; i++)
+    for (size_t i = start; i < out->len; i++)
         if (out->data[i] == '\n' && ++count == DESCRIBED_MAX)
             end = i + 1;
     if (count > DESCRIBED_MAX) {

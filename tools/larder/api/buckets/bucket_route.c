@@ -25,10 +25,10 @@ static enum status send_request(struct client *client, const struct http_call_sp
     if (query)
         url_put_flag(&path, query);
 
-    enum status st = buf_ok(&path) ? client_send(client, spec, path.data) : ST_NO_MEMORY;
+    enum status st = client_send(client, spec, path.data);
     const char *body = st ? "" : client_body(client, &len);
-    enum status parsed = xml_parse(root, body, len);
-    return parsed == ST_NO_MEMORY ? ST_NO_MEMORY : st;
+    (void)!xml_parse(root, body, len); /* *root is NULL if the body is not XML. */
+    return st;
 }
 
 enum status bucket_route_get(struct client *client, const char *name, const char *query,
@@ -61,8 +61,6 @@ bool bucket_route_change(struct client *client, const char *method, const char *
                                         .body_length = (int64_t)len,
                                         .timeout_ms = CHANGE_MS};
 
-    if (!buf_ok(&header) || (document && !buf_ok(document)))
-        st = ST_NO_MEMORY;
     if (!st)
         st = send_request(client, &spec, name, query, &error);
 

@@ -150,7 +150,7 @@ static const char *parse_origins(char *text, char origins[BUCKET_ORIGINS_SIZE])
             problem = add_origin(&list, origin);
     }
 
-    if (!problem && (!buf_ok(&list) || list.len >= BUCKET_ORIGINS_SIZE))
+    if (!problem && list.len >= BUCKET_ORIGINS_SIZE)
         problem = "is too long; the origins can have at most 1,023 characters together";
     else if (!problem && !list.len)
         problem = "names no origin, such as https://app.example";
@@ -221,9 +221,7 @@ bool bucket_values_parse(struct bucket_values *values, enum bucket_field field, 
     SCOPED_BUF copy = {};
     struct bucket_values parsed = *values;
     buf_addf(&copy, "%s ", text); /* The space gives even an empty text some memory. */
-    const char *problem = "does not fit in memory";
-    if (buf_ok(&copy))
-        problem = parse_field(&parsed, field, text_trim(copy.data));
+    const char *problem = parse_field(&parsed, field, text_trim(copy.data));
 
     parsed.has[field] = true;
     if (problem)

@@ -98,8 +98,7 @@ static bool request(struct listing *listing, const char *start, const char *name
     buf_adds(&query, start);
     key_encode(&query, name, strlen(name));
 
-    enum status st =
-        buf_ok(&query) ? bucket_route_get(listing->client, "", query.data, root) : ST_NO_MEMORY;
+    enum status st = bucket_route_get(listing->client, "", query.data, root);
     if (!st && client_status(listing->client) == 200)
         return true;
     bucket_route_why(listing->client, st, *root, listing->why);
@@ -149,13 +148,6 @@ static bool read_page(struct listing *listing, struct bucket_list *list, bool *m
     return valid;
 }
 
-static bool check_memory(const struct listing *listing)
-{
-    if (!buf_ok(&listing->items))
-        bucket_route_why(listing->client, ST_NO_MEMORY, NULL, listing->why);
-    return buf_ok(&listing->items);
-}
-
 bool buckets_summarize(struct client *client, const char *name, struct bucket_list *list,
                        struct buf *why)
 {
@@ -169,9 +161,7 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
 
     list->items = (void *)listing.items.data;
     list->count = listing.items.len / sizeof *list->items;
-    if (!listed)
-        return false;
-    return check_memory(&listing);
+    return listed;
 }
 
 void buckets_examine_objects(struct client *client, struct bucket_list *list)
@@ -275,8 +265,6 @@ bool buckets_exists(struct client *client, const char *name, bool *exists, struc
     struct listing listing = {.client = client, .only = name, .why = why};
     buf_clear(why);
     bool listed = list_names(&listing);
-    if (listed)
-        listed = check_memory(&listing);
 
     *exists = listing.items.len > 0;
     buf_free(&listing.items);

@@ -105,9 +105,7 @@ enum object_exposure object_acls_examine(struct client *client, const char *buck
     struct object_list list = list_versions(client, bucket, &prefix);
     list.nowait = true;
 
-    enum object_exposure exposure = OBJECTS_UNKNOWN;
-    if (buf_ok(&prefix))
-        exposure = examine_listed(&list, budget);
+    enum object_exposure exposure = examine_listed(&list, budget);
     object_list_free(&list);
     return exposure;
 }
@@ -162,7 +160,7 @@ bool object_acls_close(struct client *client, const char *bucket, struct buf *no
     struct object_list list = list_versions(client, bucket, &prefix);
     list.retry = true;
 
-    enum status st = buf_ok(&prefix) ? close_listed(&list, counts, why) : ST_NO_MEMORY;
+    enum status st = close_listed(&list, counts, why);
     object_list_free(&list);
     if (st && !counts[FAILED]) {
         buf_adds(why, "the objects could not be listed");

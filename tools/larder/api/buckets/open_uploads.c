@@ -22,8 +22,7 @@ static const char *text_or_empty(const struct xml *parent, const char *name)
 static enum lookup get_page(struct client *client, const char *name, const struct buf *query,
                             struct xml **page, struct buf *why)
 {
-    enum status st =
-        buf_ok(query) ? bucket_route_get(client, name, query->data, page) : ST_NO_MEMORY;
+    enum status st = bucket_route_get(client, name, query->data, page);
     if (!st && client_status(client) == 200 && xml_child(*page, "IsTruncated"))
         return FOUND;
 
@@ -120,13 +119,7 @@ bool open_uploads_list(struct client *client, const char *bucket, const char *pr
 
 bool open_uploads_abort(struct client *client, const struct open_upload *upload, struct buf *why)
 {
-    /* Without its query, the request would name the object. */
     SCOPED_BUF query = {};
     buf_addf(&query, "uploadId=%s", upload->id);
-    if (!buf_ok(&query)) {
-        bucket_route_why(client, ST_NO_MEMORY, NULL, why);
-        return false;
-    }
-
     return bucket_route_change(client, "DELETE", upload->key.bytes + 1, query.data, NULL, why);
 }

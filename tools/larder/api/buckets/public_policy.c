@@ -230,7 +230,6 @@ static void put_value(struct buf *out, const char *name, const struct json *valu
     SCOPED_BUF text = {};
     json_add_value(&text, value);
     json_put_raw(out, name, buf_text(&text));
-    out->failed |= !buf_ok(&text);
 }
 
 /* Copies each member except for the list that the caller rewrites. */
@@ -305,7 +304,7 @@ void public_policy_write(struct buf *out, const struct json *policy, const char 
     bool is_empty = out->len == opened;
     json_close_array(out);
     json_close_object(out);
-    if (is_empty && buf_ok(out))
+    if (is_empty)
         buf_truncate(out, start);
 }
 

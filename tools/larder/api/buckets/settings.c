@@ -123,8 +123,7 @@ static bool fetch_one(struct client *client, const char *bucket, struct shown_se
         bucket_route_why(client, st, root, why);
     }
 
-    return (http == 200 || unset || setting->denied) && buf_ok(&setting->text) &&
-           buf_ok(&setting->document);
+    return http == 200 || unset || setting->denied;
 }
 
 bool settings_fetch(struct client *client, const char *bucket, struct shown_settings *settings)

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
+
 static void push(struct ranking *ranking, void *item)
 {
     void **items = ranking->items;
@@ -33,26 +35,21 @@ static void *pop(struct ranking *ranking)
     return root;
 }
 
-bool ranking_add(struct ranking *ranking, const void *item, size_t size)
+void ranking_add(struct ranking *ranking, const void *item, size_t size)
 {
     if (!ranking->items)
-        ranking->items = calloc(ranking->limit, sizeof *ranking->items);
-    if (!ranking->items)
-        return false;
+        ranking->items = xcalloc(ranking->limit, sizeof *ranking->items);
 
     if (ranking->count == ranking->limit) {
         ranking->has_dropped = true;
         if (!ranking->precedes(item, ranking->items[0], ranking->arg))
-            return true;
+            return;
         free(pop(ranking));
     }
 
-    void *copy = malloc(size);
-    if (!copy)
-        return false;
+    void *copy = xmalloc(size);
     memcpy(copy, item, size);
     push(ranking, copy);
-    return true;
 }
 
 void ranking_sort(struct ranking *ranking)

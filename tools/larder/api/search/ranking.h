@@ -15,8 +15,8 @@ struct ranking {
     bool has_dropped; /* More than `limit` items were added. */
 };
 
-/* Copies an item of `size` bytes if it is among the first. Returns false if memory runs out. */
-bool ranking_add(struct ranking *ranking, const void *item, size_t size) MUST_CHECK;
+/* Copies an item of `size` bytes if it is among the first. */
+void ranking_add(struct ranking *ranking, const void *item, size_t size);
 /* Puts `items` in order. No item may be added afterwards. */
 void ranking_sort(struct ranking *ranking);
 void ranking_free(struct ranking *ranking);

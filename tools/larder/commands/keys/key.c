@@ -212,8 +212,6 @@ static bool parse_add_options(struct key_command *key)
 
     if (key->import_secret && !account_options_secret(key->import_secret, &wanted->secret, why))
         return refuse_value(key);
-    if (!buf_ok(&wanted->secret) || !buf_ok(&wanted->prefixes))
-        return key_command_refuse("out of memory");
     return true;
 }
 
@@ -225,8 +223,7 @@ static bool parse_group_options(struct key_command *key)
     if (!parse_detail_options(key))
         return false;
 
-    const char *fault =
-        account_text_ok(&key->wanted) ? key_group_check(&key->group) : "out of memory";
+    const char *fault = key_group_check(&key->group);
     if (fault)
         return key_command_refuse(fault);
     return true;

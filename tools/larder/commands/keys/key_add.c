@@ -33,14 +33,14 @@ static void find_endpoint(const struct key_command *key, char endpoint[ADDRESS_U
         json = client_get_json(key->client, ROUTE_ACCOUNT, NULL);
 
     struct account_report account;
-    (void)!account_report_read(&account, json); /* Only the list of prefixes needs memory. */
+    account_report_read(&account, json);
     url = url ? url : account.s3;
     (void)snprintf(endpoint, ADDRESS_URL_SIZE, "%s", *url ? url : "the master's S3 port");
     wire_memory_free(&account.memory);
 }
 
 /* Prints the saved account. `secret` is NULL unless this command has generated the secret key. */
-static bool print_account(struct key_command *key, const char *secret, const char *endpoint)
+static void print_account(struct key_command *key, const char *secret, const char *endpoint)
 {
     const struct account_text *account = &key->after.account;
     SCOPED_BUF permissions = {}, out = {}, scope = {};
@@ -76,9 +76,6 @@ static bool print_account(struct key_command *key, const char *secret, const cha
                  key->name, secret, endpoint);
 
     say("%s", buf_text(&out));
-    if (!buf_ok(&permissions) || !buf_ok(&out))
-        return key_command_out_of_memory(key);
-    return true;
 }
 
 /* Appends an option to a suggested command, so that a shell reads its value unchanged. */
@@ -205,8 +202,6 @@ bool key_add_run(struct key_command *key)
     if (generates && !accounts_generate_secret(&key->wanted, &key->why))
         return false;
     const char *generated = generates ? key->wanted.secret.data : NULL;
-    if (!account_text_ok(&key->wanted))
-        return key_command_out_of_memory(key);
 
     /* Ask first, because a rotation may revoke the caller's own secret key. */
     char endpoint[ADDRESS_URL_SIZE] = "";
@@ -222,7 +217,8 @@ bool key_add_run(struct key_command *key)
     if (!ok)
         return false;
 
-    if (!print_account(key, generated, endpoint) || !output_flush()) {
+    print_account(key, generated, endpoint);
+    if (!output_flush()) {
         buf_clear(&key->why);
         buf_addf(&key->why, "the access key '%s' was saved, but could not be printed%s", key->name,
                  generates ? "; use --rotate to get another secret key" : "");

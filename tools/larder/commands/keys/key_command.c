@@ -14,12 +14,6 @@ bool key_command_refuse(const char *why)
     return false;
 }
 
-bool key_command_out_of_memory(struct key_command *key)
-{
-    buf_adds(&key->why, "out of memory");
-    return false;
-}
-
 const char *key_command_place(const struct key_command *key)
 {
     return key->client ? "the store" : key->path;
@@ -55,11 +49,8 @@ static void survey_account(void *arg, const struct account_line *line)
 bool key_command_survey(struct key_command *key, const struct buf *content, struct survey *survey)
 {
     survey->name = key->name;
-    if (credentials_scan_eager(content, key_command_place(key), survey_account, survey, &key->why))
-        return false;
-    if (!account_text_ok(&survey->account))
-        return key_command_out_of_memory(key);
-    return true;
+    return !credentials_scan_eager(content, key_command_place(key), survey_account, survey,
+                                   &key->why);
 }
 
 const char *key_command_prefixes(const struct account_text *account)

@@ -55,9 +55,8 @@ struct key_command {
     struct buf why;              /* The reason for a failure. */
 };
 
-/* Prints a usage error. This and the next function always return false. */
+/* Prints a usage error, and returns false. */
 bool key_command_refuse(const char *why);
-bool key_command_out_of_memory(struct key_command *key);
 /* Names what the command works on, for messages. */
 const char *key_command_place(const struct key_command *key);
 

@@ -48,7 +48,7 @@ static bool fetch_export(struct client *client, struct buf *text, struct buf *wh
     int heading = (int)strcspn(export, "\n");
     buf_addf(text, "%.*s\n# exported at %s%s", heading, export, iso_time_text(loop_wall_ms(), now),
              export + heading);
-    if (!*export || !buf_ok(text)) {
+    if (!*export) {
         buf_addf(why, "%s sent an invalid response", client_responder(client));
         return false;
     }

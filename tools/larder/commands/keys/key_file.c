@@ -89,8 +89,8 @@ static bool can_revoke(struct key_command *key)
     struct revision_line stamp = {};
     SCOPED_BUF line = {};
     account_text_compose(&line, key->name, account, account);
-    bool is_stored = revision_line_parse(&stamp, buf_text(&key->edited.content)) &&
-                     revision_line_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
+    revision_line_parse(&stamp, buf_text(&key->edited.content));
+    bool is_stored = revision_line_has(&stamp, buf_text(&line), ACCOUNT_SECRET);
 
     if (!is_stored)
         buf_adds(
@@ -110,8 +110,10 @@ static bool save(struct key_command *key, const char *line)
         return false;
 
     SCOPED_BUF content = {};
-    if (!credentials_edit_line(&content, &key->edited.content, key->before.line, line))
-        return key_command_out_of_memory(key);
+    if (!credentials_edit_line(&content, &key->edited.content, key->before.line, line)) {
+        buf_addf(&key->why, "%s is in UTF-16, which this system cannot convert", key->path);
+        return false;
+    }
     if (!key_command_survey(key, &content, &key->after) || !is_acceptable(key, !line))
         return false;
 
@@ -186,8 +188,6 @@ bool key_file_add(struct key_command *key, bool changes)
 
     SCOPED_BUF line = {};
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);
-    if (!buf_ok(&line))
-        return key_command_out_of_memory(key);
 
     const char *warning = account_slips_root_warning(line.data);
     if (warning)

@@ -86,7 +86,7 @@ static bool print(const struct key_group *command, const struct json *response, 
     struct group_list list;
     SCOPED_BUF out = {};
 
-    out.failed = !group_list_read(&list, response);
+    group_list_read(&list, response);
     const struct group *group = name ? group_list_find(&list, name) : NULL;
 
     if (command->json && (group || !name))
@@ -97,13 +97,11 @@ static bool print(const struct key_group *command, const struct json *response, 
         add_table(&out, &list);
     wire_memory_free(&list.memory);
 
-    if (!buf_ok(&out))
-        buf_adds(why, status_text(ST_NO_MEMORY));
-    else if (name && !out.len)
+    if (name && !out.len)
         buf_addf(why, NO_SUCH_GROUP, name);
     else
         say("%s%s", out.data, command->json ? "\n" : "");
-    return buf_ok(&out) && out.len;
+    return out.len > 0;
 }
 
 /* Carries out 'group add' or 'group remove'. `exists` says whether the store has the group. */

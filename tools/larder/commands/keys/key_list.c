@@ -19,8 +19,7 @@
 static bool load_list(struct key_command *key, const struct json *json)
 {
     struct buf *lines = &key->edited.content;
-    accounts_add_lines(lines, json);
-    if (!buf_ok(lines)) {
+    if (!accounts_add_lines(lines, json)) {
         buf_adds(&key->why, "the master's list of access keys is invalid");
         return false;
     }
@@ -93,12 +92,8 @@ static void list_account(void *arg, const struct account_line *line)
         SCOPED_BUF marked = {};
         buf_adds(&marked, key_command_scope(&account, &scope));
         mark_disabled_groups(key, account.details[DETAIL_GROUPS], &marked);
-        out.failed |= !buf_ok(&marked);
         list_row(key, name, buf_text(&out), expires, buf_text(&marked));
     }
-
-    if (!account_text_ok(&account) || !buf_ok(&out))
-        (void)key_command_out_of_memory(key);
 }
 
 static bool print_accounts(struct key_command *key)
@@ -109,8 +104,10 @@ static bool print_accounts(struct key_command *key)
 
     credentials_free(key->linked);
     key->linked = accounts_link(&key->edited.content);
-    if (!key->linked)
-        return key_command_out_of_memory(key);
+    if (!key->linked) {
+        buf_addf(&key->why, "%s has an invalid access key", key_command_place(key));
+        return false;
+    }
 
     if (key->json)
         say("[");
@@ -121,7 +118,7 @@ static bool print_accounts(struct key_command *key)
         return false;
     if (key->json)
         say("]");
-    return !key->why.len;
+    return true;
 }
 
 bool key_list_run(struct key_command *key)

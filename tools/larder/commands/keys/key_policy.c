@@ -47,16 +47,11 @@ const char *key_policy_check(char *const *args, int count, const char *meaning, 
     return verb <= SHOW ? NULL : account_text_check_name(args[1]);
 }
 
-static bool print_json(const struct json *value, struct buf *why)
+static void print_json(const struct json *value)
 {
     SCOPED_BUF out = {};
     json_add_value(&out, value);
-    bool ok = buf_ok(&out);
-    if (ok)
-        say("%s\n", out.data);
-    else
-        buf_adds(why, status_text(ST_NO_MEMORY));
-    return ok;
+    say("%s\n", out.data);
 }
 
 static const char *origin_of(const struct json *policy)
@@ -66,7 +61,7 @@ static const char *origin_of(const struct json *policy)
     return json_member(policy, "dialect") ? "MinIO" : "larder";
 }
 
-static bool print_list(const struct json *policies)
+static void print_list(const struct json *policies)
 {
     say("%-24s  %s\n", "POLICY", "ORIGIN");
     for (size_t i = 0; i < json_count(policies); i++) {
@@ -75,7 +70,6 @@ static bool print_list(const struct json *policies)
         say("%-24s  %s%s%s\n", string_member(policy, "policy"), origin_of(policy),
             *error ? "; its access keys may do nothing, because " : "", error);
     }
-    return true;
 }
 
 static bool show(const struct json *list, const char *name, bool json, struct buf *why)
@@ -87,8 +81,9 @@ static bool show(const struct json *list, const char *name, bool json, struct bu
     }
 
     if (json)
-        return print_json(policy, why);
-    say("%s\n", string_member(policy, "document"));
+        print_json(policy);
+    else
+        say("%s\n", string_member(policy, "document"));
     return true;
 }
 
@@ -160,8 +155,13 @@ bool key_policy_run(struct client *client, char *const *args, const char *meanin
     if (!list)
         return false;
 
-    if (verb == LIST)
-        return json ? print_json(policies, why) : print_list(policies);
+    if (verb == LIST) {
+        if (json)
+            print_json(policies);
+        else
+            print_list(policies);
+        return true;
+    }
 
     /* If the store does not allow a policy's name in MinIO, it has the policy under an alias. */
     const char *stored = web_session_policy_name(args[1], alias);

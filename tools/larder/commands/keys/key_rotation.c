@@ -158,9 +158,9 @@ static bool save(struct rotation *rotation, const struct buf *content)
 
 /* --- The store --- */
 
-static void sign(void *secret, struct buf *lines, const struct http_head *head)
+static bool sign(void *secret, struct buf *lines, const struct http_head *head)
 {
-    access_key_sign(access_key_name(), buf_text(secret), NULL, lines, head);
+    return access_key_sign(access_key_name(), buf_text(secret), NULL, lines, head);
 }
 
 bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret)
@@ -175,7 +175,7 @@ bool key_rotation_read_secret(const char *path, const char *name, struct buf *se
 
     buf_clear(secret);
     buf_add(secret, line + start.len, strcspn(line + start.len, "\n"));
-    return buf_ok(secret);
+    return true;
 }
 
 /* Signs further requests with the caller's secret key in this file. Returns false if the file has
@@ -256,12 +256,10 @@ static bool generate(struct rotation *rotation, struct buf *content, struct buf 
     json_close_object(body);
     json_close_object(body);
 
-    if (!buf_ok(content))
-        buf_adds(rotation->why, "out of memory");
-    else if (!rotation->count)
+    if (!rotation->count)
         buf_adds(rotation->why,
                  "all access keys come from the master's credentials file. " ROTATE_IN_FILE);
-    return buf_ok(content) && rotation->count;
+    return rotation->count > 0;
 }
 
 static bool rotate(struct rotation *rotation)
@@ -458,9 +456,7 @@ bool key_rotation_run(struct client *client, const char *path, bool json,
     if (ok) {
         describe(&rotation, json, &out);
         say("%s", buf_text(&out));
-        ok = buf_ok(&out);
-        if (ok)
-            ok = print_list(arg, rotation.list);
+        ok = print_list(arg, rotation.list);
         say("%s", json ? "}\n" : "");
         if (ok)
             ok = output_flush();

@@ -79,10 +79,6 @@ bool key_show_run(struct client *client, const char *name, bool json, struct buf
     }
     wire_memory_free(&report.memory);
 
-    if (!buf_ok(&out)) {
-        buf_adds(why, status_text(ST_NO_MEMORY));
-        return false;
-    }
     say("%s", buf_text(&out));
     return ok;
 }
@@ -93,7 +89,7 @@ void key_show_gains(const struct preview *preview)
     preview_add_gains(&text, preview);
 
     (void)fflush(stdout); /* The result comes first. A later output_flush() reports any error. */
-    if (preview->has_failed || !buf_ok(&text))
+    if (preview->has_failed)
         output_note("The master could not tell whether this change gives anyone new access.");
     else if (text.len)
         output_note(text.data);

@@ -188,7 +188,7 @@ static bool check_single_sign_on(const struct job *job, const struct settings_re
                            new_settings_find(settings, "master-config");
     if (!changes || has_master_file)
         return true;
-    return sso_options_check_lines(&job->conf.text, buf_text(&job->service.conf_path));
+    return sso_options_check_lines(&job->conf.text.lines, buf_text(&job->service.conf_path));
 }
 
 bool config_checks_pass(const struct job *job, const struct settings_report *report)

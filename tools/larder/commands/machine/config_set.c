@@ -48,7 +48,7 @@ static bool is_in_force(const struct job *job, const struct settings_report *rep
 {
     const struct new_settings *settings = job->options.details;
     uint64_t file_version = given_file_version(buf_text(&job->service.conf_path));
-    if (!job->service.is_active || !buf_equal(&job->conf.text, &job->conf.saved))
+    if (!job->service.is_active || !buf_equal(&job->conf.text.lines, &job->conf.saved))
         return false;
 
     for (size_t i = 0; i < settings->count; i++) {
@@ -248,7 +248,7 @@ static bool restart(struct job *job)
     struct remembered before = {.tls = job->survey.members->tls,
                                 .is_private = job->survey.members->is_private};
     memcpy(before.settings, job->survey.members->settings, sizeof before.settings);
-    bool had_lines = buf_equal(&job->conf.text, &job->conf.saved);
+    bool had_lines = buf_equal(&job->conf.text.lines, &job->conf.saved);
     if (job_restart_or_undo(job))
         return true;
 
@@ -380,7 +380,7 @@ int config_set_run(struct job_options *options, struct settings_report *report,
 
 /* --- Deleting a line --- */
 
-static void remove_lines(struct buf *text, const char *name)
+static void remove_lines(struct conf_text *text, const char *name)
 {
     conf_edit_put(text, name, "x"); /* This also replaces the lines "NAME" and "no-NAME". */
     conf_edit_remove(text, name, NULL);

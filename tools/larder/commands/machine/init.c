@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/access/accounts/account_text.h"
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/commands/machine/reopen.h"
@@ -159,7 +160,7 @@ static bool check_same_store(struct job *job)
     if (lists_directories(job) && !members->joined) {
         if (!edit_conf(job, standards_for_new_store(job)))
             return false;
-        if (buf_equal(&job->conf.text, &job->conf.saved))
+        if (buf_equal(&job->conf.text.lines, &job->conf.saved))
             return true;
     }
 
@@ -501,11 +502,7 @@ static bool needs_reopening(const struct job *job, const struct disk_survey *sur
 
 static bool init(struct job *job)
 {
-    struct reopening *reopening = calloc(1, sizeof *reopening);
-    if (!reopening) {
-        output_error("out of memory");
-        return false;
-    }
+    struct reopening *reopening = xcalloc(1, sizeof *reopening);
 
     bool ok = true;
     for (size_t i = 0; i < job->count && ok; i++)

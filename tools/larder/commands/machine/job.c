@@ -9,6 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
@@ -223,10 +224,8 @@ static bool open_service(struct job *job, const char *store)
 static bool begin(struct job *job, char *const *dirs, size_t count)
 {
     /* As before the command, --store sets the variable, which the job's other commands read too. */
-    if (job->options.store && setenv("LARDER_STORE", job->options.store, 1)) {
-        output_error("out of memory");
-        return false;
-    }
+    if (job->options.store && setenv("LARDER_STORE", job->options.store, 1))
+        out_of_memory();
 
     const char *variable = getenv("LARDER_STORE");
     char store[DISK_PATH_SIZE] = "";
@@ -255,12 +254,7 @@ static bool begin(struct job *job, char *const *dirs, size_t count)
 int job_run(bool (*work)(struct job *job), const struct job_options *options, const char *by_hand,
             char *const *dirs, size_t count)
 {
-    struct job *job = calloc(1, sizeof *job);
-    if (!job) {
-        output_error("out of memory");
-        return EXIT_FAILED;
-    }
-
+    struct job *job = xcalloc(1, sizeof *job);
     job->options = *options;
     job->by_hand = by_hand;
 
@@ -584,17 +578,14 @@ void job_prepare_undo(struct job *job)
 /* The marks go last, so that a crash cannot leave a change without its mark. */
 void job_undo(struct job *job)
 {
-    if (!buf_ok(&job->earlier_text) || !buf_ok(&job->earlier_marks))
-        return;
-
     bool was_edited = !buf_equal(&job->earlier_text, &job->conf.saved);
-    buf_assign(&job->conf.text, &job->earlier_text);
+    conf_edit_assign(&job->conf.text, &job->earlier_text);
     if (!job_save(job))
         return;
     if (was_edited)
         output_error("the change to %s was undone", buf_text(&job->service.conf_path));
 
-    buf_assign(&job->conf.marks, &job->earlier_marks);
+    conf_edit_assign(&job->conf.marks, &job->earlier_marks);
     (void)!job_save(job);
 }
 

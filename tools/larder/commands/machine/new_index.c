@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "tools/larder/commands/machine/new_index_plan.h"
 #include "tools/larder/commands/machine/store_steps.h"
@@ -236,7 +237,7 @@ static bool unlist_forgotten(struct job *job, const struct index_plan *plan)
         if (dir && new_index_forgets_disk(plan, &members->disks[i]))
             conf_edit_remove(&job->conf.text, "dir", dir->listed);
     }
-    return buf_equal(&job->conf.text, &job->conf.saved) || job_save(job);
+    return buf_equal(&job->conf.text.lines, &job->conf.saved) || job_save(job);
 }
 
 static bool change_service(struct job *job, const struct index_plan *plan)
@@ -396,12 +397,7 @@ static bool replace_in_stopped(struct job *job, struct index_plan *plan, const c
 static int run_for_stopped(const struct job_options *options, struct index_plan *plan,
                            const char *dir)
 {
-    struct job *job = calloc(1, sizeof *job);
-    if (!job) {
-        output_error("out of memory");
-        return EXIT_FAILED;
-    }
-
+    struct job *job = xcalloc(1, sizeof *job);
     job->options = *options;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
     bool ok = replace_in_stopped(job, plan, dir);

@@ -339,7 +339,7 @@ static bool lacks_attributes(const struct disk *disk)
     enum { SAMPLE = 100 };
     SCOPED_BUF top = {};
     buf_addf(&top, "%s/volume", disk->path);
-    FTS *tree = buf_ok(&top) ? fts_open((char *[]){top.data, NULL}, FTS_LOGICAL, NULL) : NULL;
+    FTS *tree = fts_open((char *[]){top.data, NULL}, FTS_LOGICAL, NULL);
     if (!tree)
         return false;
 

@@ -158,9 +158,7 @@ static bool add_setting(struct new_settings *settings, const struct setting_spec
     struct new_setting *setting = &settings->items[settings->count++];
     setting->spec = spec;
     buf_adds(&setting->value, value);
-    if (!buf_ok(&setting->value))
-        output_error("out of memory");
-    return buf_ok(&setting->value);
+    return true;
 }
 
 bool new_settings_parse(struct new_settings *settings, char *const *words, size_t count)
@@ -243,11 +241,10 @@ static bool note_normal(void *arg, const struct option_spec *option, const char 
     char text[CODE_TEXT];
     const char *code = strcmp(option->name, "erasure") == 0 ? check_spell_code(value, text) : NULL;
 
-    bool ok = given_add(&given, option, code ? code : value, file, line);
-    if (ok)
-        buf_assign(&setting->normal, &given->value);
+    given_add(&given, option, code ? code : value, file, line);
+    buf_assign(&setting->normal, &given->value);
     given_free(given);
-    return ok && buf_ok(&setting->normal);
+    return true;
 }
 
 /* Checks the value's type and range. An error names the setting, and not a line of a file. */
@@ -263,8 +260,7 @@ static bool check_type(struct new_setting *setting)
     int rest;
     struct option_trace trace = {.note = note_normal, .arg = setting};
     buf_addf(&option, "--%s=%s", spec->name, buf_text(&setting->value));
-    bool ok = buf_ok(&option) &&
-              options_trace_parse(&parser.program, 2, (char *[]){program, option.data, NULL}, &rest,
+    bool ok = options_trace_parse(&parser.program, 2, (char *[]){program, option.data, NULL}, &rest,
                                   &trace) == OPTIONS_OK;
 
     options_free(&parser.program);
@@ -290,14 +286,23 @@ static bool check_lines(const struct buf *lines)
 
 bool new_settings_check(struct new_settings *settings)
 {
-    SCOPED_BUF lines = {};
     for (size_t i = 0; i < settings->count; i++) {
         struct new_setting *setting = &settings->items[i];
         if (setting->spec->is_secret) /* See config_alerts.h. */
             continue;
         if (!check_unit(setting) || !check_type(setting))
             return false;
-        conf_edit_put(&lines, setting->spec->name, buf_text(&setting->value));
     }
-    return check_lines(&lines);
+
+    /* add_setting() has checked that a line can hold each value. */
+    struct conf_text text = {};
+    for (size_t i = 0; i < settings->count; i++) {
+        const struct new_setting *setting = &settings->items[i];
+        if (!setting->spec->is_secret)
+            conf_edit_put(&text, setting->spec->name, buf_text(&setting->value));
+    }
+
+    bool ok = check_lines(&text.lines);
+    buf_free(&text.lines);
+    return ok;
 }

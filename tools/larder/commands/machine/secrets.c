@@ -113,18 +113,20 @@ static void read_config_file(const char *name, struct buf *text)
 
 void secrets_warn_if_unfinished(void)
 {
-    SCOPED_BUF marks = {}, conf = {};
+    struct conf_text marks = {};
+    SCOPED_BUF conf = {};
     if (!local_config_is_service())
         return;
 
-    read_config_file(UNFINISHED_FILE, &marks);
+    read_config_file(UNFINISHED_FILE, &marks.lines);
     read_config_file("server.conf", &conf);
     unfinished_read_comments(&marks, &conf);
-    if (unfinished_count(&marks, UNFINISHED_SECRETS, NULL))
+    if (unfinished_count(&marks.lines, UNFINISHED_SECRETS, NULL))
         output_error("warning: this machine has not finished replacing the store's secrets, so the "
                      "old secrets may still work. Machines that have the old secrets seem to be "
                      "down until they have run 'larder join'. Unless that command is still "
                      "running here, continue with 'larder secrets replace ~/new-keys'");
+    buf_free(&marks.lines);
 }
 
 /* Returns whether a data directory is on another file system than the secrets directory would be.
@@ -354,8 +356,8 @@ static bool create_secret(struct job *job, struct replacement *replacement)
 
     hex_encode(hex, bytes, sizeof bytes);
     buf_addf(&secret, NEW_CA_PREFIX "%s\n", hex);
-    if (!buf_ok(&secret) || !revocations_fingerprint(&secret, fingerprint)) {
-        output_error("out of memory");
+    if (!revocations_fingerprint(&secret, fingerprint)) {
+        output_error("could not compute the new secret's fingerprint: OpenSSL lacks SHA-256");
         return false;
     }
 

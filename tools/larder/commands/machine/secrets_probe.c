@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/format/network/url.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
@@ -73,12 +74,13 @@ bool secrets_probe_run(struct secrets_probe *probe, const struct job *job)
         return true;
 
     struct http_fetcher *fetcher = http_fetcher_new();
-    probe->machines = calloc(roster->count, sizeof *probe->machines);
-    bool ok = fetcher && probe->machines;
-    if (!ok)
-        output_error("out of memory");
+    if (!fetcher) {
+        output_error("could not create an HTTP client, because too many files are open");
+        return false;
+    }
 
-    for (size_t i = 0; i < roster->count && ok; i++) {
+    probe->machines = xcalloc(roster->count, sizeof *probe->machines);
+    for (size_t i = 0; i < roster->count; i++) {
         const struct roster_machine *machine = &roster->machines[i];
         if (machine == roster_find(roster, members->machine))
             continue;
@@ -89,7 +91,7 @@ bool secrets_probe_run(struct secrets_probe *probe, const struct job *job)
     }
 
     http_fetcher_free(fetcher);
-    return ok;
+    return true;
 }
 
 size_t secrets_probe_list(const struct secrets_probe *probe, enum secrets_state state,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/network/addresses.h"
@@ -104,8 +105,8 @@ bool survivors_find(struct survivors *survivors, const struct job *job)
     if (!connect_to_store(job))
         return false;
 
-    survivors->machines = calloc(members->roster->count, sizeof *survivors->machines);
-    for (size_t i = 0; survivors->machines && i < members->roster->count; i++) {
+    survivors->machines = xcalloc(members->roster->count, sizeof *survivors->machines);
+    for (size_t i = 0; i < members->roster->count; i++) {
         const struct roster_machine *entry = &members->roster->machines[i];
         struct survivor *machine = &survivors->machines[survivors->count++];
         struct departure report = {};
@@ -117,9 +118,9 @@ bool survivors_find(struct survivors *survivors, const struct job *job)
             return false;
     }
 
-    if (survivors->machines && examine_volumes(survivors, job))
+    if (examine_volumes(survivors, job))
         return true;
-    output_error("out of memory");
+    output_error("the store's list of volumes has an invalid name or address");
     return false;
 }
 

@@ -33,6 +33,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/options/options.h"
@@ -136,8 +137,8 @@ static enum status feed_reader(struct backup *backup, const char *chunk, size_t 
 static enum status read_file(struct backup *backup)
 {
     enum { CHUNK_BYTES = 256 * 1024 };
-    char *chunk = malloc(CHUNK_BYTES);
-    enum status st = chunk ? ST_OK : ST_NO_MEMORY;
+    char *chunk = xmalloc(CHUNK_BYTES);
+    enum status st = ST_OK;
     while (!st && !shard_is_read(backup)) {
         ssize_t n = read(backup->fd, chunk, CHUNK_BYTES);
         if (interrupt_seen())
@@ -163,13 +164,12 @@ static void add_time(struct buf *out, const struct backup *backup)
         buf_adds(out, when);
 }
 
-static bool backup_init(struct backup *backup, const struct checkpoint_sink *sink,
+static void backup_init(struct backup *backup, const struct checkpoint_sink *sink,
                         const char *doing)
 {
     interrupt_watch();
     backup->reader = checkpoint_reader_new(sink, backup);
     backup->progress = progress_new(doing, "keys", 0);
-    return backup->reader && backup->progress;
 }
 
 static void backup_release(struct backup *backup)
@@ -272,10 +272,7 @@ static enum status backup_open(struct backup *backup)
         return backup->fd < 0 ? fail_io(backup, "open", backup->file) : ST_OK;
     }
 
-    if (asprintf(&backup->part, "%s.part", backup->file) < 0) {
-        backup->part = NULL;
-        return ST_NO_MEMORY;
-    }
+    backup->part = xasprintf("%s.part", backup->file);
     backup->fd = open(backup->part, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0666);
     if (backup->fd < 0)
         return fail_io(backup, "write", backup->part);
@@ -355,7 +352,7 @@ static enum status fetch_shards(struct backup *backup, struct client *client)
     for (size_t i = 0; i < map->count; i++)
         buf_addf(&line, " %u", map->shards[(first + i) % map->count].name);
     buf_addc(&line, '\n');
-    enum status st = buf_ok(&line) ? write_block(backup, line.data, line.len) : ST_NO_MEMORY;
+    enum status st = write_block(backup, line.data, line.len);
     backup->bytes_before = line.len;
 
     for (size_t i = 0; i < map->count && !st; i++)
@@ -425,9 +422,8 @@ static int back_up(void *arg, char *const *args, int)
     struct backup backup = {.file = is_stdout ? "standard output" : file,
                             .fd = is_stdout ? STDOUT_FILENO : -1};
 
-    enum status st = ST_NO_MEMORY;
-    if (backup_init(&backup, &file_sink, "backing up"))
-        st = topology_require_all(&backup.topology, client, "back up");
+    backup_init(&backup, &file_sink, "backing up");
+    enum status st = topology_require_all(&backup.topology, client, "back up");
     if (!st)
         st = backup_open(&backup);
     if (!st)
@@ -450,8 +446,6 @@ static int back_up(void *arg, char *const *args, int)
     else if (st && interrupt_seen())
         output_error("interrupted; the output in %s is not a complete backup",
                      backup.part ? backup.part : backup.file);
-    else if (st == ST_NO_MEMORY && !backup.reported)
-        output_error("%s", status_text(st));
 
     backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
@@ -608,9 +602,8 @@ static void report_restore(const struct backup *backup, const char *db)
 static enum status restore(struct backup *backup, const char *store, const char *db)
 {
     char *old = NULL;
-    enum status st = backup_init(backup, &index_sink, "restoring") ? ST_OK : ST_NO_MEMORY;
-    if (!st && db)
-        st = newindex_restore(&backup->index, db);
+    backup_init(backup, &index_sink, "restoring");
+    enum status st = db ? newindex_restore(&backup->index, db) : ST_OK;
     if (!st)
         st = load(backup);
     progress_free(backup->progress);
@@ -624,8 +617,6 @@ static enum status restore(struct backup *backup, const char *store, const char 
 
     if (st && interrupt_seen())
         output_error("interrupted; nothing was restored");
-    else if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
     newindex_free(backup->index);
     return st;
 }

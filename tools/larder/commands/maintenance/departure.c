@@ -223,9 +223,7 @@ struct last_keys departure_count_last(const struct volume_choice *choice, struct
     url_put_text(&path, "volume", choice->items[0].name);
     url_put_text(&path, "leaving", buf_text(&names));
 
-    SCOPED_JSON *json = NULL;
-    if (buf_ok(&names) && buf_ok(&path))
-        json = client_get_json(client, path.data, NULL);
+    SCOPED_JSON *json = client_get_json(client, path.data, NULL);
     struct volume_keys count = volume_keys_read(json);
     return (struct last_keys){count.has_last, count.last_readable, count.last_unreadable};
 }
@@ -416,7 +414,7 @@ static struct client *connect_to_others(const struct roster *roster,
             buf_addf(&masters, "%.*s%s,", (int)url_scheme_length(current), current,
                      roster->machines[i].address);
     buf_adds(&masters, current);
-    return buf_ok(&masters) ? client_new(buf_text(&masters)) : NULL;
+    return client_new(buf_text(&masters));
 }
 
 /* Returns true once the machine has left the roster. If that has dissolved the cluster, it prints

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/format/erasure/form.h"
@@ -238,10 +239,7 @@ static void checker_end(void *state)
 static void *checker_begin(void *arg)
 {
     struct evacuation *evacuation = arg;
-    struct checker *checker = malloc(sizeof *checker);
-    if (!checker)
-        return NULL;
-
+    struct checker *checker = xmalloc(sizeof *checker);
     *checker = (struct checker){evacuation, client_new(evacuation->masters), http_fetcher_new()};
     if (checker->client && checker->fetcher)
         return checker;
@@ -257,23 +255,26 @@ bool evacuation_run(const struct departure *departure, const struct volume_choic
                                     .masters = masters,
                                     .progress = progress_new("confirming", "keys", 0)};
     const struct workers_callbacks work = {checker_begin, check_key, checker_end, &evacuation};
-    struct workers *workers = evacuation.progress ? workers_new(JOBS, &work) : NULL;
+    struct workers *workers = workers_new(JOBS, &work);
+    if (!workers) {
+        progress_free(evacuation.progress);
+        output_error("could not start the threads or their connections");
+        return false;
+    }
+
     struct keylist *list = keylist_new(client, "/", 1);
     SCOPED_INFO info = {};
 
-    enum status st = workers && list ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
     while (!st && !must_stop(&evacuation)) {
         st = keylist_next(list, &info);
         if (!st && can_be_saved(choice, &info.record))
-            st = workers_submit_copy(workers, &info.key, sizeof info.key);
+            workers_submit_copy(workers, &info.key, sizeof info.key);
     }
 
     keylist_free(list);
     workers_finish(workers);
     progress_free(evacuation.progress);
-
-    if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
 
     /* ST_NOT_FOUND means that the listing has reached its end. */
     return st == ST_NOT_FOUND && !must_stop(&evacuation) && !evacuation.has_unconfirmed;

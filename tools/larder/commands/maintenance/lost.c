@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/version.h"
@@ -89,7 +90,7 @@ static bool acknowledge(struct client *client, const struct key *key, const char
     url_put_bytes(&path, "key", key->bytes, key->len);
 
     do {
-        st = buf_ok(&path) ? client_send(client, &spec, buf_text(&path)) : ST_NO_MEMORY;
+        st = client_send(client, &spec, buf_text(&path));
         http = st ? 0 : client_status(client);
     } while (http != 409 && client_should_retry(client, st, &tries));
 
@@ -144,19 +145,12 @@ static bool visit_losses(struct lost_task *task)
 {
     struct keylist *list = keylist_new(task->client, "/", 1);
     SCOPED_INFO info = {};
-    enum status st = list ? ST_OK : ST_NO_MEMORY;
-    while (!st) {
-        st = keylist_next(list, &info);
-        if (st)
-            break;
-
+    enum status st;
+    while (!(st = keylist_next(list, &info)))
         if (info.is_unreadable && select_key(task, &info.key))
             handle_loss(task, &info);
-    }
 
     keylist_free(list);
-    if (!list)
-        output_error("%s", status_text(st));
     return st == ST_NOT_FOUND;
 }
 
@@ -167,7 +161,6 @@ static void add_uncertain(void *arg, const struct key *home, const struct scan_f
     buf_adds(&line, "uncertain    ");
     history_full_name(&line, home);
     buf_addc(&line, '\n');
-    task->uncertain.failed |= !buf_ok(&line);
 
     if (select_key(task, home) && !strstr(buf_text(&task->uncertain), buf_text(&line)))
         buf_adds(&task->uncertain, buf_text(&line));
@@ -179,7 +172,6 @@ static void list_uncertain(struct lost_task *task)
 {
     (void)!uncertain_find(task->client, NULL, add_uncertain, task);
     say("%s", buf_text(&task->uncertain));
-    task->has_failed |= !buf_ok(&task->uncertain);
     if (task->uncertain.len)
         output_error("an uncertain key was either deleted or lost; see " UNCERTAIN_HELP);
     buf_free(&task->uncertain);
@@ -225,12 +217,8 @@ static int run(void *arg, char *const *args, int count)
     }
 
     task->named_count = (size_t)count;
-    task->named = calloc(task->named_count + 1, sizeof *task->named);
-    int result = EXIT_FAILED;
-    if (task->named)
-        result = run_task(task, args);
-    else
-        output_error("%s", status_text(ST_NO_MEMORY));
+    task->named = xcalloc(task->named_count, sizeof *task->named);
+    int result = run_task(task, args);
 
     client_free(task->client);
     free(task->named);

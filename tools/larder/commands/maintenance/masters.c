@@ -71,12 +71,8 @@ static bool find_members(struct members *members, struct client *client, const c
 {
     static const char action[] = "list the masters";
     SCOPED_STATUS status = {};
-    struct json *json = client_expect_json(client, ROUTE_STATUS, action, NULL);
-    if (!store_status_take(&status, json)) {
-        if (json)
-            client_explain(client, ST_NO_MEMORY, action, NULL);
+    if (!store_status_take(&status, client_expect_json(client, ROUTE_STATUS, action, NULL)))
         return false;
-    }
 
     if (!status.has_cluster) {
         output_error("the store has only one master, so there is nothing to compare");
@@ -160,9 +156,7 @@ static bool read_digests(struct members *members)
  * false. */
 static bool fetch_record(const struct member *member, const struct buf *path)
 {
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(path))
-        st = client_request(member->client, "GET", buf_text(path));
+    enum status st = client_request(member->client, "GET", buf_text(path));
     if (st)
         client_explain(member->client, st, "compare the keys of the masters", NULL);
     return !st;

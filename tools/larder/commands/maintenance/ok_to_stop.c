@@ -159,7 +159,7 @@ static bool probe_master(const struct stop_check *check, const char *address)
 {
     SCOPED_BUF url = {}, why = {};
     buf_addf(&url, "%s%s", url_scheme(), address);
-    SCOPED_CLIENT *client = buf_ok(&url) ? client_new(buf_text(&url)) : NULL;
+    SCOPED_CLIENT *client = client_new(buf_text(&url));
     if (client) {
         enum status st = client_request(client, "GET", ROUTE_READY "?serving");
         if (!st && client_status(client) == 200)

@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/options/options.h"
 #include "common/format/objects/key.h"
@@ -101,9 +102,7 @@ static void mover_end(void *state)
 static void *mover_begin(void *arg)
 {
     struct rebalance *rebalance = arg;
-    struct mover *mover = malloc(sizeof *mover);
-    if (!mover)
-        return NULL;
+    struct mover *mover = xmalloc(sizeof *mover);
     *mover = (struct mover){rebalance, client_new(rebalance->master)};
     if (mover->client)
         return mover;
@@ -260,7 +259,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
 {
     struct keylist *list = keylist_new(client, "/", 1);
     SCOPED_INFO info = {};
-    enum status st = list ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
 
     while (!st) {
         st = must_stop(rebalance) ? ST_CLOSED : keylist_next(list, &info);
@@ -274,7 +273,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
                         (rebalance->all && info_is_visible(&info.record));
         if (workers) {
             if (selected)
-                st = workers_submit_copy(workers, &info.key, sizeof info.key);
+                workers_submit_copy(workers, &info.key, sizeof info.key);
             continue;
         }
 
@@ -293,7 +292,7 @@ static enum status scan_keys(struct rebalance *rebalance, struct client *client,
 static enum status count_keys(struct rebalance *rebalance, struct client *client)
 {
     rebalance->progress = progress_new("checking", "keys", 0);
-    enum status st = rebalance->progress ? scan_keys(rebalance, client, NULL) : ST_NO_MEMORY;
+    enum status st = scan_keys(rebalance, client, NULL);
     progress_free(rebalance->progress);
     return st;
 }
@@ -314,9 +313,14 @@ static enum status move_keys(struct rebalance *rebalance, struct client *client)
         rebalance->jobs = default_jobs(client);
 
     const struct workers_callbacks work = {mover_begin, move_key, mover_end, rebalance};
+    struct workers *workers = workers_new(rebalance->jobs, &work);
+    if (!workers) {
+        output_error("could not start the threads or their connections; try fewer --jobs");
+        return ST_IO;
+    }
+
     rebalance->progress = progress_new("moving", "keys", rebalance->selected);
-    struct workers *workers = rebalance->progress ? workers_new(rebalance->jobs, &work) : NULL;
-    enum status st = workers ? scan_keys(rebalance, client, workers) : ST_NO_MEMORY;
+    enum status st = scan_keys(rebalance, client, workers);
 
     workers_finish(workers);
     progress_free(rebalance->progress);
@@ -435,8 +439,6 @@ static void report_down_volumes(struct client *client)
  * misplaced. */
 static int rebalance_result(const struct rebalance *rebalance, enum status st)
 {
-    if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
     if (interrupt_seen())
         output_error("interrupted; run the command again to move the remaining objects");
     if (rebalance->unreachable)
@@ -457,7 +459,7 @@ static int rebalance_all(void *arg, char *const *, int)
         return EXIT_TROUBLE;
 
     rebalance->throttle = throttle_new(rebalance->rate);
-    enum status st = rebalance->throttle ? count_keys(rebalance, client) : ST_NO_MEMORY;
+    enum status st = count_keys(rebalance, client);
     bool counted = !st;
 
     bool moves = counted && !rebalance->dry_run && rebalance->selected;

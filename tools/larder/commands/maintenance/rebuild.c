@@ -19,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options/options.h"
@@ -93,8 +94,6 @@ static enum status rebuild_begin(struct rebuild *rebuild)
         return st;
 
     st = newindex_old_volumes(rebuild->index, rebuild->inventory);
-    if (st == ST_NO_MEMORY)
-        return st;
     if (st)
         output_error("could not read the old index (%s); continuing. Make sure that --volumes "
                      "lists all volumes, including those added later",
@@ -226,15 +225,13 @@ static bool gets_keys(const struct rebuild *rebuild)
  * remove what a killed run left behind. */
 static enum status rebuild_scan(struct rebuild *rebuild)
 {
-    char *path;
     size_t count;
     size_t len = strlen(rebuild->db);
     const struct location *locations = inventory_locations(rebuild->inventory, &count);
 
     while (len > 1 && rebuild->db[len - 1] == '/')
         len--;
-    if (asprintf(&path, "%.*s.rebuild-scan", (int)len, rebuild->db) < 0)
-        return ST_NO_MEMORY;
+    char *path = xasprintf("%.*s.rebuild-scan", (int)len, rebuild->db);
 
     enum status st = scan_open(&rebuild->scan, path, locations, count);
     if (!st)
@@ -365,9 +362,8 @@ static enum status rebuild_write(struct rebuild *rebuild)
 
     rebuild->settings = stored_settings_new(rebuild->inventory, rebuild->scan);
     rebuild->metadata = metadata_new(rebuild->inventory, rebuild->scan);
-    bool has_memory = resolver && reader && progress && rebuild->settings && rebuild->metadata;
-    enum status st = has_memory ? ST_OK : ST_NO_MEMORY;
 
+    enum status st = rebuild->settings && rebuild->metadata ? ST_OK : ST_IO;
     while (!st) {
         st = interrupt_seen() ? ST_CLOSED : scan_next(reader, &group);
         if (st)
@@ -579,7 +575,7 @@ static bool check_usage(const struct rebuild *rebuild, int arguments)
 }
 
 /* Runs the command and returns the exit status. Each step prints its own errors, except for
- * ST_NO_MEMORY and ST_INTERNAL. A signal has no effect once newindex_finish() has started. */
+ * ST_INTERNAL. A signal has no effect once newindex_finish() has started. */
 static int rebuild_all(void *arg, char *const *, int count)
 {
     struct rebuild *rebuild = arg;
@@ -614,7 +610,7 @@ static int rebuild_all(void *arg, char *const *, int count)
         if (!is_complete(rebuild) || rebuild->fell_back)
             say(NEW_INDEX_INCOMPLETE);
         result = output_flush() && is_complete(rebuild) ? EXIT_OK : EXIT_FAILED;
-    } else if (st == ST_NO_MEMORY || st == ST_INTERNAL) {
+    } else if (st == ST_INTERNAL) {
         output_error("%s", status_text(st));
     }
     if (st && interrupt_seen())
@@ -694,10 +690,6 @@ int rebuild_run(int argc, char **argv)
                                            countof(options)};
 
     char **words = volumes_option_repeat(&argc, argv);
-    if (!words) {
-        output_error("out of memory");
-        return EXIT_FAILED;
-    }
     int result = arguments_run(&program, argc, words, 0, argc, rebuild_all, &rebuild);
     free(words);
     return result;

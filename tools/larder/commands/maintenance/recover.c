@@ -19,6 +19,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/protocol/arrival.h"
 #include "tools/larder/api/info.h"
@@ -62,17 +63,13 @@ static bool parse_key(const char *text, struct key *key)
 
     SCOPED_BUF path = {};
     s3_url_convert(text, false, &path);
-    return arguments_key(buf_ok(&path) ? buf_text(&path) : "", true, key);
+    return arguments_key(buf_text(&path), true, key);
 }
 
 static bool parse_choice(struct recover *recover)
 {
     struct recover_records_choice *choice = &recover->choice;
-    choice->named = calloc(recover->unknown.count + 1, sizeof *choice->named);
-    if (!choice->named) {
-        output_error("%s", status_text(ST_NO_MEMORY));
-        return false;
-    }
+    choice->named = xcalloc(recover->unknown.count, sizeof *choice->named);
     for (; choice->count < recover->unknown.count; choice->count++)
         if (!parse_key(recover->unknown.items[choice->count], &choice->named[choice->count].key))
             return false;
@@ -88,10 +85,6 @@ static bool prepare(struct recover *recover, char *const *dirs, int count)
             st = ST_BAD_REQUEST;
 
     old_volumes_name(&recovery->old, &recover->names);
-    if (!buf_ok(&recovery->old.paths) || !buf_ok(&recover->names))
-        st = ST_NO_MEMORY;
-    if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
     recover->plan.without = recovery->live.skipped;
     return !st;
 }
@@ -354,7 +347,7 @@ static void add_objection(struct buf *out, const struct verify_result *result,
         buf_adds(out, recovery->old.doubt);
     else if (result->unknown)
         add_unknown_advice(out, result->unknown, recover);
-    else if (recover->stray.len || !buf_ok(&recover->stray))
+    else if (recover->stray.len)
         buf_addf(out,
                  "it has files that are not objects, such as\n%s. larder cannot tell whether they "
                  "are needed.\nMove them away, or give only the volume's directory, and run this "
@@ -374,7 +367,7 @@ static int give_verdict(const struct recover *recover, const struct verify_resul
     }
 
     add_objection(&why, result, recover);
-    if (why.len || !buf_ok(&why)) {
+    if (why.len) {
         say("Keep %s, because %s\n", names, buf_text(&why));
         return result->is_complete ? EXIT_FAILED : EXIT_TROUBLE;
     }

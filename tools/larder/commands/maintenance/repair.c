@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/options/options.h"
@@ -34,6 +35,7 @@
 #include "tools/larder/api/volume.h"
 #include "tools/larder/api/wait.h"
 #include "tools/larder/recovery/inventory.h"
+#include "tools/larder/recovery/response.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -446,11 +448,9 @@ static enum wait_result scrub_volumes(struct repair_task *scrub)
     (void)inventory_volumes(volumes, &count);
 
     struct volume_scans scans = {.scrub = scrub,
-                                 .fetcher = http_fetcher_new(),
-                                 .list = calloc(count + 1, sizeof *scans.list)};
-    enum wait_result end = scans.fetcher && scans.list ? WAIT_DONE : WAIT_FAILED;
-    if (end == WAIT_FAILED)
-        output_error("%s", status_text(ST_NO_MEMORY));
+                                 .fetcher = response_fetcher_new(),
+                                 .list = xcalloc(count, sizeof *scans.list)};
+    enum wait_result end = scans.fetcher ? WAIT_DONE : WAIT_FAILED;
 
     for (size_t i = 0; i < count && end == WAIT_DONE; i++)
         if (start_scan(scrub, scans.fetcher, inventory_volume(volumes, i)))

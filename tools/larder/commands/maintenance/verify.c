@@ -31,6 +31,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/lock.h"
@@ -134,7 +135,6 @@ static void add_json(struct buf *out, const struct key *key, const struct findin
     json_put_uint(out, "generation", finding->generation);
     json_put_text(out, "detail", finding->detail);
     json_close_object(out);
-    out->failed |= !buf_ok(&name);
 }
 
 /* Appends a finding as a line of text. The problem comes first, so that the lines are easy to sort
@@ -200,8 +200,6 @@ static void report_key(struct verify *verify, const struct key *key,
     }
 
     output_bytes(buf_text(&text), text.len);
-    if (!buf_ok(&text))
-        output_error("out of memory; a problem could not be printed");
 }
 
 static void report_unknown(void *arg, const struct key *home, struct finding *finding)
@@ -280,10 +278,8 @@ static void finish_json(const struct verify *verify, bool complete)
 
     json_close_object(&out);
     json_break(&out);
-    if (buf_ok(&out))
-        say("%s", buf_text(&out));
-    else
-        output_error("out of memory; the totals could not be printed");
+
+    say("%s", buf_text(&out));
 }
 
 /* Prints the line with the totals. Apart from keys, files and bytes, counts of 0 are omitted. */
@@ -374,10 +370,9 @@ static void *checker_begin(void *arg)
     const struct examine_options options = {verify->master, verify->inventory,
                                             verify->scan,   verify->throttle,
                                             verify->deep,   verify->missing_files};
-    struct checker *checker = calloc(1, sizeof *checker);
-    if (checker)
-        *checker = (struct checker){.verify = verify, .examiner = examiner_new(&options)};
-    if (checker && checker->examiner)
+    struct checker *checker = xmalloc(sizeof *checker);
+    *checker = (struct checker){.verify = verify, .examiner = examiner_new(&options)};
+    if (checker->examiner)
         return checker;
     free(checker);
     return NULL;
@@ -408,7 +403,7 @@ static bool check_key(struct checker *checker, const struct key *key)
     enum status st = record_failure(verify, ST_OK);
     if (!st)
         st = examiner_run(checker->examiner, key, &checker->findings);
-    if (st == ST_UNAVAILABLE || st == ST_NO_MEMORY)
+    if (st == ST_UNAVAILABLE)
         (void)record_failure(verify, st); /* All other keys would fail in the same way. */
     verify->unchecked += st != ST_OK;
     return !st;
@@ -629,13 +624,15 @@ static enum status compare_key(void *arg, struct version_records records, struct
 {
     struct verify *verify = arg;
     const struct record *visible = history_find(&group->key, records);
-    enum status st = examine_compare(verify->inventory, records, group, &verify->findings);
-    if (!st && visible && verify->has_old_disks)
+    examine_compare(verify->inventory, records, group, &verify->findings);
+
+    enum status st = ST_OK;
+    if (visible && verify->has_old_disks)
         st = scan_add_record(verify->scan, &group->key, visible);
     if (!st && is_suspect(verify, group))
         st = add_suspect(verify, &group->key);
     else if (!st && verify->deep && visible)
-        st = workers_submit_copy(verify->workers, &group->key, sizeof group->key);
+        workers_submit_copy(verify->workers, &group->key, sizeof group->key);
 
     verify->keys += counts_as_key(&group->key, records);
     verify->without_attributes += verify->findings.without_attributes;
@@ -645,18 +642,28 @@ static enum status compare_key(void *arg, struct version_records records, struct
     return st ? st : record_failure(verify, ST_OK);
 }
 
+/* Starts the threads that pass each key to `check`. Prints an error and returns NULL on failure. */
+static struct workers *start_checkers(struct verify *verify, void (*check)(void *state, void *item))
+{
+    const struct workers_callbacks work = {checker_begin, check, checker_end, verify};
+    struct workers *workers = workers_new(verify->threads, &work);
+    if (!workers)
+        output_error("could not start the threads or their connections; try fewer --threads");
+    return workers;
+}
+
 /* Runs the first check on all keys. scan_flush() writes the buffered suspects to the scratch
  * database. The workers add suspects too, so they must finish before that call. */
 static enum status verify_compare(struct verify *verify)
 {
-    const struct workers_callbacks work = {checker_begin, check_first, checker_end, verify};
-    verify->workers = verify->deep ? workers_new(verify->threads, &work) : NULL;
+    verify->workers = verify->deep ? start_checkers(verify, check_first) : NULL;
+    if (verify->deep && !verify->workers)
+        return ST_IO;
+
     verify->progress =
         progress_new(verify->deep ? "reading" : "comparing", "files", verify->found.files + 1);
 
-    enum status st = ST_NO_MEMORY;
-    if (verify->progress && (verify->workers || !verify->deep))
-        st = merge_run(verify->client, false, verify->scan, compare_key, verify);
+    enum status st = merge_run(verify->client, false, verify->scan, compare_key, verify);
     workers_finish(verify->workers);
 
     if (!st)
@@ -675,22 +682,19 @@ static enum status verify_compare(struct verify *verify)
  * progress during the first check can finish. */
 static enum status verify_suspects(struct verify *verify)
 {
-    const struct workers_callbacks work = {
-        checker_begin, verify->missing_files ? check_readable : check_again, checker_end, verify};
-
     struct scan_reader *reader = scan_reader_new(verify->scan);
     struct key key;
-    enum status st = reader ? scan_next_suspect(reader, &key) : ST_NO_MEMORY;
+    enum status st = scan_next_suspect(reader, &key);
     if (!st) {
         verify->progress = progress_new("rechecking", "keys", verify->suspects);
         interrupt_sleep(verify->settle_ms);
-        struct workers *workers = verify->progress ? workers_new(verify->threads, &work) : NULL;
-        st = workers ? record_failure(verify, ST_OK) : ST_NO_MEMORY;
+        struct workers *workers =
+            start_checkers(verify, verify->missing_files ? check_readable : check_again);
+        st = workers ? record_failure(verify, ST_OK) : ST_IO;
 
         while (!st) {
-            st = workers_submit_copy(workers, &key, sizeof key);
-            if (!st)
-                st = record_failure(verify, ST_OK);
+            workers_submit_copy(workers, &key, sizeof key);
+            st = record_failure(verify, ST_OK);
             if (!st)
                 st = scan_next_suspect(reader, &key);
         }
@@ -853,7 +857,7 @@ static int verify_store(struct verify *verify)
         return EXIT_TROUBLE;
 
     verify->throttle = throttle_new(verify->rate);
-    enum status st = verify->throttle ? verify_begin(verify) : ST_NO_MEMORY;
+    enum status st = verify_begin(verify);
     if (!st)
         st = walk_run(verify->inventory, verify->threads,
                       verify->reconciler || verify->has_old_disks, verify->scan, &verify->found);
@@ -862,8 +866,6 @@ static int verify_store(struct verify *verify)
     else if (!st)
         st = verify_keys(verify);
 
-    if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
     if (interrupt_seen())
         output_error("interrupted; the check is not complete");
     if (st && verify->reconciler)

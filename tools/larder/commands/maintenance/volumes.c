@@ -203,11 +203,6 @@ static int add_volume(struct change *change)
     if (change->weight)
         url_put_text(&path, "weight", zoning_weight_text(&change->zoning, weight));
 
-    if (!buf_ok(&path)) {
-        output_error("%s", status_text(ST_NO_MEMORY));
-        return EXIT_FAILED;
-    }
-
     for (size_t i = 0; i < change->choice.count; i++) {
         const struct chosen_volume *volume = &change->choice.items[i];
         const char *address = volume->entry ? volume->entry->address : volume->name;
@@ -260,13 +255,13 @@ static int64_t count_keys_on(struct change *change, const char *volume)
     SCOPED_BUF path = {};
     add_count_path(&path, volume);
 
-    enum status st = ST_NO_MEMORY;
+    enum status st;
     SCOPED_JSON *json = NULL;
     unsigned tries = 0;
     /* With shards, retry, because a count fails if a move between shards starts or ends during
      * it. */
     do {
-        json = buf_ok(&path) ? client_get_json(change->client, buf_text(&path), &st) : NULL;
+        json = client_get_json(change->client, buf_text(&path), &st);
     } while (!st && client_map_number(change->client) &&
              client_should_retry(change->client, st, &tries));
 
@@ -324,7 +319,7 @@ static void add_leftovers(struct change *change, const char *volume, struct left
     SCOPED_BUF path = {};
     add_count_path(&path, volume);
     url_put_flag(&path, "work");
-    SCOPED_JSON *json = buf_ok(&path) ? client_get_json(change->client, path.data, NULL) : NULL;
+    SCOPED_JSON *json = client_get_json(change->client, path.data, NULL);
     struct volume_keys count = volume_keys_read(json);
     left->old += (int64_t)count.work;
     left->remnants += (int64_t)count.remnants;

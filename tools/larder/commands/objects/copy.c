@@ -147,9 +147,7 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     if (version.kind)
         url_put_text(&query, "versionId", version_id_text(version, id));
 
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&query))
-        st = client_send_retrying(job->client, &spec, to, query.data);
+    enum status st = client_send_retrying(job->client, &spec, to, query.data);
 
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
@@ -177,8 +175,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
     SCOPED_BUF stored = {};
     client_each_header(job->client, collect_copied_header, &stored);
     buf_addf(lines, "\nContent-Type: %s\n%s", type ? type : "", buf_text(&stored));
-    bool complete = buf_ok(&stored) && buf_ok(lines);
-    return complete ? BATCH_SAME : batch_fail(job, "copy", status_text(ST_NO_MEMORY));
+    return BATCH_SAME;
 }
 
 /* Returns whether every line of `lines` also occurs in `text`, in any order. */

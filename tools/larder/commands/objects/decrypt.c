@@ -159,8 +159,6 @@ static bool begin(struct decrypt *job)
                   "the original name with --name BUCKET/NAME");
 
     job->frames = frames_new(&job->key, &job->name, job->head.id);
-    if (!job->frames)
-        return fail(job, status_text(ST_NO_MEMORY));
     return !job->has_label || apply_label(job);
 }
 

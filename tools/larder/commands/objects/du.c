@@ -135,7 +135,7 @@ static void read_page(const struct du *du, const struct json *json, struct total
     struct sum folder = {};
     wire_totals_report(&wire, &page);
 
-    totals->whole &= page.whole && !memory.failed;
+    totals->whole &= page.whole;
     totals->current &= page.current;
     totals->listed &= page.listed;
     if (page.age_seconds > totals->age_seconds)
@@ -175,12 +175,11 @@ static enum status fetch_totals(const struct du *du, struct client *client, stru
         key_encode(&path, total->prefix.data, total->prefix.len);
         buf_addf(&path, "?list&totals%s&limit=1&start=%s", du->versions ? "&versions" : "",
                  buf_text(&totals->next));
-        st = ST_NO_MEMORY;
-        SCOPED_JSON *page = buf_ok(&path) ? client_get_json(client, path.data, &st) : NULL;
+        SCOPED_JSON *page = client_get_json(client, path.data, &st);
         read_page(du, page, totals, total);
     } while (totals->next.len && (du->quick ? totals->whole : are_exact(totals)));
     add_line(du, total, &totals->lines);
-    return buf_ok(&totals->lines) && buf_ok(&totals->next) ? st : ST_NO_MEMORY;
+    return st;
 }
 
 /* Says on standard error in which ways the output of --quick may differ from a listing. */

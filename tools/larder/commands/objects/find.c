@@ -131,12 +131,10 @@ static enum status scan(struct find *find, struct object_list *list, struct rank
         if (!is_match)
             continue;
 
-        if (!ranking->limit)
-            st = key_printer_add_object(&find->printer, &match.object);
-        else if (!ranking_add(ranking, &match, sizeof match))
-            st = ST_NO_MEMORY;
-        if (st)
-            return st;
+        if (ranking->limit)
+            ranking_add(ranking, &match, sizeof match);
+        else
+            key_printer_add_object(&find->printer, &match.object);
     }
 }
 
@@ -164,7 +162,7 @@ static enum status print_matches(struct find *find, struct client *client, const
     ranking_sort(&ranking);
     for (size_t i = 0; !st && i < ranking.count; i++) {
         const struct match *match = ranking.items[i];
-        st = key_printer_add_object(&find->printer, &match->object);
+        key_printer_add_object(&find->printer, &match->object);
     }
     ranking_free(&ranking);
     return st;

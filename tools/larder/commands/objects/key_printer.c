@@ -174,8 +174,8 @@ void key_printer_begin(struct key_printer *printer)
 }
 
 /* In JSON, every key except the first is preceded by a comma. */
-enum status key_printer_add_record(struct key_printer *printer, const struct info *info,
-                                   const struct listed_object *object)
+void key_printer_add_record(struct key_printer *printer, const struct info *info,
+                            const struct listed_object *object)
 {
     SCOPED_BUF line = {};
     if (printer->json) {
@@ -192,25 +192,21 @@ enum status key_printer_add_record(struct key_printer *printer, const struct inf
     }
 
     printer->count++;
-    enum status st = buf_ok(&line) ? ST_OK : ST_NO_MEMORY;
     output_bytes(buf_text(&line), line.len);
-    return st;
 }
 
-enum status key_printer_add_object(struct key_printer *printer, const struct listed_object *object)
+void key_printer_add_object(struct key_printer *printer, const struct listed_object *object)
 {
     struct info info;
     info_init(&info);
     info.key = object->key;
     info.record.state = printer->unlinked ? KEY_UNLINKED : KEY_LIVE;
     memcpy(info.record.md5, object->md5, MD5_HEX);
-    return key_printer_add_record(printer, &info, printer->unlinked ? NULL : object);
+    key_printer_add_record(printer, &info, printer->unlinked ? NULL : object);
 }
 
 int key_printer_end(const struct key_printer *printer, enum status st)
 {
-    if (st == ST_NO_MEMORY)
-        output_error("%s", status_text(st));
     if (printer->json)
         say("\n]}\n");
 

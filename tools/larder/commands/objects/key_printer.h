@@ -21,12 +21,10 @@ struct key_printer {
 };
 
 void key_printer_begin(struct key_printer *printer);
-/* These print one row, and fail only with ST_NO_MEMORY. For a record, `object` is NULL if its size
- * and time are not known. */
-enum status key_printer_add_record(struct key_printer *printer, const struct info *info,
-                                   const struct listed_object *object) MUST_CHECK;
-enum status key_printer_add_object(struct key_printer *printer,
-                                   const struct listed_object *object) MUST_CHECK;
+/* These print one row. For a record, `object` is NULL if its size and time are not known. */
+void key_printer_add_record(struct key_printer *printer, const struct info *info,
+                            const struct listed_object *object);
+void key_printer_add_object(struct key_printer *printer, const struct listed_object *object);
 /* Ends a listing whose last result was `st`, and returns the exit status. The JSON document is
  * closed even after a failure, so that the partial result can be parsed. */
 int key_printer_end(const struct key_printer *printer, enum status st) MUST_CHECK;

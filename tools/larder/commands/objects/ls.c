@@ -45,20 +45,15 @@ static void find_size(struct ls *ls, const struct key *key)
     ls->sized = !ls->objects_st && !strcmp(ls->object.key.bytes, key->bytes);
 }
 
-/* Prints the keys from /admin/keys. The listings print their own errors, except for
- * ST_NO_MEMORY. */
+/* Prints the keys from /admin/keys. The listings print their own errors. */
 static enum status print_records(struct ls *ls, struct client *client, const struct buf *prefix)
 {
     struct keylist *list = keylist_new(client, prefix->data, prefix->len);
     SCOPED_INFO info = {};
     enum key_state wanted = ls->printer.unlinked ? KEY_UNLINKED : KEY_LIVE;
-    enum status st = list ? ST_OK : ST_NO_MEMORY;
+    enum status st;
 
-    while (!st) {
-        st = keylist_next(list, &info);
-        if (st)
-            break;
-
+    while (!(st = keylist_next(list, &info))) {
         if (info.key.len < prefix->len || memcmp(info.key.bytes, prefix->data, prefix->len) != 0)
             break; /* The listing starts at the prefix, so no later key matches. */
         if (key_is_internal(info.key.bytes, info.key.len)) {
@@ -70,7 +65,7 @@ static enum status print_records(struct ls *ls, struct client *client, const str
 
         if ((ls->printer.has_size_columns || ls->printer.json) && !ls->printer.unlinked)
             find_size(ls, &info.key);
-        st = key_printer_add_record(&ls->printer, &info, ls->sized ? &ls->object : NULL);
+        key_printer_add_record(&ls->printer, &info, ls->sized ? &ls->object : NULL);
     }
 
     keylist_free(list);
@@ -82,14 +77,11 @@ static enum status print_records(struct ls *ls, struct client *client, const str
 
 static enum status print_objects(struct ls *ls)
 {
-    enum status st = ST_OK;
+    enum status st;
     ls->objects.quiet = false;
     ls->objects.unlinked = ls->printer.unlinked;
-    while (!st) {
-        st = object_list_next(&ls->objects, &ls->object);
-        if (!st)
-            st = key_printer_add_object(&ls->printer, &ls->object);
-    }
+    while (!(st = object_list_next(&ls->objects, &ls->object)))
+        key_printer_add_object(&ls->printer, &ls->object);
     return st;
 }
 

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
@@ -164,12 +165,8 @@ static bool probe_replicas(struct http_fetcher *fetcher, const struct inventory 
                            const struct info *info, int64_t size, struct probes *probes)
 {
     const struct record *record = &info->record;
-    struct replica *replicas = calloc(record->location_count + 1, sizeof *replicas);
-    *probes = (struct probes){.replicas = replicas, .count = replicas ? record->location_count : 0};
-    if (!replicas) {
-        output_error("%s", status_text(ST_NO_MEMORY));
-        return false;
-    }
+    struct replica *replicas = xcalloc(record->location_count, sizeof *replicas);
+    *probes = (struct probes){.replicas = replicas, .count = record->location_count};
 
     for (size_t i = 0; i < probes->count; i++)
         probe_replica(fetcher, volumes, info, i, &replicas[i]);
@@ -351,10 +348,6 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         print_pending_work(info);
     }
 
-    if (!buf_ok(&out)) {
-        output_error("%s", status_text(ST_NO_MEMORY));
-        ok = false;
-    }
     free(probes.replicas);
     return ok && info_is_visible(&info->record);
 }
@@ -367,8 +360,7 @@ static bool newest_is_marker(struct client *client, const struct key *key)
         .client = client, .prefix = &prefix, .quiet = true, .versions = true};
     struct listed_object newest;
     buf_add(&prefix, key->bytes, key->len);
-    bool found = buf_ok(&prefix) && !object_list_next(&list, &newest) &&
-                 newest.key.len == key->len && newest.marker;
+    bool found = !object_list_next(&list, &newest) && newest.key.len == key->len && newest.marker;
     object_list_free(&list);
     return found;
 }

@@ -91,7 +91,7 @@ static int watch_prefix(void *arg, char *const *args, int count)
 
     key_encode(&stream->prefix, bytes.data, bytes.len);
     stream->client = client_new(watcher->master);
-    if (stream->client && buf_ok(&stream->prefix)) {
+    if (stream->client) {
         enum watch_end end = watch_stream_run(stream);
         if (end == WATCH_MISSED && client_status(stream->client) == 400)
             client_explain(stream->client, ST_OK, "watch", NULL);

@@ -50,7 +50,7 @@ static bool fail_request(struct archive *archive, enum status st, const char *ve
 
 /* Begins the entry of the object that is being read. It takes the size and the time from the
  * response, because the listing may be outdated. */
-static bool begin_entry(struct archive *archive)
+static void begin_entry(struct archive *archive)
 {
     const struct client *client = archive->visit->session.client;
     const char *date = client_header(client, "Last-Modified");
@@ -62,8 +62,8 @@ static bool begin_entry(struct archive *archive)
         modified = time(NULL);
 
     archive->has_entry = true;
-    return zip_writer_begin(&archive->zip, archive->key->bytes + archive->above, archive->is_taken,
-                            size, modified);
+    zip_writer_begin(&archive->zip, archive->key->bytes + archive->above, archive->is_taken, size,
+                     modified);
 }
 
 /*
@@ -79,7 +79,7 @@ static bool add_chunk(void *arg, const char *data, size_t len)
     archive->is_signed_out = !visit_is_signed_in(archive->visit);
     bool ok = !archive->is_signed_out;
     if (ok && !archive->has_entry)
-        ok = begin_entry(archive);
+        begin_entry(archive);
     if (ok)
         ok = zip_writer_add(&archive->zip, data, len);
     archive->has_failed = !ok;
@@ -138,9 +138,8 @@ static bool add_listed(struct archive *archive, const struct listed_object *obje
     if (!object->encrypted_size || !object_is_folder_marker(object))
         return add_object(archive, key, true);
 
-    if (!zip_writer_begin(&archive->zip, key->bytes + archive->above, archive->is_taken, 0,
-                          (time_t)(object->time_ms / 1000)))
-        return false;
+    zip_writer_begin(&archive->zip, key->bytes + archive->above, archive->is_taken, 0,
+                     (time_t)(object->time_ms / 1000));
     return zip_writer_end(&archive->zip);
 }
 
@@ -177,7 +176,7 @@ static bool walk_folder(struct archive *archive, const char *folder, listed_acti
     struct object_list list = {.client = client, .prefix = &prefix, .quiet = true, .retry = true};
     struct listed_object object;
 
-    enum status st = buf_ok(&prefix) ? object_list_next(&list, &object) : ST_NO_MEMORY;
+    enum status st = object_list_next(&list, &object);
     bool ok = true;
     while (!st && ok) {
         const struct listed_object current = object;

@@ -30,8 +30,8 @@ static void end_confirmed_action(struct console_page *page, const struct deletio
     char summary[SEEN_SUMMARY_SIZE];
     seen_summarize(&deletion->seen, summary);
     end_action(page, 0, seen_until_ms(&deletion->seen));
-    page_add_was(&page->out, summary);
-    page_add_digest(&page->out, PAGE_ASKED, deletion_consequence(deletion));
+    page_add_was(page, summary);
+    page_add_digest(page, PAGE_ASKED, deletion_consequence(deletion));
 }
 
 /* Works like end_action() for the next round. If the versioning is unknown, the user was promised
@@ -40,7 +40,7 @@ static void end_continued_action(struct console_page *page, const struct deletio
 {
     end_action(page, deletion->deleted, deletion->until_ms);
     if (deletion->versioning != BUCKET_UNKNOWN)
-        page_add_digest(&page->out, PAGE_ASKED, deletion_consequence(deletion));
+        page_add_digest(page, PAGE_ASKED, deletion_consequence(deletion));
 }
 
 /* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */

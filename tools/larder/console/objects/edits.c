@@ -90,7 +90,7 @@ static const char *upload_condition(const struct visit *visit, struct buf *heade
         return IF_ABSENT;
 
     buf_addf(header, "If-Match: \"%s\"", md5);
-    return buf_ok(header) ? header->data : IF_ABSENT;
+    return header->data;
 }
 
 static size_t read_upload(void *arg, char *to, size_t max)
@@ -138,11 +138,7 @@ static void put_object(struct visit *visit, const struct permissions *may, struc
                                         .stall_ms = UPLOAD_STALL_MS};
 
     client_find_leader(session->client);
-    bool stored = false;
-    if (buf_ok(&type_header))
-        stored = store_send(session, &spec, visit->path.data);
-
-    if (stored)
+    if (store_send(session, &spec, visit->path.data))
         request->status = 201;
     else if (is_refused_as_existing(session, may))
         refuse_existing(visit, may);

@@ -91,30 +91,28 @@ static bool is_wanted(const struct scan *scan, const struct folder_row *row)
            name_filter_matches_glob(&scan->filter, name);
 }
 
-/* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. This
- * function and the next two return false only if memory runs out. */
-static bool add_row(struct scan *scan, const char *key, const struct json *object)
+/* Adds the row of an object, or of a folder if `object` is NULL, if it belongs on the page. */
+static void add_row(struct scan *scan, const char *key, const struct json *object)
 {
     struct folder_row row = {.is_folder = is_folder(scan, key),
                              .size = json_unsigned(object, "size"),
                              .time_ms = json_unsigned(object, "time")};
     bool only_marks_folder = !row.is_folder && !row.size && ends_in_slash(key);
     if (only_marks_folder || is_past_window(scan->view, key))
-        return true;
+        return;
 
     (void)stpcpy(row.key, key);
     if (scan->view->order.column != COLUMN_NAME)
         row.value = scan->view->order.column == COLUMN_SIZE ? row.size : row.time_ms;
     scan->listing->scanned++;
-    if (!is_wanted(scan, &row))
-        return true;
-    return ranking_add(&scan->listing->rows, &row, sizeof row);
+    if (is_wanted(scan, &row))
+        ranking_add(&scan->listing->rows, &row, sizeof row);
 }
 
 /* --- Reading --- */
 
 /* Adds a bucket if it lies between `start` and listing->next, and `folders` lacks it. */
-static bool add_bucket(struct scan *scan, const char *name, const char *start,
+static void add_bucket(struct scan *scan, const char *name, const char *start,
                        const struct json *folders)
 {
     const char *prefix = scan->view->prefix, *next = scan->listing->next;
@@ -122,36 +120,31 @@ static bool add_bucket(struct scan *scan, const char *name, const char *start,
     (void)snprintf(key, sizeof key, "/%s/", name);
     if (strncmp(key, prefix, strlen(prefix)) != 0 || strcmp(key, start) < 0 ||
         (*next && strcmp(key, next) >= 0))
-        return true;
+        return;
 
     SCOPED_BUF encoded = {};
     key_encode(&encoded, key, strlen(key));
-    if (!buf_ok(&encoded))
-        return false;
-    if (json_has_text(folders, encoded.data))
-        return true;
-    return add_row(scan, key, NULL);
+    if (!json_has_text(folders, encoded.data))
+        add_row(scan, key, NULL);
 }
 
 /* Adds the entries of one response, and the buckets among them. */
-static bool add_batch(struct scan *scan, const struct json *list, const char *start,
+static void add_batch(struct scan *scan, const struct json *list, const char *start,
                       const struct bucket_list *buckets)
 {
     const struct json *folders = json_member(list, "folders");
     const struct json *objects = json_member(list, "values");
     const char *prefix = scan->view->prefix;
     struct key key;
-    bool ok = true;
 
-    for (size_t i = 0; ok && i < json_count(folders); i++)
+    for (size_t i = 0; i < json_count(folders); i++)
         if (page_read_key(json_item(folders, i), prefix, &key))
-            ok = add_row(scan, key.bytes, NULL);
-    for (size_t i = 0; ok && i < json_count(objects); i++)
+            add_row(scan, key.bytes, NULL);
+    for (size_t i = 0; i < json_count(objects); i++)
         if (page_read_key(json_member(json_item(objects, i), "key"), prefix, &key))
-            ok = add_row(scan, key.bytes, json_item(objects, i));
-    for (size_t i = 0; ok && i < buckets->count; i++)
-        ok = add_bucket(scan, buckets->items[i].name, start, folders);
-    return ok;
+            add_row(scan, key.bytes, json_item(objects, i));
+    for (size_t i = 0; i < buckets->count; i++)
+        add_bucket(scan, buckets->items[i].name, start, folders);
 }
 
 static struct json *fetch_batch(struct session *session, const struct folder_view *view,
@@ -165,10 +158,7 @@ static struct json *fetch_batch(struct session *session, const struct folder_vie
     url_put_uint(&path, "limit", folder_view_is_unfiltered(view) ? PAGE_ROWS : BATCH_ENTRIES);
     url_put_text(&path, "start", start);
 
-    if (buf_ok(&path))
-        return store_json(session, path.data);
-    buf_adds(&session->why, ": the console is out of memory");
-    return NULL;
+    return store_json(session, path.data);
 }
 
 /* Reads the entries from listing->next on, and advances that. */
@@ -193,10 +183,8 @@ static bool read_batch(struct session *session, struct scan *scan,
     else
         (void)stpcpy(listing->next, scan->view->end);
 
-    if (add_batch(scan, list, start, buckets))
-        return true;
-    buf_adds(&session->why, ": the console is out of memory");
-    return false;
+    add_batch(scan, list, start, buckets);
+    return true;
 }
 
 bool folder_list_read(struct session *session, const struct folder_view *view,

@@ -52,7 +52,7 @@ static void set_back(struct console_page *page, const struct folder_view *view)
 
     SCOPED_BUF query = {};
     add_query(&query, view);
-    if (buf_ok(&query) && query.len < sizeof page->back)
+    if (query.len < sizeof page->back)
         memcpy(page->back, buf_text(&query), query.len + 1);
 }
 
@@ -94,7 +94,7 @@ static void check_links(struct visit *visit, struct folder *folder)
 
     SCOPED_BUF path = {};
     buf_addf(&path, "%s?list&versions&delimiter=/&limit=1", buf_text(&visit->path));
-    bool is_listed = buf_ok(&path) && store_request(&visit->session, "GET", path.data, NULL);
+    bool is_listed = store_request(&visit->session, "GET", path.data, NULL);
     folder->hides_versions = !is_listed && visit->session.status == 403;
 }
 
@@ -173,7 +173,7 @@ static bool is_in_use(struct session *session, const char *path)
 {
     SCOPED_BUF query = {};
     buf_addf(&query, "%s?list&sizes&limit=1", path);
-    SCOPED_JSON *list = buf_ok(&query) ? store_json(session, query.data) : NULL;
+    SCOPED_JSON *list = store_json(session, query.data);
     return json_count(json_member(list, "values")) > 0;
 }
 
@@ -195,7 +195,7 @@ static void create_folder(struct visit *visit, const char *name, const struct bu
     key_encode(&visit->path, buf_text(folder), folder->len);
     bool exists = is_in_use(session, buf_text(&visit->path));
     bool created = false;
-    if (!exists && buf_ok(&visit->path))
+    if (!exists)
         created = store_send(session, &spec, visit->path.data);
 
     if (created)

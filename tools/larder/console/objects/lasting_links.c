@@ -42,10 +42,11 @@ static bool admit(struct visit *visit)
 
 /* --- Listing --- */
 
-static void add_row(struct buf *out, const struct link *link)
+static void add_row(struct console_page *page, const struct link *link)
 {
+    struct buf *out = &page->out;
     char key[KEY_CAPACITY + 1] = "";
-    out->failed |= key_decode(key, KEY_CAPACITY, link->key, strlen(link->key)) < 0;
+    page->has_failed |= key_decode(key, KEY_CAPACITY, link->key, strlen(link->key)) < 0;
 
     html(out, "<tr><td>$t<td class=text data-label=Object><a href='/object?key=$u'>$t</a>",
          link->name, key, key);
@@ -58,13 +59,14 @@ static void add_row(struct buf *out, const struct link *link)
          link->creator, link_end_ms(link), link->name, link->expires_ms, link->name);
 }
 
-static void add_table(struct buf *out, const struct link *links, size_t count)
+static void add_table(struct console_page *page, const struct link *links, size_t count)
 {
+    struct buf *out = &page->out;
     html(out, "<section id=lasting-links class='card stacked'><table><thead><tr><th>Name"
               "<th class=text>Object<th class=text>Creator<th class=text>Expires"
               "<th aria-label=Actions><tbody>");
     for (size_t i = 0; i < count; i++)
-        add_row(out, &links[i]);
+        add_row(page, &links[i]);
     html(out, "</table></section>");
 }
 
@@ -79,7 +81,7 @@ static void page_links(struct console_page *page, const struct link_list *list)
         return;
     }
 
-    add_table(out, list->links, list->count);
+    add_table(page, list->links, list->count);
     html(out, "</main>\n");
 }
 
@@ -110,7 +112,6 @@ void shown_links_choose(struct shown_links *links, const char *key, bool is_fold
 {
     SCOPED_BUF encoded = {};
     key_encode(&encoded, key, strlen(key));
-    links->why.failed |= !buf_ok(&encoded);
 
     struct link *all = links->list.links;
     for (size_t i = links->chosen; i < links->list.count; i++) {
@@ -134,17 +135,16 @@ static void add_failure(struct buf *out, const struct shown_links *links)
     if (links->why.len)
         html(out, "<p class='problem care'>Could not check for lasting links: $t</p>",
              links->why.data);
-    out->failed |= !buf_ok(&links->why);
 }
 
-void shown_links_add_section(struct buf *out, const struct shown_links *links)
+void shown_links_add_section(struct console_page *page, const struct shown_links *links)
 {
-    add_failure(out, links);
+    add_failure(&page->out, links);
     if (!links->chosen)
         return;
 
-    html(out, "<h2>Lasting links</h2>");
-    add_table(out, links->list.links, links->chosen);
+    html(&page->out, "<h2>Lasting links</h2>");
+    add_table(page, links->list.links, links->chosen);
 }
 
 void shown_links_add_warning(struct buf *out, const struct shown_links *links)

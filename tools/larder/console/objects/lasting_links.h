@@ -5,6 +5,7 @@
 #include "common/base/buf.h"
 #include "common/protocol/links.h"
 
+struct console_page;
 struct permissions;
 struct visit;
 
@@ -23,7 +24,7 @@ void shown_links_fetch(struct shown_links *links, struct visit *visit,
 void shown_links_choose(struct shown_links *links, const char *key, bool is_folder);
 void shown_links_free(struct shown_links *links);
 /* Appends the section of an object's page that lists the chosen links, if there are any. */
-void shown_links_add_section(struct buf *out, const struct shown_links *links);
+void shown_links_add_section(struct console_page *page, const struct shown_links *links);
 /* Appends what a deletion means for the chosen links, if there are any. */
 void shown_links_add_warning(struct buf *out, const struct shown_links *links);
 

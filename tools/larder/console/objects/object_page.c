@@ -46,7 +46,7 @@ static void add_actions(struct console_page *page, const struct object_page *obj
              "<form id=share method=post action='/share?key=$u'><input type=hidden name=token "
              "value=$t>",
              key, page->token);
-        page_add_digest(out, PAGE_WAS_OBJECT, buf_text(&object->etag));
+        page_add_digest(page, PAGE_WAS_OBJECT, buf_text(&object->etag));
         html(out, "<label>Share for ");
         page_add_select(out, "seconds", page->has_signed_on ? session_lifetimes : lifetimes,
                         "86400");
@@ -115,7 +115,7 @@ static void add_details(struct buf *out, const struct object_page *object)
     if (hold)
         html(out, "<dt>Legal hold<dd>$t", hold);
 
-    for (size_t at = 0; buf_ok(&object->headers) && at < object->headers.len;) {
+    for (size_t at = 0; at < object->headers.len;) {
         const char *name = object->headers.data + at, *value = name + strlen(name) + 1;
         html(out, "<dt>$t<dd>$t", name, value);
         at += strlen(name) + strlen(value) + 2;
@@ -154,9 +154,8 @@ static void add_tag_form(struct console_page *page, const struct object_page *ob
 
     SCOPED_BUF stored = {};
     page_describe_tags(&stored, &object->properties);
-    page_add_was(out, buf_text(&stored));
-    page_add_digest(out, PAGE_WAS_OBJECT, buf_text(&object->etag));
-    out->failed |= !buf_ok(&stored);
+    page_add_was(page, buf_text(&stored));
+    page_add_digest(page, PAGE_WAS_OBJECT, buf_text(&object->etag));
 
     for (; tag; tag = tag->next)
         add_tag_row(out, rows++, object_properties_part(tag, "Key"),
@@ -206,7 +205,7 @@ void page_object(struct console_page *page, const struct object_page *object)
     if (is_in_bucket(object))
         add_tags(page, object);
     html(out, "</div></div>");
-    shown_links_add_section(out, &object->versions.links);
+    shown_links_add_section(page, &object->versions.links);
 
     if (object->versions.list) {
         html(out, "<h2>Versions</h2>");
@@ -269,6 +268,6 @@ void page_missing_object(struct console_page *page, const struct version_page *v
     page_begin_place(page, NULL, versions->key);
     html(&page->out, "<section><p class='card empty'>There is no object with this name. It may "
                      "have been renamed or deleted.</p></section>");
-    shown_links_add_section(&page->out, &versions->links);
+    shown_links_add_section(page, &versions->links);
     html(&page->out, "</main>\n");
 }

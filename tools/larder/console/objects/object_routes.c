@@ -104,7 +104,7 @@ static void read_versions(struct visit *visit, struct object_page *object)
     key_encode(&path, visit->key, strlen(visit->key));
     url_put_flag(&path, "list&versions");
     url_put_uint(&path, "limit", SHOWN_VERSIONS);
-    if (buf_ok(&path) && object->versions.may.list && page_may_have_versions(object->versioning))
+    if (object->versions.may.list && page_may_have_versions(object->versioning))
         object->versions.list = store_json(&visit->session, path.data);
 }
 

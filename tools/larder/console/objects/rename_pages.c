@@ -15,7 +15,7 @@ static void end_form(struct console_page *page, const struct rename *rename, con
                      const char *go, const char *stop)
 {
     if (!rename->is_folder)
-        page_add_was(&page->out, rename->etag);
+        page_add_was(page, rename->etag);
     html(&page->out,
          "<input type=hidden name=token value=$t><p class=buttons><a href='/keys?prefix=$u'>$t</a> "
          "<button class='primary $t'>$t</button></p></form></main>\n",
@@ -45,7 +45,7 @@ void page_confirm_replace(struct console_page *page, const struct rename *rename
          "&amp;name=$u&amp;replace=$u'><h1>Replace this object?</h1>"
          "<p><b>$t</b> already exists. $t</p>",
          rename->name, etag, rename->to.bytes, consequence);
-    page_add_digest(&page->out, PAGE_ASKED, consequence);
+    page_add_digest(page, PAGE_ASKED, consequence);
     end_form(page, rename, "bad", "Replace", "Cancel");
 }
 

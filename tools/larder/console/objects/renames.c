@@ -45,7 +45,7 @@ static bool send_for_key(struct session *session, const struct http_call_spec *s
     SCOPED_BUF path = {};
     key_encode(&path, key, strlen(key));
     buf_adds(&path, query);
-    return buf_ok(&path) && store_send(session, spec, path.data);
+    return store_send(session, spec, path.data);
 }
 
 static bool find_object(struct session *session, const char *key, struct found_object *object)
@@ -79,7 +79,7 @@ static bool copy_object(struct session *session, const char *from, const char *t
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
     SCOPED_BUF query = {};
     url_put_text(&query, "from", from);
-    return buf_ok(&query) && send_for_key(session, &spec, to, query.data);
+    return send_for_key(session, &spec, to, query.data);
 }
 
 static bool delete_source(struct session *session, const char *key,
@@ -242,7 +242,7 @@ static bool move_member(struct visit *visit, struct rename *rename,
 
     struct found_object source;
     enum move_result result;
-    if (!buf_ok(&text) || key_from_bytes(&to, text.data, text.len))
+    if (key_from_bytes(&to, text.data, text.len))
         result = MOVE_NAME_TOO_LONG;
     else if (!find_object(&visit->session, from, &source))
         result = MOVE_NOT_COPIED;
@@ -333,10 +333,7 @@ static void rename_folder(struct visit *visit, struct rename *rename)
                                .quiet = true,
                                .nowait = true,
                                .start = start.data};
-    if (buf_ok(&prefix) && buf_ok(&start))
-        move_members(visit, rename, &list);
-    else
-        visit_refuse(visit, 503, "The console is out of memory", "Try again.");
+    move_members(visit, rename, &list);
     object_list_free(&list);
 }
 

@@ -28,7 +28,7 @@ struct json *seen_list(struct session *session, const char *folder, const char *
     url_put_flag(&path, "start=");
     buf_adds(&path, start);
 
-    struct json *list = buf_ok(&path) ? store_json(session, path.data) : NULL;
+    struct json *list = store_json(session, path.data);
     if (!list || json_member(list, "values"))
         return list;
     buf_adds(&session->why, ": the master sent an invalid list");
@@ -84,7 +84,7 @@ bool seen_add_folder(struct seen *seen, struct session *session, const char *fol
             json_free(page);
 
         if (!start.len)
-            return buf_ok(&start);
+            return true;
     }
 
     seen->is_partial = true;
@@ -135,8 +135,6 @@ static enum seen_deletion delete_if(struct session *session, const struct key *k
         .method = "DELETE", .headers = headers, .timeout_ms = DELETE_MS};
     SCOPED_BUF path = {};
     key_encode(&path, key->bytes, key->len);
-    if (!buf_ok(&path))
-        return SEEN_FAILED;
 
     if (store_send(session, &spec, path.data))
         return SEEN_DELETED;

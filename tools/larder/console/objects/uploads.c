@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
@@ -39,9 +40,7 @@ struct uploads {
 
 struct uploads *uploads_new(unsigned pause_ms)
 {
-    struct uploads *all = calloc(1, sizeof *all);
-    if (!all)
-        return NULL;
+    struct uploads *all = xcalloc(1, sizeof *all);
 
     (void)pthread_mutex_init(&all->lock, NULL);
     (void)pthread_cond_init(&all->changed, NULL);

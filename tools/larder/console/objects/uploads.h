@@ -22,7 +22,7 @@ enum {
 struct upload;
 struct uploads;
 
-/* An upload is aborted if no piece arrives for `pause_ms`. Returns NULL if memory runs out. */
+/* An upload is aborted if no piece arrives for `pause_ms`. */
 struct uploads *uploads_new(unsigned pause_ms) MUST_CHECK;
 void uploads_free(struct uploads *all); /* Accepts NULL. */
 

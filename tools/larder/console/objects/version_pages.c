@@ -90,7 +90,7 @@ void page_versions(struct console_page *page, const struct version_page *version
 {
     page_begin_place(page, "Versions", versions->key);
     page_add_versions(page, versions);
-    shown_links_add_section(&page->out, &versions->links);
+    shown_links_add_section(page, &versions->links);
     html(&page->out, "</main>\n");
 }
 

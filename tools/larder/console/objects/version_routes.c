@@ -27,7 +27,7 @@ static void read_live_folders(struct visit *visit, struct version_page *versions
 
     key_encode(&path, visit->key, strlen(visit->key));
     buf_addf(&path, "?list&sizes&delimiter=/&limit=%d&start=%s", SEARCH_VERSIONS, first);
-    versions->live = buf_ok(&path) ? store_json(&visit->session, path.data) : NULL;
+    versions->live = store_json(&visit->session, path.data);
 }
 
 /* Fetches one page of the versions below the parameter `name`, and renders it with `render`. A
@@ -48,7 +48,7 @@ static void show_listing(struct visit *visit, const char *name, const char *quer
     url_put_uint(&visit->path, "limit", (uint64_t)limit);
     url_put_flag(&visit->path, "start=");
     buf_adds(&visit->path, start);
-    if (buf_ok(&visit->path) && store_permissions(&visit->session, visit->key, &versions.may))
+    if (store_permissions(&visit->session, visit->key, &versions.may))
         versions.list = store_json(&visit->session, visit->path.data);
 
     if (!versions.list) {
@@ -190,7 +190,7 @@ void route_restore_folder(struct visit *visit)
     buf_adds(&prefix, visit->key);
 
     /* If the reason for a failure starts with a space, it names the key that was not restored. */
-    if (buf_ok(&prefix) && restore_step(&restore, ROUND_MS))
+    if (restore_step(&restore, ROUND_MS))
         page_restoring(&visit->page, &restore, *refusal ? refusal : buf_text(&restore.why));
     else
         visit_fail_with(visit, *buf_text(&restore.why) == ' ' ? "restore" : "restore the folder",

@@ -50,16 +50,11 @@ bool catalog_parse(struct catalog_entry *entry, const char *name)
     return false;
 }
 
-bool catalog_add(struct catalog *catalog, const struct catalog_entry *entry)
+void catalog_add(struct catalog *catalog, const struct catalog_entry *entry)
 {
-    struct catalog_entry *grown =
+    catalog->entries =
         grow_list(catalog->entries, catalog->count, &catalog->capacity, sizeof *entry);
-    if (!grown)
-        return false;
-
-    catalog->entries = grown;
     catalog->entries[catalog->count++] = *entry;
-    return true;
 }
 
 static int order_entries(const void *first, const void *second)

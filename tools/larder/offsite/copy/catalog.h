@@ -39,8 +39,7 @@ const char *catalog_name(const struct catalog_entry *entry, char name[CATALOG_NA
 /* Returns false unless catalog_name() could have made this name. */
 bool catalog_parse(struct catalog_entry *entry, const char *name) MUST_CHECK;
 
-/* Returns false if memory runs out. */
-bool catalog_add(struct catalog *catalog, const struct catalog_entry *entry) MUST_CHECK;
+void catalog_add(struct catalog *catalog, const struct catalog_entry *entry);
 void catalog_sort(struct catalog *catalog);
 void catalog_free(struct catalog *catalog); /* Leaves an empty catalog. */
 

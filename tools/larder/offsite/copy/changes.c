@@ -6,7 +6,6 @@
 
 #include "common/base/table.h"
 #include "tools/larder/offsite/medium/scratch.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/terminal/output.h"
 
 struct change {
@@ -16,13 +15,11 @@ struct change {
 
 static bool add_line(struct changes *changes, const struct key *key, const struct buf *text)
 {
-    struct change *grown =
-        grow_list(changes->lines, changes->count, &changes->capacity, sizeof *grown);
-    if (!grown)
-        return offsite_fail_for_memory();
-    changes->lines = grown;
+    changes->lines =
+        grow_list(changes->lines, changes->count, &changes->capacity, sizeof *changes->lines);
+    changes->lines[changes->count++] =
+        (struct change){.offset = changes->size, .list = changes->list_count};
 
-    grown[changes->count++] = (struct change){.offset = changes->size, .list = changes->list_count};
     changes->size += fwrite(key->bytes, 1, key->len + 1, changes->file);
     changes->size += fwrite(text->data, 1, text->len + 1, changes->file);
     return ferror(changes->file) ? scratch_fail() : true;
@@ -88,7 +85,11 @@ const char *changes_key(const struct changes *changes, size_t position)
 bool changes_parse(const struct changes *changes, size_t position, struct list_record *record)
 {
     const char *key = changes_key(changes, position), *text = key + strlen(key) + 1;
-    return line_parse(record, text, strlen(text)) ? true : offsite_fail_for_memory();
+    if (line_parse(record, text, strlen(text)))
+        return true;
+
+    output_error("cannot read the copy, because a changes list has a malformed line");
+    return false;
 }
 
 bool changes_take_key(const struct changes *changes, size_t *position, struct key_lines *lines)
@@ -105,8 +106,8 @@ bool changes_take_key(const struct changes *changes, size_t *position, struct ke
             continue;
 
         good = changes_parse(changes, *position, &record);
-        if (good && record.kind == RECORD_VERSION && !key_lines_add(lines, &record.line))
-            good = offsite_fail_for_memory();
+        if (good && record.kind == RECORD_VERSION)
+            key_lines_add(lines, &record.line);
     }
 
     wire_memory_free(&record.memory);

@@ -6,7 +6,6 @@
 #include "common/base/loop.h"
 #include "tools/larder/api/lineage.h"
 #include "tools/larder/offsite/medium/scratch.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -15,32 +14,30 @@ enum { CHUNK_SIZE = 128 * 1024 };
 
 /* --- Listing --- */
 
-struct listing {
-    struct copy *copy;
-    bool has_failed;
-};
-
-static void note_list(void *arg, const char *name, uint64_t size)
+static void note_list(void *catalog, const char *name, uint64_t size)
 {
-    struct listing *listing = arg;
     struct catalog_entry entry;
     if (!catalog_parse(&entry, name))
         return;
 
     entry.size = size;
-    listing->has_failed |= !catalog_add(&listing->copy->catalog, &entry);
+    catalog_add(catalog, &entry);
 }
 
 bool copy_open(struct copy *copy, const struct offsite_target *target)
 {
-    struct listing listing = {.copy = copy};
     copy->medium = medium_open(target);
-    if (!copy->medium || !medium_list(copy->medium, CATALOG_FOLDER, note_list, &listing))
+    if (!copy->medium || !medium_list(copy->medium, CATALOG_FOLDER, note_list, &copy->catalog))
         return false;
 
     catalog_sort(&copy->catalog);
-    return listing.has_failed ? offsite_fail_for_memory() : true;
+    return true;
 }
+
+struct listing {
+    struct copy *copy;
+    bool has_failed;
+};
 
 static void note_file(void *arg, const char *name, uint64_t size)
 {
@@ -70,9 +67,6 @@ void copy_close(struct copy *copy)
 static enum list_verdict download(struct copy *copy, const char *name, FILE *file)
 {
     struct medium_reader *reader = medium_read_begin(copy->medium, name, false);
-    if (!reader)
-        return LIST_HAS_FAILED;
-
     char chunk[CHUNK_SIZE];
     for (size_t len; !ferror(file) && (len = medium_read(reader, chunk, sizeof chunk));)
         (void)fwrite(chunk, 1, len, file);
@@ -132,12 +126,12 @@ enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_
                            char md5[MD5_HEX + 1])
 {
     struct md5 *digest = md5_new();
-    struct medium_reader *reader = digest ? medium_read_begin(medium, name, avoids_cache) : NULL;
-    if (!reader) {
-        md5_free(digest);
-        return ST_NO_MEMORY;
+    if (!digest) {
+        output_error("cannot verify the copy's files, because OpenSSL provides no MD5");
+        return ST_INTERNAL;
     }
 
+    struct medium_reader *reader = medium_read_begin(medium, name, avoids_cache);
     char chunk[CHUNK_SIZE];
     for (size_t len; !interrupt_seen() && (len = medium_read(reader, chunk, sizeof chunk));)
         md5_update(digest, chunk, len);
@@ -160,8 +154,6 @@ bool copy_check_writable(const struct copy *copy)
 
 bool copy_delete(struct copy *copy, const struct buf *names)
 {
-    if (!buf_ok(names))
-        return offsite_fail_for_memory();
     if (!names->len)
         return true;
     return copy_check_writable(copy) ? medium_delete(copy->medium, names) : false;
@@ -214,7 +206,8 @@ static bool add_entry(struct copy *copy, const struct catalog_entry *entry, FILE
 
     if (!medium_flush(copy->medium))
         return false;
-    return catalog_add(&copy->catalog, entry) ? true : offsite_fail_for_memory();
+    catalog_add(&copy->catalog, entry);
+    return true;
 }
 
 static bool add_list_file(struct copy *copy, enum list_kind kind, FILE *file)

@@ -48,7 +48,7 @@ bool copy_delete(struct copy *copy, const struct buf *names) MUST_CHECK;
 /* Checks that the job may still change TARGET. The functions above do that themselves. */
 bool copy_check_writable(const struct copy *copy) MUST_CHECK;
 
-/* Reads a file, and computes its MD5. The result is that of medium_read_end(). Any thread may call
- * this. */
+/* Reads a file, and computes its MD5. The result is that of medium_read_end(), or ST_INTERNAL if
+ * OpenSSL lacks MD5. Any thread may call this. */
 enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_cache,
                            char md5[MD5_HEX + 1]) MUST_CHECK;

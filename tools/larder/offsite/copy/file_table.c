@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "tools/larder/offsite/medium/scratch.h"
 #include "tools/larder/terminal/output.h"
@@ -26,23 +27,20 @@ static void index_file(struct file_table *table, size_t position)
     *slot_of(table, tag, cursor) = (uint32_t)position + 1;
 }
 
-/* Makes space for one more file, and keeps the table at most half full. */
+/* Makes space for one more file, and keeps the table at most half full. Returns false if a slot
+ * could not hold the file's position. */
 static bool grow(struct file_table *table)
 {
-    struct copy_file *files =
-        grow_list(table->files, table->count, &table->capacity, sizeof *files);
-    if (!files)
-        return false;
-    table->files = files;
+    table->files = grow_list(table->files, table->count, &table->capacity, sizeof *table->files);
     if (2 * table->count < table->slot_count)
         return true;
 
     size_t slot_count = table->slot_count ? 2 * table->slot_count : FIRST_SLOT_COUNT;
-    uint32_t *slots = slot_count <= UINT32_MAX ? calloc(slot_count, sizeof *slots) : NULL;
-    if (!slots)
+    if (slot_count > UINT32_MAX)
         return false;
+
     free(table->slots);
-    table->slots = slots;
+    table->slots = xcalloc(slot_count, sizeof *table->slots);
     table->slot_count = slot_count;
     table->seed = hash_seed();
 
@@ -58,7 +56,7 @@ struct copy_file *file_table_add(struct file_table *table, const char *name, uin
     if (!table->names)
         return NULL;
     if (!grow(table)) {
-        output_error("cannot list the copy's files: out of memory");
+        output_error("cannot list the copy's files, because TARGET has more than a billion");
         return NULL;
     }
 
@@ -90,7 +88,7 @@ bool file_table_name(const struct file_table *table, const struct copy_file *fil
     size_t len = sizeof chunk;
     buf_clear(name);
 
-    while (len == sizeof chunk && buf_ok(name)) {
+    while (len == sizeof chunk) {
         off_t offset = (off_t)(file->name_at + name->len);
         ssize_t got = pread(fileno(table->names), chunk, sizeof chunk, offset);
         if (got <= 0)
@@ -98,7 +96,7 @@ bool file_table_name(const struct file_table *table, const struct copy_file *fil
         len = strnlen(chunk, (size_t)got);
         buf_add(name, chunk, len);
     }
-    return buf_ok(name) ? true : scratch_fail();
+    return true;
 }
 
 /* --- Lookups --- */

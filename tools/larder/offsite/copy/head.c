@@ -81,7 +81,7 @@ bool head_parse(struct list_head *head, const char *text, size_t len)
     head->memory.json = json_parse(text, len, NULL);
     struct wire wire = wire_reader(head->memory.json, &head->memory);
     wire_head(&wire, head);
-    return head->format && !head->memory.failed;
+    return head->format != 0;
 }
 
 void head_free(struct list_head *head)

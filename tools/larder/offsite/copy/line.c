@@ -7,12 +7,9 @@
 #include "common/base/json.h"
 #include "common/base/table.h"
 
-bool key_lines_add(struct key_lines *lines, const struct line *line)
+void key_lines_add(struct key_lines *lines, const struct line *line)
 {
-    struct line *grown = grow_list(lines->lines, lines->count, &lines->capacity, sizeof *line);
-    if (!grown)
-        return false;
-    lines->lines = grown;
+    lines->lines = grow_list(lines->lines, lines->count, &lines->capacity, sizeof *line);
 
     struct line *added = &lines->lines[lines->count++];
     *added = *line;
@@ -20,7 +17,6 @@ bool key_lines_add(struct key_lines *lines, const struct line *line)
                             &added->version.headers, &added->file};
     for (size_t i = 0; i < countof(texts); i++)
         *texts[i] = *texts[i] && **texts[i] ? wire_copy(&lines->memory, *texts[i]) : "";
-    return !lines->memory.failed;
 }
 
 const struct line *key_lines_current(const struct key_lines *lines)
@@ -80,7 +76,7 @@ static bool parse_version(struct list_record *record, struct wire *wire)
     if (*texts.file) {
         size_t size = strlen(texts.file) + 1;
         char *file = wire_allocate(&record->memory, size, 1);
-        if (!file || !key_decode_in_place(memcpy(file, texts.file, size)))
+        if (!key_decode_in_place(memcpy(file, texts.file, size)))
             return false;
         line->file = file;
     }
@@ -115,7 +111,6 @@ static void format_version(struct buf *out, const struct line *line)
     SCOPED_BUF file = {};
     char tag[TAG_LENGTH + 1];
     key_encode(&file, line->file, strlen(line->file));
-    out->failed |= !buf_ok(&file);
 
     struct line written = *line;
     struct line_texts texts = {.tag = line->version.marker ? "" : tag_format(&line->tag, tag),
@@ -134,7 +129,6 @@ size_t line_format_key(struct buf *out, const struct key_lines *lines)
 
     SCOPED_BUF encoded = {};
     key_encode(&encoded, lines->key.bytes, lines->key.len);
-    out->failed |= !buf_ok(&encoded);
 
     const char *key = buf_text(&encoded);
     struct wire wire = wire_writer(out);

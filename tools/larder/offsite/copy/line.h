@@ -33,8 +33,8 @@ struct key_lines {
     struct wire_memory memory;
 };
 
-/* Adds a copy of the line and its texts. Returns false if memory runs out. */
-bool key_lines_add(struct key_lines *lines, const struct line *line) MUST_CHECK;
+/* Adds a copy of the line and its texts. */
+void key_lines_add(struct key_lines *lines, const struct line *line);
 /* Returns the line of the current object, or NULL if the key has none. */
 const struct line *key_lines_current(const struct key_lines *lines);
 /* Removes the lines, but leaves the key. */

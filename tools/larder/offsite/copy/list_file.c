@@ -28,10 +28,6 @@ static bool open_writer(struct list_writer *writer)
 /* Compresses the writer's text, which has that many lines. */
 static bool write_text(struct list_writer *writer, size_t lines)
 {
-    if (!buf_ok(&writer->text)) {
-        output_error("cannot write the copy's list: out of memory");
-        return false;
-    }
     if (!open_writer(writer))
         return false;
     if (!gzip_write(writer->gzip, writer->text.data, writer->text.len))

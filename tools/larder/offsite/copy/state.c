@@ -42,7 +42,7 @@ static bool prefetch_changes(const struct state *state, struct copy *copy, uint3
         if (follows_night(state, entry, number) && entry->size < MEDIUM_SMALL)
             buf_add(&names, name, strlen(name) + 1);
     }
-    return names.len && buf_ok(&names) ? medium_prefetch(copy->medium, &names) : true;
+    return names.len ? medium_prefetch(copy->medium, &names) : true;
 }
 
 /* Takes over the head of a changes list, because the state may point into it. */
@@ -154,11 +154,10 @@ static bool take_from_night(struct state *state, const struct key *key, struct k
 {
     while (night_key(state) && !strcmp(night_key(state), key->bytes)) {
         bool is_version = state->ahead.kind == RECORD_VERSION;
-        if ((is_version && first && !key_lines_add(first, &state->ahead.line)) ||
-            (is_version && second && !key_lines_add(second, &state->ahead.line))) {
-            output_error("cannot read the copy's lists: out of memory");
-            return false;
-        }
+        if (is_version && first)
+            key_lines_add(first, &state->ahead.line);
+        if (is_version && second)
+            key_lines_add(second, &state->ahead.line);
         state->step = list_read(&state->reader, &state->ahead);
     }
 

@@ -34,7 +34,7 @@ bool tag_of_version(struct file_tag *tag, const struct key *key,
     buf_add_number(&text, line_stored_size(version));
 
     unsigned char digest[SHA256_SIZE];
-    if (!buf_ok(&text) || !crypto_digest(CRYPTO_SHA256, text.data, text.len, digest))
+    if (!crypto_digest(CRYPTO_SHA256, text.data, text.len, digest))
         return false;
     memcpy(tag->bytes, digest, TAG_SIZE);
     return true;

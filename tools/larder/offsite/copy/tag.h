@@ -24,7 +24,7 @@ static inline MUST_CHECK bool tag_equal(const struct file_tag *a, const struct f
 }
 
 /* Hashes the key, the MD5 and the stored size. If the MD5 is not known, the version's ID and time
- * take its place. Returns false if memory runs out. */
+ * take its place. Returns false if OpenSSL lacks SHA-256. */
 bool tag_of_version(struct file_tag *tag, const struct key *key,
                     const struct version_entry *version) MUST_CHECK;
 /* Sets `tag` to the one in a file's name, and returns true. If the name has none, as in a converted

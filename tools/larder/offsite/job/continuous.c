@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "common/access/accounts/restore_key.h"
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
 #include "tools/larder/offsite/job/key_batch.h"
@@ -19,7 +20,6 @@
 #include "tools/larder/offsite/schedule.h"
 #include "tools/larder/offsite/store_endpoint.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/output.h"
 
 enum {
     POLL_MS = 200,
@@ -49,13 +49,11 @@ static int order_keys(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-/* Returns the different keys in their order, followed by NULL, or NULL if memory runs out. */
+/* Returns the different keys in their order, followed by NULL. */
 static const char **sort_keys(const struct buf *text)
 {
     size_t count = 0;
-    const char **keys = (const char **)calloc(text->len / KEY_MIN + 1, sizeof *keys);
-    if (!keys)
-        return NULL;
+    const char **keys = (const char **)xcalloc(text->len / KEY_MIN + 1, sizeof *keys);
     for (size_t at = 0; at < text->len; at += strlen(text->data + at) + 1)
         keys[count++] = text->data + at;
     qsort((void *)keys, count, sizeof *keys, order_keys);
@@ -102,13 +100,15 @@ static bool copy_keys(struct key_batch *batch, const char *const *keys, struct l
 {
     for (; *keys; keys++) {
         struct batch_key key = {};
-        bool is_added = !key_from_bytes(&key.lines.key, *keys, strlen(*keys)) &&
-                        store_listing_find(batch->job->store.client, &key.lines);
-        if (is_added)
-            is_added = key_batch_add(batch, &key);
-        batch_key_free(&key);
+        if (key_from_bytes(&key.lines.key, *keys, strlen(*keys)))
+            return false;
+        if (!store_listing_find(batch->job->store.client, &key.lines)) {
+            batch_key_free(&key);
+            return false;
+        }
 
-        if (!is_added || (key_batch_is_full(batch) && !run_batch(batch, changes)))
+        key_batch_add(batch, &key);
+        if (key_batch_is_full(batch) && !run_batch(batch, changes))
             return false;
     }
     return run_batch(batch, changes);
@@ -142,10 +142,6 @@ static enum job_result run_round(struct follower *follower, const struct buf *te
 {
     struct copy_job *job = follower->job;
     const char **keys = sort_keys(text);
-    if (!keys) {
-        output_error("cannot copy the changes: out of memory");
-        return JOB_FAILED;
-    }
 
     enum job_result result = JOB_FAILED;
     job->copy.medium = offsite_target_check_same(&job->target) ? medium_open(&job->target) : NULL;

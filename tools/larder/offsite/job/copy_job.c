@@ -99,7 +99,7 @@ bool copy_job_check_catalog(const struct copy_job *job)
 
     /* The list may also be missing because someone has deleted it, or has exchanged the disk. */
     struct medium_reader *reader = medium_read_begin(job->copy.medium, name.data, false);
-    enum status st = reader ? medium_read_end(reader) : ST_NO_MEMORY;
+    enum status st = medium_read_end(reader);
     if (st == ST_OK || st == ST_CORRUPT)
         output_error("cannot continue the copy, because TARGET has sent an outdated listing, which "
                      "lacks %s. If this repeats, turn off any cache in front of TARGET",
@@ -145,9 +145,9 @@ enum job_result copy_job_add_changes(struct copy_job *job, struct list_writer *c
     if (kind != CHANGES_OF_KEYS) {
         SCOPED_JSON *present =
             offsite_collect_settings(job->store.client, job->buckets, &is_complete);
-        buckets = present ? offsite_join_settings(present, job->buckets) : NULL;
-        if (!buckets)
+        if (!present)
             return JOB_FAILED;
+        buckets = offsite_join_settings(present, job->buckets);
     }
 
     bool has_new_settings = buckets && !offsite_settings_equal(buckets, job->buckets);

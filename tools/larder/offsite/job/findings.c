@@ -44,7 +44,7 @@ bool findings_add(const struct offsite_target *target, const struct buf *tags)
     SCOPED_BUF all = {};
     findings_read(target, &all);
     buf_add(&all, tags->data, tags->len);
-    return buf_ok(&all) ? write_tags(target, &all) : false;
+    return write_tags(target, &all);
 }
 
 void findings_read(const struct offsite_target *target, struct buf *tags)

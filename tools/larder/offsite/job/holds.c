@@ -64,10 +64,6 @@ bool holds_assess(struct copy *copy, struct list_head *head, const struct list_h
 {
     const struct catalog *catalog = &copy->catalog;
     head->holds = wire_allocate(&head->memory, catalog->count + 1, sizeof *head->holds);
-    if (!head->holds) {
-        output_error("cannot examine the held nights: out of memory");
-        return false;
-    }
 
     for (size_t i = 0; i < catalog->count; i++) {
         struct hold_summary hold = {.number = catalog->entries[i].number};

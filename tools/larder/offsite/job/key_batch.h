@@ -32,7 +32,7 @@ struct key_batch {
 };
 
 /* Takes over the key's lines, and leaves it zeroed. */
-bool key_batch_add(struct key_batch *batch, struct batch_key *key) MUST_CHECK;
+void key_batch_add(struct key_batch *batch, struct batch_key *key);
 bool key_batch_is_full(const struct key_batch *batch) MUST_CHECK;
 /* Completes the lines, and names the first few incomplete keys. A key that changes meanwhile gets
  * new lines, or none. */

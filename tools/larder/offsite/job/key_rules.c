@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
+
 /* These order pointers to lines. */
 static int order_contents(const void *a, const void *b)
 {
@@ -37,14 +39,11 @@ static bool has_file(const struct line *line)
     return is_version(line) && !line->lacks;
 }
 
-/* The result has no array if memory runs out. */
 static struct sorted_lines sort_lines(const struct key_lines *earlier,
                                       bool (*is_wanted)(const struct line *))
 {
     struct sorted_lines sorted = {
-        .lines = (const struct line **)calloc(earlier->count + 1, sizeof(const struct line *))};
-    if (!sorted.lines)
-        return sorted;
+        .lines = (const struct line **)xcalloc(earlier->count, sizeof(const struct line *))};
 
     for (size_t i = 0; i < earlier->count; i++)
         if (is_wanted(&earlier->lines[i]))
@@ -84,13 +83,12 @@ static void inherit_headers(struct key_lines *lines, struct line *line, const st
     line->version.state = HEADERS_COMPLETE;
 }
 
-bool key_rules_inherit(struct key_lines *lines, const struct key_lines *earlier, uint64_t *outdated)
+void key_rules_inherit(struct key_lines *lines, const struct key_lines *earlier, uint64_t *outdated)
 {
     struct sorted_lines contents = sort_lines(earlier, has_file);
     struct sorted_lines versions = sort_lines(earlier, is_version);
-    const bool are_sorted = contents.lines && versions.lines;
 
-    for (size_t i = 0; are_sorted && i < lines->count; i++) {
+    for (size_t i = 0; i < lines->count; i++) {
         struct line *line = &lines->lines[i];
         const struct line *same_content = find(&contents, line, order_contents);
         const struct line *same_version = find(&versions, line, order_versions);
@@ -102,7 +100,6 @@ bool key_rules_inherit(struct key_lines *lines, const struct key_lines *earlier,
 
     free((void *)contents.lines);
     free((void *)versions.lines);
-    return are_sorted && !lines->memory.failed;
 }
 
 bool key_rules_is_lacking(const struct line *line)

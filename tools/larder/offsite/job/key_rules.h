@@ -5,7 +5,7 @@
 #include "tools/larder/offsite/copy/line.h"
 
 /*
- * Completes the store's `lines` with what the copy knows, and returns false if memory runs out.
+ * Completes the store's `lines` with what the copy knows.
  *
  * - A content that the copy has listed with its file gets that line's `file` and MD5, and no longer
  *   `lacks`.
@@ -13,8 +13,8 @@
  * - A version whose headers are withheld or unavailable gets them too, but those may be outdated,
  *   which is counted in *outdated.
  */
-bool key_rules_inherit(struct key_lines *lines, const struct key_lines *earlier,
-                       uint64_t *outdated) MUST_CHECK;
+void key_rules_inherit(struct key_lines *lines, const struct key_lines *earlier,
+                       uint64_t *outdated);
 
 /* Returns whether a line lacks its file or its headers. */
 bool key_rules_is_lacking(const struct line *line) MUST_CHECK;

@@ -135,9 +135,8 @@ static bool add_next_key(struct night_run *run)
         run->copied_step = state_next(&run->state, &run->copied, &run->copied_night);
     }
 
-    bool is_added = key_batch_add(&run->batch, &key);
-    batch_key_free(&key);
-    return is_added && run->stored_step != LIST_BROKE && run->copied_step != LIST_BROKE;
+    key_batch_add(&run->batch, &key);
+    return run->stored_step != LIST_BROKE && run->copied_step != LIST_BROKE;
 }
 
 static bool record_key(struct night_run *run, const struct batch_key *key)
@@ -195,15 +194,11 @@ static enum job_result compare(struct night_run *run)
 /* --- 4. The night's list --- */
 
 /* Gives the head the summaries of TARGET's nights, so that the status need not read them all. */
-static bool add_summaries(struct night_run *run)
+static void add_summaries(struct night_run *run)
 {
     const struct list_head *previous = &run->state.head;
     struct list_head *head = &run->head;
     head->nights = wire_allocate(&head->memory, previous->night_count + 1, sizeof *head->nights);
-    if (!head->nights) {
-        output_error("cannot save the night: out of memory");
-        return false;
-    }
 
     for (size_t i = 0; i < previous->night_count; i++) {
         const struct night_summary *summary = &previous->nights[i];
@@ -213,7 +208,6 @@ static bool add_summaries(struct night_run *run)
             head->nights[head->night_count++] = *summary;
     }
     head->nights[head->night_count++] = run->summary;
-    return true;
 }
 
 static enum job_result save_night(struct night_run *run)
@@ -225,17 +219,17 @@ static enum job_result save_night(struct night_run *run)
     if (!retirement_load(copy, &run->state) ||
         !retirement_write(&copy->files, &run->night, copy_next_number(copy)))
         return JOB_FAILED;
-    if (!add_summaries(run) ||
-        !holds_assess(copy, &run->head, &run->state.head, run->allowed_deletions))
+    add_summaries(run);
+    if (!holds_assess(copy, &run->head, &run->state.head, run->allowed_deletions))
         return JOB_FAILED;
 
     /* The settings are read last, so that a restore cannot put a new object under an old policy. A
      * bucket that was deleted during the night may still have listed objects. */
     bool has_settings;
     SCOPED_JSON *present = offsite_collect_settings(job->store.client, job->buckets, &has_settings);
-    SCOPED_JSON *buckets = present ? offsite_join_settings(present, run->buckets) : NULL;
-    if (!buckets)
+    if (!present)
         return JOB_FAILED;
+    SCOPED_JSON *buckets = offsite_join_settings(present, run->buckets);
     SCOPED_JSON *store = saved_store_fetch(job->store.client);
 
     struct list_head head = run->head;

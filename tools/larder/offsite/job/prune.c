@@ -19,7 +19,6 @@
 #include "tools/larder/offsite/job/prune_rules.h"
 #include "tools/larder/offsite/job/retirement.h"
 #include "tools/larder/offsite/mirror/old_nights.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/readers.h"
 #include "tools/larder/terminal/output.h"
 
@@ -77,10 +76,10 @@ static bool prune_mirror(struct copy *copy, const struct offsite_target *target,
         good = copy_check_writable(copy);
     bool must_wait = good && nights.count && readers_find(copy) != READERS_NONE;
 
-    if (good && !prune_rules_add_nights(&nights, &copy->catalog))
-        good = offsite_fail_for_memory();
-    if (good && !must_wait)
+    if (good && !must_wait) {
+        prune_rules_add_nights(&nights, &copy->catalog);
         good = nights_prune(target, &nights, keep_seconds);
+    }
     nights_free(&nights);
     return good;
 }
@@ -95,9 +94,6 @@ static bool prune_lists_and_files(struct copy *copy, struct state *latest, uint6
         return false;
 
     enum list_fate *fates = prune_rules_judge(&copy->catalog, loop_wall_ms(), keep_seconds);
-    if (!fates)
-        return offsite_fail_for_memory();
-
     bool good = spare_files(copy, fates) ? deletion_run(copy, fates) : false;
     free(fates);
     return good;

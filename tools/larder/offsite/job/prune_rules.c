@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/planted.h"
 #include "common/base/table.h"
 
@@ -23,27 +24,21 @@ static struct night night_of_entry(const struct catalog_entry *entry)
     return night;
 }
 
-bool prune_rules_add_nights(struct nights *nights, const struct catalog *catalog)
+void prune_rules_add_nights(struct nights *nights, const struct catalog *catalog)
 {
     for (size_t i = 0; i < catalog->count; i++) {
         if (!catalog_is_night(&catalog->entries[i]))
             continue;
 
-        struct night *grown =
-            grow_list(nights->items, nights->count, &nights->capacity, sizeof *grown);
-        if (!grown)
-            return false;
-        nights->items = grown;
-
         struct night night = night_of_entry(&catalog->entries[i]);
         night.has_changes = i + 1 < catalog->count && !catalog_is_night(&catalog->entries[i + 1]);
-        grown[nights->count++] = night;
+        nights->items = grow_list(nights->items, nights->count, &nights->capacity, sizeof night);
+        nights->items[nights->count++] = night;
     }
 
     nights_measure(nights);
     if (nights->count)
         qsort(nights->items, nights->count, sizeof *nights->items, order_nights);
-    return true;
 }
 
 struct catalog_entry *prune_rules_last_complete(const struct catalog *catalog)
@@ -72,12 +67,8 @@ enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms
                                   uint64_t keep_seconds)
 {
     struct nights nights = {};
-    enum list_fate *fates = calloc(catalog->count + 1, sizeof *fates);
-    if (!fates || !prune_rules_add_nights(&nights, catalog)) {
-        free(nights.items);
-        free(fates);
-        return NULL;
-    }
+    prune_rules_add_nights(&nights, catalog);
+    enum list_fate *fates = xcalloc(catalog->count + 1, sizeof *fates);
 
     /* Go backwards, and judge the entries from `start` to `end` whenever a night is reached. */
     const struct catalog_entry *last_complete = prune_rules_last_complete(catalog);
@@ -110,9 +101,9 @@ enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms
 
 enum list_fate *prune_rules_judge_full(const struct catalog *catalog, bool gives_up_rounds)
 {
-    enum list_fate *fates = calloc(catalog->count + 1, sizeof *fates);
+    enum list_fate *fates = xcalloc(catalog->count + 1, sizeof *fates);
     bool is_needed_later = false; /* A later changes list or a hold builds on this entry. */
-    for (size_t i = catalog->count; fates && i-- > 0;) {
+    for (size_t i = catalog->count; i-- > 0;) {
         const struct catalog_entry *entry = &catalog->entries[i];
         bool is_changes = entry->kind == LIST_CHANGES;
         bool is_dispensable = entry->is_checkpoint || entry->is_corrupt || gives_up_rounds;

@@ -15,12 +15,11 @@ enum list_fate {
     FATE_PINNED
 };
 
-/* Adds the catalog's nights to those of a mirror, measures all, and sorts them by time. Returns
- * false if memory runs out. */
-bool prune_rules_add_nights(struct nights *nights, const struct catalog *catalog) MUST_CHECK;
+/* Adds the catalog's nights to those of a mirror, measures all, and sorts them by time. */
+void prune_rules_add_nights(struct nights *nights, const struct catalog *catalog);
 
-/* Returns the fate of each entry, which the caller frees, or NULL if memory runs out. The last two
- * nights are always kept, because SFTP cannot say when a night is durable. */
+/* Returns the fate of each entry, which the caller frees. The last two nights are always kept,
+ * because SFTP cannot say when a night is durable. */
 enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms,
                                   uint64_t keep_seconds) MUST_CHECK;
 /* Does the same for a full TARGET, where nights and held states stay pinned, but checkpoints

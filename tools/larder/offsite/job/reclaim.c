@@ -14,7 +14,6 @@
 #include "tools/larder/offsite/job/deletion.h"
 #include "tools/larder/offsite/job/retirement.h"
 #include "tools/larder/offsite/job/store_listing.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/terminal/output.h"
 
 enum { RECENT_NIGHTS = 7 };
@@ -105,8 +104,6 @@ static bool judge_and_spare(struct reclaim *reclaim, bool gives_up_rounds)
     const struct catalog *catalog = &reclaim->copy->catalog;
     free(reclaim->fates);
     reclaim->fates = prune_rules_judge_full(catalog, gives_up_rounds);
-    if (!reclaim->fates)
-        return offsite_fail_for_memory();
 
     for (size_t i = 0; i < reclaim->recent; i++)
         reclaim->fates[i] = FATE_PINNED;

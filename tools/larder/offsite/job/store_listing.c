@@ -38,7 +38,7 @@ static bool receive(void *arg, const char *data, size_t len)
 {
     struct buf *body = arg;
     buf_add(body, data, len);
-    return buf_ok(body) && body->len <= PAGE_BYTES_MAX;
+    return body->len <= PAGE_BYTES_MAX;
 }
 
 /* Sends the request, and replaces `body` with that of a successful response. */
@@ -66,8 +66,6 @@ static bool fetch_page(struct store_listing *listing)
 {
     SCOPED_BUF path = {}, body = {};
     add_path(&path, listing);
-    if (!buf_ok(&path))
-        return fail("out of memory");
     if (!request_page(listing->client, path.data, &body))
         return false;
 
@@ -105,9 +103,8 @@ static bool take_entries(struct store_listing *listing, struct key_lines *lines)
         struct line line = {.version = listing->page.entries[listing->position++]};
         line.lacks = !line.version.marker;
         if (!line.version.marker && !tag_of_version(&line.tag, &key, &line.version))
-            return fail("out of memory");
-        if (!key_lines_add(lines, &line))
-            return fail("out of memory");
+            return fail("OpenSSL provides no SHA-256");
+        key_lines_add(lines, &line);
     }
     return step == LIST_ENDED;
 }

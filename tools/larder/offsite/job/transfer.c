@@ -3,7 +3,6 @@
 
 #include "common/http/client/http_client.h"
 #include "tools/larder/terminal/interrupt.h"
-#include "tools/larder/terminal/output.h"
 
 enum {
     /* A volume server may verify all of a large object before it sends any. */
@@ -19,11 +18,7 @@ bool downloader_open(struct downloader *downloader, const struct offsite_store *
     downloader->client = offsite_token_further_client(&store->token);
     if (!downloader->client)
         return false;
-    if (remote_open(&downloader->s3, &store->s3))
-        return true;
-
-    output_error("cannot connect to the store: out of memory");
-    return false;
+    return offsite_store_open_s3(store, &downloader->s3);
 }
 
 void downloader_close(struct downloader *downloader)
@@ -144,8 +139,8 @@ static bool copy_content(struct transfer *transfer, struct downloader *downloade
                                 .missing = line_stored_size(version)};
 
     bool has_arrived;
-    if (!download.digest || !buf_ok(&query))
-        has_arrived = fail(transfer, "out of memory");
+    if (!download.digest)
+        has_arrived = fail(transfer, "its MD5 cannot be computed");
     else if (version->encrypted_size)
         has_arrived = download_ciphertext(&download, &downloader->s3, query.data);
     else

@@ -25,7 +25,7 @@ static void add_news(struct watcher *watcher, const struct key *key)
     if (key)
         buf_add(&news->keys, key->bytes, key->len + 1);
 
-    news->has_gap |= watcher->expects_gap || !buf_ok(&news->keys) || news->keys.len > KEY_BYTES_MAX;
+    news->has_gap |= watcher->expects_gap || news->keys.len > KEY_BYTES_MAX;
     if (news->has_gap)
         buf_clear(&news->keys);
     (void)clock_gettime(CLOCK_REALTIME, &news->time);
@@ -75,10 +75,9 @@ bool watcher_start(struct watcher *watcher, const struct offsite_token *token)
         return false;
 
     buf_addc(&watcher->stream.prefix, '/');
-    if (buf_ok(&watcher->stream.prefix))
-        watcher->has_thread = thread_start(&watcher->thread, watch, watcher);
+    watcher->has_thread = thread_start(&watcher->thread, watch, watcher);
     if (!watcher->has_thread)
-        output_error("cannot start the watch: out of memory or threads");
+        output_error("cannot start the watch, because no thread could be started");
     return watcher->has_thread;
 }
 

@@ -84,7 +84,7 @@ bool medium_choose_temporary(struct medium_writer *writer) MUST_CHECK;
 /* Returns the name that the file has until it is finished. */
 const char *medium_present_name(const struct medium_writer *writer);
 /* Records that a failed flush must delete the writer's file. */
-bool medium_note_added(struct medium_writer *writer) MUST_CHECK;
+void medium_note_added(struct medium_writer *writer);
 
 /* A listing of TARGET skips the folders at its top that match these patterns. NULL ends them. */
 extern const char *const medium_skipped_folders[];

@@ -10,7 +10,6 @@
 
 #include "tools/larder/offsite/medium/backend.h"
 #include "tools/larder/offsite/medium/tree.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/output.h"
 
@@ -100,8 +99,6 @@ static bool list_files(struct medium *medium, const char *folder, medium_listed 
 {
     SCOPED_BUF path = {};
     buf_adds(&path, folder);
-    if (!buf_ok(&path))
-        return offsite_fail_for_memory();
 
     const struct tree_listing listing = {.skips = medium_skips_folder, .each = each, .arg = arg};
     if (!tree_list(directory_of(medium)->root, &path, &listing))
@@ -179,8 +176,8 @@ static bool publish_file(struct directory_writer *own)
     int old = tree_open(root, writer->name.data);
     if (old >= 0)
         (void)close(old);
-    else if (errno == ENOENT && !medium_note_added(writer))
-        return false;
+    else if (errno == ENOENT)
+        medium_note_added(writer);
 
     if (!tree_rename(root, writer->temporary.data, writer->name.data))
         return fail_to_write(writer);
@@ -192,7 +189,11 @@ static bool finish_file(struct medium_writer *writer)
     struct directory_writer *own = (struct directory_writer *)writer;
     if (writer->temporary.len)
         return publish_file(own);
-    return close_file(own) ? medium_note_added(writer) : fail_to_write(writer);
+    if (!close_file(own))
+        return fail_to_write(writer);
+
+    medium_note_added(writer);
+    return true;
 }
 
 static void discard_file(struct medium_writer *writer)
@@ -350,9 +351,6 @@ static const struct backend backend = {
 struct medium *medium_open_directory(const char *path)
 {
     struct medium *medium = medium_new(&backend, sizeof(struct directory));
-    if (!medium)
-        return NULL;
-
     struct directory *directory = directory_of(medium);
     buf_adds(&directory->path, path);
     directory->root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "tools/larder/offsite/no_memory.h"
+#include "common/base/alloc.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/output.h"
 
@@ -33,12 +33,7 @@ const char *const medium_skipped_folders[] = {OFFSITE_RESERVED,
 
 struct medium *medium_new(const struct backend *backend, size_t size)
 {
-    struct medium *medium = calloc(1, size);
-    if (!medium) {
-        offsite_fail_for_memory();
-        return NULL;
-    }
-
+    struct medium *medium = xcalloc(1, size);
     medium->backend = backend;
     (void)pthread_mutex_init(&medium->sweep_lock, NULL);
     (void)pthread_mutex_init(&medium->added_lock, NULL);
@@ -123,7 +118,7 @@ bool medium_list(struct medium *medium, const char *folder, medium_listed *each,
 
     if (obstacles->len)
         qsort(obstacles->data, obstacles->len / sizeof(uint64_t), sizeof(uint64_t), order_hashes);
-    return buf_ok(obstacles) ? true : offsite_fail_for_memory();
+    return true;
 }
 
 static bool is_obstacle(const struct medium *medium, const struct buf *path)
@@ -135,18 +130,17 @@ static bool is_obstacle(const struct medium *medium, const struct buf *path)
 
 void medium_avoid_files(const struct medium *medium, struct buf *name)
 {
-    if (!medium->obstacles.len || !buf_ok(name))
+    if (!medium->obstacles.len)
         return;
 
     SCOPED_BUF path = {};
     for (size_t i = 0; i < name->len; i++) {
-        while (name->data[i] == '/' && buf_ok(&path) && is_obstacle(medium, &path))
+        while (name->data[i] == '/' && is_obstacle(medium, &path))
             buf_addc(&path, '~');
         buf_addc(&path, name->data[i]);
     }
 
     buf_assign(name, &path);
-    name->failed |= !buf_ok(&path);
 }
 
 /* --- Writing --- */
@@ -183,7 +177,7 @@ bool medium_choose_temporary(struct medium_writer *writer)
         return false;
     }
     buf_addf(&writer->temporary, UNFINISHED_FOLDER "/%s", id);
-    return buf_ok(&writer->temporary) ? true : offsite_fail_for_memory();
+    return true;
 }
 
 const char *medium_present_name(const struct medium_writer *writer)
@@ -191,14 +185,12 @@ const char *medium_present_name(const struct medium_writer *writer)
     return buf_text(writer->temporary.len ? &writer->temporary : &writer->name);
 }
 
-bool medium_note_added(struct medium_writer *writer)
+void medium_note_added(struct medium_writer *writer)
 {
     struct medium *medium = writer->medium;
     (void)pthread_mutex_lock(&medium->added_lock);
     buf_add(&medium->added, writer->name.data, writer->name.len + 1);
-    bool is_noted = buf_ok(&medium->added);
     (void)pthread_mutex_unlock(&medium->added_lock);
-    return is_noted ? true : offsite_fail_for_memory();
 }
 
 static void free_writer(struct medium_writer *writer)
@@ -211,18 +203,11 @@ static void free_writer(struct medium_writer *writer)
 struct medium_writer *medium_create(struct medium *medium, const char *name, uint64_t size,
                                     enum medium_creation creation)
 {
-    struct medium_writer *writer = calloc(1, medium->backend->writer_size);
-    if (!writer) {
-        offsite_fail_for_memory();
-        return NULL;
-    }
-
+    struct medium_writer *writer = xcalloc(1, medium->backend->writer_size);
     writer->medium = medium;
     writer->size = size;
     buf_adds(&writer->name, name);
-    if (!buf_ok(&writer->name))
-        offsite_fail_for_memory();
-    else if (medium->backend->create(writer, creation))
+    if (medium->backend->create(writer, creation))
         return writer;
 
     free_writer(writer);
@@ -286,7 +271,6 @@ bool medium_flush(struct medium *medium)
 {
     bool is_flushed = medium->backend->flush(medium);
 
-    /* After a failure, the buffer still has every name that medium_note_added() has accepted. */
     if (!is_flushed && medium->added.len)
         (void)medium->backend->remove(medium, &medium->added);
     buf_clear(&medium->added);
@@ -300,8 +284,6 @@ bool medium_is_full(const struct medium *medium)
 
 bool medium_delete(struct medium *medium, const struct buf *names)
 {
-    if (!buf_ok(names))
-        return offsite_fail_for_memory();
     return names->len ? medium->backend->remove(medium, names) : true;
 }
 
@@ -314,19 +296,12 @@ void medium_avoid_lookups(struct medium *medium)
 
 bool medium_prefetch(struct medium *medium, const struct buf *names)
 {
-    if (!buf_ok(names))
-        return offsite_fail_for_memory();
     return medium->backend->prefetch ? medium->backend->prefetch(medium, names) : true;
 }
 
 struct medium_reader *medium_read_begin(struct medium *medium, const char *name, bool avoids_cache)
 {
-    struct medium_reader *reader = calloc(1, medium->backend->reader_size);
-    if (!reader) {
-        offsite_fail_for_memory();
-        return NULL;
-    }
-
+    struct medium_reader *reader = xcalloc(1, medium->backend->reader_size);
     reader->medium = medium;
     medium->backend->read_begin(reader, name, avoids_cache);
     return reader;

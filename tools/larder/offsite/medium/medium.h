@@ -94,7 +94,7 @@ void medium_avoid_lookups(struct medium *medium);
 bool medium_prefetch(struct medium *medium, const struct buf *names) MUST_CHECK;
 
 /* Begins to read a file, which need not have been prefetched. With `avoids_cache`, a directory's
- * bytes come from the disk. Returns NULL only if memory runs out. */
+ * bytes come from the disk. It never returns NULL. */
 struct medium_reader *medium_read_begin(struct medium *medium, const char *name,
                                         bool avoids_cache) MUST_CHECK;
 /* Returns the number of bytes, which is 0 at the end and after a failure. */

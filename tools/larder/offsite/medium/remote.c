@@ -9,7 +9,6 @@
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "tools/larder/offsite/medium/tree.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
@@ -50,7 +49,6 @@ void remote_add_path(const struct remote *remote, struct rclone_call *call, cons
 {
     SCOPED_BUF path = {};
     child_add(&call->child, "%s", offsite_target_join(remote->path.data, name, &path));
-    call->child.arguments.failed |= !buf_ok(&path);
 }
 
 void remote_add_parallelism(const struct remote *remote, struct rclone_call *call)
@@ -163,8 +161,6 @@ static bool report_line(void *arg, const char *line)
     SCOPED_BUF name = {}, top = {};
     buf_addf(&name, "%s%s%s", listing->folder, *listing->folder ? "/" : "", rest + 1);
     buf_add(&top, buf_text(&name), strcspn(buf_text(&name), "/"));
-    if (!buf_ok(&name) || !buf_ok(&top))
-        return false;
 
     listing->lines++;
     bool is_skipped = listing->skips_folders && medium_skips_folder(buf_text(&top));
@@ -184,14 +180,14 @@ bool remote_read_lines(struct rclone_call *call, const struct buf *names, remote
         const char *at = chunk, *const end = chunk + len;
         for (const char *newline; (newline = memchr(at, '\n', (size_t)(end - at)));) {
             buf_add(&line, at, (size_t)(newline - at));
-            if (!buf_ok(&line) || !each(arg, buf_text(&line)))
+            if (!each(arg, buf_text(&line)))
                 return false;
             buf_clear(&line);
             at = newline + 1;
         }
 
         buf_add(&line, at, (size_t)(end - at));
-        if (!buf_ok(&line) || line.len > LINE_BYTES_MAX)
+        if (line.len > LINE_BYTES_MAX)
             return false;
     }
     return line.len ? false : rclone_call_wait(call);
@@ -288,14 +284,12 @@ static bool open_disk(struct remote *remote, const char *path)
         return false;
 
     remote->device = medium_directory_device(remote->disk);
-    return buf_ok(&remote->disk_path) ? true : offsite_fail_for_memory();
+    return true;
 }
 
 static bool open_parts(struct remote *remote, const struct offsite_target *target)
 {
     buf_assign(&remote->path, &target->path);
-    if (!buf_ok(&remote->path))
-        return offsite_fail_for_memory();
     if (offsite_target_is_on_disk(target) && !open_disk(remote, buf_text(&target->base)))
         return false;
 
@@ -340,9 +334,6 @@ static const struct backend backend = {
 struct medium *medium_open_remote(const struct offsite_target *target)
 {
     struct medium *medium = medium_new(&backend, sizeof(struct remote));
-    if (!medium)
-        return NULL;
-
     struct remote *remote = remote_of(medium);
     (void)sem_init(&remote->download_slots, 0, DOWNLOADS_MAX);
     (void)pthread_mutex_init(&remote->folder_lock, NULL);

@@ -7,7 +7,6 @@
 
 #include "tools/larder/offsite/medium/remote.h"
 #include "tools/larder/offsite/medium/tree.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -87,8 +86,6 @@ bool remote_confirm(struct medium *medium, struct sent_file **files, size_t coun
             buf_addf(&names, "%s\n", files[i]->name);
     if (!spool_clear(&remote->outgoing))
         return false;
-    if (!buf_ok(&names))
-        return offsite_fail_for_memory();
 
     struct lookup lookup = {files, count};
     qsort(files, count, sizeof(struct sent_file *), order_files);

@@ -7,7 +7,6 @@
 #include "tools/larder/offsite/medium/remote.h"
 #include "tools/larder/offsite/medium/scratch.h"
 #include "tools/larder/offsite/medium/tree.h"
-#include "tools/larder/offsite/no_memory.h"
 
 /* A file of a crypt remote has a header, and then blocks that each have an authenticator. */
 enum { CRYPT_HEADER_SIZE = 32, CRYPT_BLOCK_SIZE = 64 * 1024, CRYPT_STORED_BLOCK_SIZE = 65552 };
@@ -172,10 +171,7 @@ void remote_read_begin(struct medium_reader *reader, const char *name, bool avoi
 
     (void)TEMP_FAILURE_RETRY(sem_wait(&remote->download_slots));
     buf_adds(&own->name, name);
-    if (!buf_ok(&own->name)) {
-        offsite_fail_for_memory();
-        reader->status = ST_NO_MEMORY;
-    } else if (!remote_is_valid_name(name)) {
+    if (!remote_is_valid_name(name)) {
         reader->status = ST_NOT_FOUND;
     } else {
         remote_prepare_for_names(remote, &own->call, "cat");

@@ -88,7 +88,7 @@ bool remote_remove(struct medium *medium, const struct buf *names)
         if (remote_is_valid_name(name))
             buf_addf(&lines, "%s\n", name);
     }
-    if (!lines.len && buf_ok(&lines))
+    if (!lines.len)
         return true;
 
     if (!remote_check_disk(remote) || !delete_lines(remote, &lines))
@@ -238,7 +238,9 @@ bool remote_finish(struct medium_writer *writer)
 
     if (writer->temporary.len)
         return publish_file(remote, writer);
-    return remote->disk ? medium_note_added(writer) : true;
+    if (remote->disk)
+        medium_note_added(writer);
+    return true;
 }
 
 void remote_discard(struct medium_writer *writer)

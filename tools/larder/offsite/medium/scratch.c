@@ -33,7 +33,7 @@ FILE *scratch_open(void)
 {
     SCOPED_BUF path = {};
     buf_addf(&path, "%s/larder-XXXXXX", scratch_directory());
-    int descriptor = buf_ok(&path) ? mkostemp(path.data, O_CLOEXEC) : -1;
+    int descriptor = mkostemp(path.data, O_CLOEXEC);
     if (descriptor < 0) {
         scratch_fail();
         return NULL;

@@ -68,7 +68,7 @@ void spool_delete_abandoned(void)
 
         SCOPED_BUF path = {};
         buf_addf(&path, "%s/%s", scratch_directory(), entry->d_name);
-        int root = buf_ok(&path) ? lock_spool(path.data) : -1;
+        int root = lock_spool(path.data);
         if (root >= 0)
             delete_spool(path.data, root);
     }
@@ -84,8 +84,7 @@ bool spool_open(struct spool *spool)
     /* Another process may take a new spool for an abandoned one, until it is locked. */
     for (int i = 0; i < ATTEMPTS; i++) {
         buf_addf(&spool->path, "%s/" PREFIX "XXXXXX", parent);
-        bool is_created = buf_ok(&spool->path) && mkdtemp(spool->path.data);
-        spool->root = is_created ? lock_spool(spool->path.data) : -1;
+        spool->root = mkdtemp(spool->path.data) ? lock_spool(spool->path.data) : -1;
         if (spool->root >= 0)
             return true;
         buf_clear(&spool->path);

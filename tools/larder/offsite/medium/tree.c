@@ -209,8 +209,8 @@ static bool list_entries(DIR *folder, struct buf *path, const struct tree_listin
         if (len)
             buf_addc(path, '/');
         buf_adds(path, entry->d_name);
-        if (!buf_ok(path) || path->len >= PATH_MAX) {
-            errno = buf_ok(path) ? ENAMETOOLONG : ENOMEM;
+        if (path->len >= PATH_MAX) {
+            errno = ENAMETOOLONG;
             return false;
         }
         if (!list_entry(dirfd(folder), entry, path, listing))

@@ -7,7 +7,6 @@
 
 #include "common/base/table.h"
 #include "tools/larder/offsite/medium/scratch.h"
-#include "tools/larder/terminal/output.h"
 
 void collation_add(struct collation *collation, const char *key, enum collation_source source,
                    const char *text)
@@ -18,14 +17,8 @@ void collation_add(struct collation *collation, const char *key, enum collation_
     if (collation->has_failed)
         return;
 
-    size_t *grown =
-        grow_list(collation->offsets, collation->count, &collation->capacity, sizeof *grown);
-    if (!grown) {
-        output_error("cannot list the copy's files: out of memory");
-        collation->has_failed = true;
-        return;
-    }
-    collation->offsets = grown;
+    collation->offsets = grow_list(collation->offsets, collation->count, &collation->capacity,
+                                   sizeof *collation->offsets);
     collation->offsets[collation->count++] = collation->size;
 
     collation->size += fwrite(key, 1, strlen(key) + 1, collation->file);

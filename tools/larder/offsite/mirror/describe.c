@@ -13,7 +13,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "tools/larder/offsite/file_batch.h"
 #include "tools/larder/offsite/mirror/sources.h"
-#include "tools/larder/offsite/no_memory.h"
+#include "tools/larder/offsite/shown_name.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
@@ -44,7 +44,7 @@ static void free_object(struct object *object)
 
 #define SCOPED_OBJECT __attribute__((cleanup(free_object))) struct object
 
-static bool take_object(const struct mirror *mirror, size_t *position, struct object *object)
+static void take_object(const struct mirror *mirror, size_t *position, struct object *object)
 {
     const struct collated_key known = collation_take(&mirror->collation, position);
     const char *listed = known.texts[COLLATION_LIST], *facts = known.texts[COLLATION_FILES];
@@ -63,8 +63,6 @@ static bool take_object(const struct mirror *mirror, size_t *position, struct ob
         old_name_decode(&object->name, spelt);
     else if (spelt)
         buf_adds(&object->name, spelt);
-    if ((facts && !object->facts) || !buf_ok(&object->name))
-        return offsite_fail_for_memory();
 
     file->is_changing = known.texts[COLLATION_CHANGES] != NULL;
     file->is_present = facts != NULL;
@@ -73,7 +71,6 @@ static bool take_object(const struct mirror *mirror, size_t *position, struct ob
                             mirror_ends_with_write(mirror, buf_text(&object->name));
     file->is_suspect = mirror->purpose == MIRROR_TO_CONVERT &&
                        (file->ends_with_write || known.texts[COLLATION_FINDINGS]);
-    return true;
 }
 
 /* Returns the MD5 by which to judge a file without reading it, or NULL. */
@@ -159,14 +156,14 @@ static void repair_values(const struct mirror *mirror, const struct object *obje
         if (strstr(value, REPLACEMENT) && repair_value(mirror, object, name, &repaired))
             continue;
 
+        SCOPED_BUF encoded = {};
         buf_addf(&repaired, "%s: %s\n", name, value);
         if (strstr(value, REPLACEMENT))
             say("rclone may have replaced bytes that are not UTF-8 in %s of %s.\n", name,
-                object->key);
+                shown_name(object->key, &encoded));
     }
 
     buf_assign(headers, &repaired);
-    headers->failed |= !buf_ok(&repaired);
 }
 
 /* Appends the headers, and returns the line's state. */
@@ -241,7 +238,9 @@ static bool write_line(struct description *description, const struct object *obj
                         .unchecked = verdict == MIRROR_UNCHECKED};
     struct key_lines lines = {.lines = &line, .count = 1};
     if (key_from_bytes(&lines.key, object->key, strlen(object->key))) {
-        say("Skipping '%s' in TARGET, because no object can have that name.\n", object->key + 1);
+        SCOPED_BUF encoded = {};
+        say("Skipping '%s' in TARGET, because no object can have that name.\n",
+            shown_name(object->key + 1, &encoded));
         return true;
     }
 
@@ -258,9 +257,10 @@ static bool write_line(struct description *description, const struct object *obj
     key_encode(&encoded_headers, buf_text(&headers), headers.len);
     line.version.key = buf_text(&encoded_key);
     line.version.headers = buf_text(&encoded_headers);
-    if (!buf_ok(&headers) || !buf_ok(&encoded_headers) || !buf_ok(&encoded_key) ||
-        !set_tag(&line, &lines.key, object, verdict))
-        return offsite_fail_for_memory();
+    if (!set_tag(&line, &lines.key, object, verdict)) {
+        output_error("cannot read the copy, because OpenSSL provides no SHA-256");
+        return false;
+    }
 
     count_line(&mirror->summary, &line, verdict);
     return list_write_key(description->writer, &lines);
@@ -273,13 +273,13 @@ static bool fill_batch(struct description *description, size_t *position)
 {
     const struct mirror *mirror = description->mirror;
     while (*position < mirror->collation.count && !file_batch_is_full(&description->batch)) {
-        SCOPED_OBJECT object = {};
-        if (interrupt_seen() || !take_object(mirror, position, &object))
+        if (interrupt_seen())
             return false;
 
-        if (mirror_judge(&object.file, known_md5(mirror, &object)) == MIRROR_NEEDS_READING &&
-            !file_batch_add(&description->batch, object.name.data, object.file.size))
-            return false;
+        SCOPED_OBJECT object = {};
+        take_object(mirror, position, &object);
+        if (mirror_judge(&object.file, known_md5(mirror, &object)) == MIRROR_NEEDS_READING)
+            file_batch_add(&description->batch, object.name.data, object.file.size);
     }
     return true;
 }
@@ -289,10 +289,11 @@ static bool write_batch(struct description *description, size_t position, size_t
 {
     const struct file_batch *batch = &description->batch;
     for (size_t next = 0; position < end;) {
-        SCOPED_OBJECT object = {};
-        if (interrupt_seen() || !take_object(description->mirror, &position, &object))
+        if (interrupt_seen())
             return false;
 
+        SCOPED_OBJECT object = {};
+        take_object(description->mirror, &position, &object);
         const char *md5 = known_md5(description->mirror, &object);
         const struct batched_file *read = next < batch->count ? &batch->files[next] : NULL;
         if (read && !strcmp(file_batch_name(batch, read), buf_text(&object.name))) {

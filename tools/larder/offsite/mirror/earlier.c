@@ -2,6 +2,7 @@
 #include "tools/larder/offsite/mirror/earlier.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,9 +19,10 @@ static bool configure(const char *path, const char *setting, const char *value)
         buf_addc(&variable, (char)toupper((unsigned char)path[i]));
     buf_addf(&variable, "_%s", setting);
 
-    if (buf_ok(&variable) && !setenv(variable.data, value, 1))
+    if (!setenv(variable.data, value, 1))
         return true;
-    output_error("cannot use --at: out of memory");
+    output_error("cannot use --at, because the variable %s cannot be set: %s", variable.data,
+                 strerror(errno));
     return false;
 }
 

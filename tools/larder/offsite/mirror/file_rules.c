@@ -123,7 +123,6 @@ static void add_header(void *arg, const char *name, const struct json *member)
     else if (user_name(translation, name, value))
         buf_addf(&header, STORED_USER_PREFIX "%s", user_name(translation, name, value));
 
-    translation->lines->failed |= !buf_ok(&header);
     if (stored_headers_add(translation->lines, buf_text(&header), value))
         translation->has_failed = true;
 }

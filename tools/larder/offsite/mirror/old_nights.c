@@ -33,7 +33,7 @@ const char *nights_path(const struct offsite_target *target, const char *name, s
 {
     offsite_target_join(buf_text(&target->base), OFFSITE_NIGHTS "/", path);
     buf_adds(path, name);
-    return buf_ok(path) ? path->data : "";
+    return path->data;
 }
 
 /* --- Listing --- */
@@ -54,11 +54,7 @@ static bool read_names(DIR *directory, struct nights *nights)
         if (!night_parse(entry->d_name, &night))
             continue;
 
-        struct night *grown =
-            grow_list(nights->items, nights->count, &nights->capacity, sizeof night);
-        if (!grown)
-            return false;
-        nights->items = grown;
+        nights->items = grow_list(nights->items, nights->count, &nights->capacity, sizeof night);
         nights->items[nights->count++] = night;
     }
 }

@@ -8,8 +8,8 @@
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "tools/larder/offsite/config.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/restore/restore_rules.h"
+#include "tools/larder/offsite/shown_name.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"
 
@@ -29,9 +29,7 @@ static void note(struct mirror *mirror, const char *name, enum collation_source 
     buf_addf(&key, "/%s%s", mirror->copy_of, *mirror->copy_of ? "/" : "");
     old_name_decode(&key, name);
 
-    if (!buf_ok(&key))
-        mirror->collation.has_failed = !offsite_fail_for_memory();
-    else if (text_after_prefix(key.data + 1, mirror->path))
+    if (text_after_prefix(key.data + 1, mirror->path))
         collation_add(&mirror->collation, key.data, source, text);
 }
 
@@ -40,18 +38,11 @@ static void note(struct mirror *mirror, const char *name, enum collation_source 
 enum status mirror_read_text(struct medium *medium, const char *name, struct buf *text)
 {
     struct medium_reader *reader = medium_read_begin(medium, name, false);
-    if (!reader)
-        return ST_NO_MEMORY;
-
     char chunk[CHUNK_SIZE];
     for (size_t len; text->len < TEXT_BYTES_MAX && (len = medium_read(reader, chunk, CHUNK_SIZE));)
         buf_add(text, chunk, len);
 
-    enum status st = medium_read_end(reader);
-    if (buf_ok(text))
-        return st;
-    offsite_fail_for_memory();
-    return ST_NO_MEMORY;
+    return medium_read_end(reader);
 }
 
 enum list_verdict mirror_read_settings(struct medium *medium, struct json **buckets)
@@ -74,9 +65,6 @@ static enum status read_lines(struct mirror *mirror, const char *name,
                               void (*each)(void *mirror, const char *line))
 {
     struct medium_reader *reader = medium_read_begin(mirror->medium, name, false);
-    if (!reader)
-        return ST_NO_MEMORY;
-
     struct old_lines lines = {.each = each, .arg = mirror};
     char chunk[CHUNK_SIZE];
     bool is_text = true;
@@ -118,8 +106,6 @@ static bool read_changes(struct mirror *mirror)
     SCOPED_BUF names = {};
     if (!medium_list(mirror->medium, MIRROR_CHANGES, medium_add_name, &names))
         return false;
-    if (!buf_ok(&names))
-        return offsite_fail_for_memory();
     if (names.len && !medium_prefetch(mirror->medium, &names))
         return false;
 
@@ -227,16 +213,20 @@ static bool is_object(struct listing *listing, const char *name)
 
     bool is_at_top = !strchr(name, '/');
     if (is_at_top && !*mirror->target->store && !listing->has_failed) {
+        SCOPED_BUF encoded = {};
         output_error("TARGET is not a copy of a whole store, because its file '%s' is in no "
                      "bucket. If it holds one bucket or folder, name that with --copy-of",
-                     name);
+                     shown_name(name, &encoded));
         listing->has_failed = true;
     }
     if (is_at_top || restore_is_bucket_name(buf_text(&folder)))
         return !is_at_top;
 
-    if (!buf_equal(&folder, &listing->skipped))
-        say("Skipping '%s' in TARGET, because no bucket can have that name.\n", buf_text(&folder));
+    if (!buf_equal(&folder, &listing->skipped)) {
+        SCOPED_BUF encoded = {};
+        say("Skipping '%s' in TARGET, because no bucket can have that name.\n",
+            shown_name(buf_text(&folder), &encoded));
+    }
     buf_assign(&listing->skipped, &folder);
     return false;
 }
@@ -279,7 +269,6 @@ static void add_filter(struct buf *option, const struct mirror *mirror)
 
     SCOPED_BUF spelt = {};
     rclone_spell(&spelt, mirror->path);
-    option->failed |= !buf_ok(&spelt);
     buf_adds(option, "--include=/");
     for (const char *at = buf_text(&spelt); *at; at++)
         buf_addf(option, "%s%c", strchr("\\*?[]{}", *at) ? "\\" : "", *at);
@@ -305,8 +294,6 @@ static bool list_files(struct listing *listing)
     const struct offsite_target *target = listing->mirror->target;
     SCOPED_BUF line = {}, filter = {};
     add_filter(&filter, listing->mirror);
-    if (!buf_ok(&filter))
-        return offsite_fail_for_memory();
 
     const char *hashes = knows_md5s(target) ? "--hash-type=md5" : "--hash=false";
     struct rclone_run run = {
@@ -314,7 +301,7 @@ static bool list_files(struct listing *listing)
     bool is_listed =
         rclone_run(&run, RCLONE_WORDS("lsjson", "--recursive", "--files-only", "--metadata", hashes,
                                       filter.data, "--", target->path.data));
-    if ((is_listed || (run.found_no_directory && !listing->files)) && buf_ok(&line))
+    if (is_listed || (run.found_no_directory && !listing->files))
         return !listing->has_failed;
 
     if (!interrupt_seen())

@@ -7,7 +7,6 @@
 
 #include <assert.h>
 
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/restore/key_upload.h"
 #include "tools/larder/offsite/restore/restore_settings.h"
 #include "tools/larder/offsite/restore/store_cursor.h"
@@ -189,8 +188,7 @@ bool plan_execute(struct plan *plan)
     for (size_t i = 0; i < RESTORE_THREADS; i++)
         execution.uploaders[i].store = plan->store;
 
-    bool is_finished =
-        remote_open(&execution.s3, &plan->store->s3) ? run(&execution) : offsite_fail_for_memory();
+    bool is_finished = offsite_store_open_s3(plan->store, &execution.s3) ? run(&execution) : false;
 
     task_batch_free(&execution.batch);
     for (size_t i = 0; i < RESTORE_THREADS; i++)

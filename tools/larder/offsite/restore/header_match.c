@@ -46,8 +46,6 @@ enum header_match header_match_compare(const struct version_entry *saved, const 
     const char *name, *value;
     for (char *rest = lines.data; stored_headers_next(&rest, &name, &value);)
         header_match_collect(&wanted, name, value);
-    if (!buf_ok(&wanted) || !buf_ok(present))
-        return MATCH_UNKNOWN;
 
     bool is_same = has_lines_of(present, &wanted) && has_lines_of(&wanted, present);
     return is_same ? MATCH_SAME : MATCH_DIFFERENT;

@@ -163,8 +163,6 @@ static enum attempt send_request(const struct key_job *job, const struct saved_f
     bool only_creates = is_open(job) && !job->replaces;
     if (only_creates)
         buf_adds(&request->headers, "If-None-Match: *\n");
-    if (!buf_ok(&request->headers))
-        return refuse(job, line, status_text(ST_NO_MEMORY));
 
     bool adds_version = *final_setting(job->bucket, "versioning");
     struct file_upload upload = {file, buf_text(&request->headers),

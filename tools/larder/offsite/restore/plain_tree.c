@@ -12,12 +12,12 @@
 #include "tools/larder/api/upload.h"
 #include "tools/larder/files/name_claims.h"
 #include "tools/larder/files/tree.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/restore/saved_file.h"
 #include "tools/larder/offsite/restore/task_batch.h"
 #include "tools/larder/offsite/restore/version_request.h"
 #include "tools/larder/terminal/destination.h"
 #include "tools/larder/terminal/interrupt.h"
+#include "tools/larder/terminal/output.h"
 
 #define NO_PATH                                                                                    \
     "the key is not a valid path, because it has a '.' or '..' component, contains '//' or ends "  \
@@ -45,8 +45,6 @@ static enum attempt copy_bytes(const struct saved_file *file, struct destination
 {
     struct medium *medium = file->source->chosen.copy.medium;
     struct medium_reader *reader = medium_read_begin(medium, file->name.data, false);
-    if (!reader)
-        return ATTEMPT_STOPPED;
 
     char piece[PIECE];
     struct md5 *digest = md5_new();
@@ -70,8 +68,10 @@ static enum attempt copy_bytes(const struct saved_file *file, struct destination
 static bool set_attributes(struct destination *output, const struct version_entry *version)
 {
     SCOPED_BUF lines = {};
-    if (!version_entry_headers(version, &lines))
-        return offsite_fail_for_memory();
+    if (!version_entry_headers(version, &lines)) {
+        output_error("cannot restore a file, because its headers are malformed in the copy");
+        return false;
+    }
 
     size_t len;
     const char *label = stored_headers_find(buf_text(&lines), STORED_ENCRYPTED, &len);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "common/access/accounts/restore_key.h"
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/table.h"
@@ -18,7 +19,6 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/buckets.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/restore/restore_rules.h"
 #include "tools/larder/offsite/restore/restore_settings.h"
 #include "tools/larder/offsite/restore/saved_file.h"
@@ -128,15 +128,9 @@ static bool choose_course(struct plan *plan, struct restored_bucket *bucket)
 
 static struct restored_bucket *add_bucket(struct plan *plan, const char *name)
 {
-    struct restored_bucket **grown =
+    struct restored_bucket *bucket = xcalloc(1, sizeof *bucket);
+    plan->buckets =
         grow_list(plan->buckets, plan->count, &plan->capacity, sizeof(struct restored_bucket *));
-    if (grown)
-        plan->buckets = grown;
-    struct restored_bucket *bucket = grown ? calloc(1, sizeof *bucket) : NULL;
-    if (!bucket) {
-        offsite_fail_for_memory();
-        return NULL;
-    }
     plan->buckets[plan->count++] = bucket;
 
     (void)snprintf(bucket->name, sizeof bucket->name, "%s", name);
@@ -184,8 +178,6 @@ static bool add_named_buckets(struct plan *plan)
     char name[KEY_BUCKET_MAX + 1];
     SCOPED_BUF folder = {};
     buf_addf(&folder, "%s/", plan->source->path.data);
-    if (!buf_ok(&folder))
-        return offsite_fail_for_memory();
     if (plan_name_bucket(folder.data, name) && !add_bucket(plan, name))
         return false;
 
@@ -316,18 +308,17 @@ static struct store_cursor *list_everywhere(struct survey *survey)
 
 /* --- Keys --- */
 
-static bool count_line(struct plan *plan, struct restored_bucket *bucket,
+static void count_line(struct plan *plan, struct restored_bucket *bucket,
                        const struct key_lines *lines, const struct line *line)
 {
     struct bucket_figures *figures = &bucket->figures;
     figures->absent += line == key_lines_current(lines);
     figures->history += line != key_lines_current(lines);
     if (line->version.marker)
-        return true;
+        return;
 
     SCOPED_BUF headers = {};
-    if (!version_entry_headers(&line->version, &headers))
-        return offsite_fail_for_memory();
+    (void)!version_entry_headers(&line->version, &headers); /* line_parse() has checked them. */
 
     size_t len;
     struct object_lock lock;
@@ -341,7 +332,6 @@ static bool count_line(struct plan *plan, struct restored_bucket *bucket,
                      key_plan_lacks_headers(line) ? RESULT_NO_HEADERS
                                                   : saved_file_fault(plan->source, line),
                      lines, line);
-    return true;
 }
 
 static bool has_unknown_tags(const struct plan *plan, const struct key_lines *lines)
@@ -355,7 +345,7 @@ static bool has_unknown_tags(const struct plan *plan, const struct key_lines *li
     return false;
 }
 
-static bool plan_key(struct plan *plan, struct restored_bucket *bucket,
+static void plan_key(struct plan *plan, struct restored_bucket *bucket,
                      const struct key_lines *lines, struct store_cursor *cursor)
 {
     const struct offsite_options *options = plan->source->options;
@@ -373,11 +363,7 @@ static bool plan_key(struct plan *plan, struct restored_bucket *bucket,
     if (lost && options->dry_run)
         name_lost_history(plan, &facts);
 
-    struct key_plan *grown =
-        grow_list(plan->keys, plan->key_count, &plan->key_capacity, sizeof decided);
-    if (!grown)
-        return offsite_fail_for_memory();
-    plan->keys = grown;
+    plan->keys = grow_list(plan->keys, plan->key_count, &plan->key_capacity, sizeof decided);
     plan->keys[plan->key_count++] = decided;
 
     struct bucket_figures *figures = &bucket->figures;
@@ -386,9 +372,7 @@ static bool plan_key(struct plan *plan, struct restored_bucket *bucket,
     figures->lost_history += lost;
 
     for (size_t i = 0; i < decided.pending; i++)
-        if (!count_line(plan, bucket, lines, &lines->lines[i]))
-            return false;
-    return true;
+        count_line(plan, bucket, lines, &lines->lines[i]);
 }
 
 static bool survey_key(struct survey *survey, const struct key_lines *lines)
@@ -410,7 +394,9 @@ static bool survey_key(struct survey *survey, const struct key_lines *lines)
     store_cursor_take(cursor, &lines->key);
     if (is_inside && !store_cursor_check(cursor))
         return false;
-    return plan_key(plan, bucket, lines, cursor);
+
+    plan_key(plan, bucket, lines, cursor);
+    return true;
 }
 
 static bool survey_keys(struct survey *survey)

@@ -141,7 +141,7 @@ static void check_protection(struct review *review, const struct restored_bucket
 {
     SCOPED_BUF missing = {};
     restore_add_missing_protection(&missing, bucket->saved, bucket->present);
-    if (!missing.len && buf_ok(&missing))
+    if (!missing.len)
         return;
 
     review->verdict = PLAN_REFUSED;
@@ -172,7 +172,7 @@ static void review_empty_bucket(struct review *review, const struct restored_buc
     restore_add_missing_protection(&lifted, bucket->present, bucket->saved);
 
     const char *why = NULL;
-    if (lifted.len || !buf_ok(&lifted))
+    if (lifted.len)
         why = "it has a Deny or public access block that the copy lacks. Delete the bucket";
     else if (*store->token.access_key && !store->owns_key)
         why = "a token cannot give an existing bucket its saved settings, history, locks and "

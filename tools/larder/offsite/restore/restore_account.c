@@ -23,11 +23,11 @@ bool restore_find_tag_readers(struct client *admin, struct buf *names)
 {
     SCOPED_BUF why = {};
     SCOPED_JSON *lists = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
-    json_each(lists, add_tag_readers, names);
-    if (lists && buf_ok(names))
-        return true;
+    if (!lists) {
+        output_error("could not check the users' policies: %s", buf_text(&why));
+        return false;
+    }
 
-    output_error("could not check the users' policies: %s",
-                 lists ? "out of memory" : buf_text(&why));
-    return false;
+    json_each(lists, add_tag_readers, names);
+    return true;
 }

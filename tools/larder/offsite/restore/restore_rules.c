@@ -79,7 +79,6 @@ void restore_put_setting(struct buf *out, const char *name, const char *document
 
     if (text.len)
         json_put_text(out, name, text.data);
-    out->failed |= !buf_ok(&text);
 }
 
 /*
@@ -211,7 +210,6 @@ void restore_policy_without_tags(const char *policy, struct buf *out)
     }
     if (out->len)
         buf_adds(out, "]}");
-    out->failed |= !json;
 }
 
 /* --- Buckets that exist --- */

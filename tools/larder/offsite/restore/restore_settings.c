@@ -165,7 +165,7 @@ bool restore_close_bucket(struct client *admin, const struct remote *store, cons
 {
     SCOPED_BUF policy = {}, why = {};
     buf_adds(&policy, closing_policy(store));
-    if (buf_ok(&policy) && bucket_route_change(admin, "PUT", bucket, "policy", &policy, &why))
+    if (bucket_route_change(admin, "PUT", bucket, "policy", &policy, &why))
         return true;
     output_error("could not close the empty bucket /%s/%s", bucket, buf_text(&why));
     return false;
@@ -202,8 +202,6 @@ static bool open_bucket(struct remote *store, const char *bucket, const char *te
         restore_policy_without_tags(text, &policy);
     else
         buf_adds(&policy, text);
-    if (!buf_ok(&policy))
-        return remote_reject(store, status_text(ST_NO_MEMORY));
 
     if (put(store, bucket, "policy", buf_text(&policy))) {
         if (lacks_tags && restore_policy_reads_tags(text))

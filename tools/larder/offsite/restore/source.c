@@ -8,7 +8,6 @@
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/offsite/job/findings.h"
 #include "tools/larder/offsite/mirror/old_nights.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/terminal/output.h"
 
 /* The search for an earlier night ends after so many lists, or bytes of them. */
@@ -59,23 +58,20 @@ static bool selects_any_key(struct source *source)
 
 /* Decodes PATH, as the other commands do. The restore prints most keys without escapes, so PATH
  * stays as it was typed if only that spelling selects something. */
-static bool decode_path(struct source *source)
+static void decode_path(struct source *source)
 {
     SCOPED_BUF typed = {}, decoded = {};
     buf_assign(&typed, &source->path);
     buf_assign(&decoded, &source->path);
-    if (!buf_ok(&typed) || !buf_ok(&decoded))
-        return offsite_fail_for_memory();
     if (!strchr(typed.data, '%') || s3_url_is(source->options->argument) ||
         !key_decode_in_place(decoded.data))
-        return true;
+        return;
     buf_truncate(&decoded, strlen(decoded.data));
 
     bool is_typed_found = selects_any_key(source);
     buf_assign(&source->path, &decoded);
     if (is_typed_found && !selects_any_key(source))
         buf_assign(&source->path, &typed);
-    return true;
 }
 
 bool source_open(struct source *source, const struct offsite_config *config)
@@ -94,8 +90,6 @@ bool source_open(struct source *source, const struct offsite_config *config)
     /* Both spellings of PATH begin with this text. */
     SCOPED_BUF start = {};
     buf_add(&start, buf_text(&source->path), strcspn(buf_text(&source->path), "%"));
-    if (!buf_ok(&source->copy_of) || !buf_ok(&source->path) || !buf_ok(&start))
-        return offsite_fail_for_memory();
 
     struct chosen_state *chosen = &source->chosen;
     chosen->copy_of = buf_text(&source->copy_of);
@@ -106,7 +100,9 @@ bool source_open(struct source *source, const struct offsite_config *config)
     chosen->settings_only = options->settings_only;
     bool is_open = chosen_state_open(chosen, typed);
     chosen->path = NULL;
-    return is_open ? decode_path(source) : false;
+    if (is_open)
+        decode_path(source);
+    return is_open;
 }
 
 void source_close(struct source *source)

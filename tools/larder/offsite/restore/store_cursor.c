@@ -25,38 +25,27 @@ void store_cursor_open(struct store_cursor *cursor, struct client *client, const
                                         .versions = true,
                                         .nowait = true};
     buf_adds(&cursor->prefix, prefix);
-    if (buf_ok(&cursor->prefix))
-        advance(cursor);
-    else
-        cursor->failure = ST_NO_MEMORY;
+    advance(cursor);
 }
 
-static bool add_version(struct store_cursor *cursor)
+static void add_version(struct store_cursor *cursor)
 {
-    struct stored_version *grown =
-        grow_list(cursor->versions, cursor->count, &cursor->capacity, sizeof *grown);
-    if (!grown)
-        return false;
-    cursor->versions = grown;
+    cursor->versions =
+        grow_list(cursor->versions, cursor->count, &cursor->capacity, sizeof *cursor->versions);
 
     const struct listed_object *listed = &cursor->next;
-    struct stored_version *version = &grown[cursor->count++];
+    struct stored_version *version = &cursor->versions[cursor->count++];
     version->marker = listed->marker;
     version->size = listed->encrypted_size ? listed->encrypted_size : listed->size;
     version->time_ms = listed->time_ms;
     memcpy(version->md5, listed->md5, sizeof version->md5);
-    return true;
 }
 
 void store_cursor_take(struct store_cursor *cursor, const struct key *key)
 {
     cursor->count = 0;
     while (cursor->has_next && !strcmp(cursor->next.key.bytes, key->bytes)) {
-        if (!add_version(cursor)) {
-            cursor->failure = ST_NO_MEMORY;
-            cursor->has_next = false;
-            return;
-        }
+        add_version(cursor);
         advance(cursor);
     }
 }

@@ -134,7 +134,7 @@ bool store_settings_apply(const struct store_settings *settings, enum setting_st
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
         if (settings->steps[i] == step)
             buf_addf(&names, "%s%s", names.len ? ", " : "", roster_option_names[i]);
-    if (!names.len && buf_ok(&names))
+    if (!names.len)
         return true;
 
     struct child command = {};

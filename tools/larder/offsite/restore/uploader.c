@@ -13,7 +13,6 @@
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/import_claim.h"
-#include "tools/larder/offsite/no_memory.h"
 #include "tools/larder/offsite/restore/plan.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -38,8 +37,8 @@ static bool connect_for(struct uploader *uploader, const struct key *key)
 {
     buf_clear(&uploader->why);
     if (plan_uses_s3(key)) {
-        if (!uploader->s3.fetcher && !remote_open(&uploader->s3, &uploader->store->s3))
-            return offsite_fail_for_memory();
+        if (!uploader->s3.fetcher && !offsite_store_open_s3(uploader->store, &uploader->s3))
+            return false;
         uploader->s3.endpoint.has_responded = true; /* The plan has used this store. */
         return true;
     }
@@ -164,8 +163,6 @@ static struct response put_native(struct uploader *uploader, struct file_upload 
     buf_adds(&lines, "x-amz-content-sha256: " UNSIGNED_PAYLOAD "\r\n" HEADER_EMPTY ": 1");
     for (const char *at = upload->headers, *end; (end = strchr(at, '\n')); at = end + 1)
         buf_addf(&lines, "\r\n%.*s", (int)(end - at), at);
-    if (!buf_ok(&lines))
-        return (struct response){.is_fatal = !offsite_fail_for_memory()};
 
     const struct http_call_spec spec = {.method = "PUT",
                                         .headers = (const char *[]){lines.data, NULL},
@@ -209,8 +206,6 @@ enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload)
     do {
         struct stream stream = {.left = file->size};
         stream.reader = medium_read_begin(file->source->chosen.copy.medium, file->name.data, false);
-        if (!stream.reader)
-            return ATTEMPT_STOPPED;
 
         if (plan_uses_s3(key))
             response = put_s3(uploader, upload, &stream, &retrying);

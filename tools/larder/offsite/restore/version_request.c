@@ -59,7 +59,6 @@ static void add_client_headers(const struct building *building)
     struct buf *out = &building->request->headers;
     SCOPED_BUF copy = {};
     buf_adds(&copy, building->lines);
-    out->failed |= !buf_ok(&copy);
 
     const char *name, *value;
     for (char *rest = copy.data; stored_headers_next(&rest, &name, &value);) {
@@ -239,9 +238,7 @@ bool version_request_build(struct version_request *request, const struct version
     add_digests(&building);
     add_claim(&building);
     add_client_headers(&building);
-    if (!add_lock(&building) || !add_acl(&building) || !add_tags(&building))
-        return false;
-    return buf_ok(&request->headers) && buf_ok(&request->acl) && buf_ok(&request->tagging);
+    return add_lock(&building) && add_acl(&building) && add_tags(&building);
 }
 
 void version_request_free(struct version_request *request)

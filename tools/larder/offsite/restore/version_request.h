@@ -37,8 +37,8 @@ struct version_request {
     bool drops_lock, drops_acl, drops_tags; /* The version had these, but cannot get them. */
 };
 
-/* Fills a zeroed struct. Returns false if the saved headers are malformed, or if memory runs out.
- * Call version_request_free() in both cases. */
+/* Fills a zeroed struct. Returns false if the saved headers are malformed. Call
+ * version_request_free() in both cases. */
 bool version_request_build(struct version_request *request, const struct version_entry *version,
                            const struct version_order *order) MUST_CHECK;
 void version_request_free(struct version_request *request);

@@ -8,6 +8,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/table.h"
 #include "common/format/owner.h"
 #include "common/http/client/http_fetch.h"
@@ -15,52 +16,45 @@
 #include "common/protocol/volume_list.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/old_disk.h"
+#include "tools/larder/recovery/response.h"
 
 /* Adds a volume or a disk that cannot be used to `skipped`. */
-static enum status skip(struct live_disks *disks, const char *location, bool is_given_up)
+static void skip(struct live_disks *disks, const char *location, bool is_given_up)
 {
     struct option_list *list = &disks->skipped;
-    char **items = (char **)grow_list((void *)list->items, list->count, &disks->skipped_capacity,
-                                      sizeof *items);
-    if (!items)
-        return ST_NO_MEMORY;
-    list->items = items;
-    char *copy = strdup(location);
-    items[list->count++] = copy;
+    list->items = (char **)grow_list((void *)list->items, list->count, &disks->skipped_capacity,
+                                     sizeof *list->items);
+    char *copy = xstrdup(location);
+    list->items[list->count++] = copy;
     if (!is_given_up)
         disks->unavailable = copy;
-    return copy ? ST_OK : ST_NO_MEMORY;
 }
 
 /* Adds the disk to `local` if it is in the volume directory `dir` of this machine. Other machines
  * use the same paths, so a directory counts only if it has the disk's identity. */
-static enum status add_if_local(struct live_disks *disks, struct live_disk *disk, const char *dir,
-                                const struct disk_health *health)
+static void add_if_local(struct live_disks *disks, struct live_disk *disk, const char *dir,
+                         const struct disk_health *health)
 {
     SCOPED_BUF path = {}, id = {};
-    struct live_disk *list = grow_list(disks->local, disks->count, &disks->capacity, sizeof *list);
-    if (!list)
-        return ST_NO_MEMORY;
-    disks->local = list;
+    disks->local = grow_list(disks->local, disks->count, &disks->capacity, sizeof *disk);
 
     buf_addf(&path, "%s/%s", dir, health->name);
     disk->fd = open(buf_text(&path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (disk->fd < 0)
-        return ST_OK;
+        return;
 
     disk->reserve = health->free > health->usable ? health->free - health->usable : 0;
     bool is_read =
         *health->id && !fstat(disk->fd, &disk->stat) && !durable_read(disk->fd, ".larder/id", &id);
     if (is_read && !strncmp(buf_text(&id), health->id, IDENTITY_SIZE))
-        list[disks->count++] = *disk;
+        disks->local[disks->count++] = *disk;
     else
         (void)close(disk->fd);
-    return ST_OK;
 }
 
 /* Sorts each of the volume's disks into `skipped`, `local` or `remote_ids`. */
-static enum status add_volume(struct live_disks *disks, struct http_fetcher *fetcher,
-                              const struct listed_volume *volume)
+static void add_volume(struct live_disks *disks, struct http_fetcher *fetcher,
+                       const struct listed_volume *volume)
 {
     SCOPED_VOLUME_HEALTH health = {};
     char why[VOLUME_WHY];
@@ -69,12 +63,14 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
         st = volume_get_health(fetcher, volume->address, 0, &health, why);
     if (st == ST_NOT_FOUND) {
         disks->has_webdav = true; /* Such a volume has no health report. */
-        return ST_OK;
+        return;
     }
-    if (st)
-        return skip(disks, volume->name, false);
+    if (st) {
+        skip(disks, volume->name, false);
+        return;
+    }
 
-    for (size_t i = 0; i < health.disk_count && !st; i++) {
+    for (size_t i = 0; i < health.disk_count; i++) {
         const struct disk_health *reported = &health.disks[i];
         const struct listed_disk *listed = volume_list_disk(volume, reported->name);
         struct live_disk disk = {.accepts_files = listed && !listed->unused &&
@@ -86,7 +82,7 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
 
         if (reported->state == SUBVOLUME_MISSING ||
             (listed && (listed->given_up || !volume_readable(listed->now.state)))) {
-            st = skip(disks, disk.location, listed && listed->given_up);
+            skip(disks, disk.location, listed && listed->given_up);
             continue;
         }
 
@@ -96,24 +92,22 @@ static enum status add_volume(struct live_disks *disks, struct http_fetcher *fet
         /* The disk can be local only if a running server has locked its volume's directory here. */
         size_t before = disks->count;
         if (old_disk_is_locked(health.dir, "."))
-            st = add_if_local(disks, &disk, health.dir, reported);
+            add_if_local(disks, &disk, health.dir, reported);
         if (disks->count == before)
             buf_addf(&disks->remote_ids, "%s ", reported->id);
     }
-
-    return buf_ok(&disks->remote_ids) ? st : ST_NO_MEMORY;
 }
 
 enum status live_disks_find(struct live_disks *disks, struct client *client)
 {
     SCOPED_VOLUME_LIST volumes = {};
-    struct http_fetcher *fetcher = http_fetcher_new();
+    struct http_fetcher *fetcher = response_fetcher_new();
     if (!fetcher)
-        return ST_NO_MEMORY;
+        return ST_IO;
 
     enum status st = inventory_fetch_list(&volumes, client);
     for (size_t i = 0; i < volumes.count && !st; i++)
-        st = add_volume(disks, fetcher, &volumes.items[i]);
+        add_volume(disks, fetcher, &volumes.items[i]);
     http_fetcher_free(fetcher);
     return st;
 }

@@ -27,8 +27,8 @@ struct live_disks {
     const char *unavailable; /* One of `skipped` that the store still counts on, or NULL. */
 };
 
-/* Fills in a zeroed struct, which must be freed even after a failure. Prints an error for any
- * failure but ST_NO_MEMORY. */
+/* Fills in a zeroed struct, which must be freed even after a failure. Prints an error on failure.
+ */
 enum status live_disks_find(struct live_disks *disks, struct client *client) MUST_CHECK;
 void live_disks_free(struct live_disks *disks);
 

@@ -25,7 +25,7 @@ static int read_file(struct recovered_file *file, const struct survey *survey, i
                      struct label label)
 {
     if (name_path(&file->path, survey->home, survey->rec->generation, survey->rec->naming, label))
-        return ENOMEM;
+        return ENOTSUP; /* OpenSSL lacks MD5. */
     return recovered_file_read(file, dir);
 }
 
@@ -66,8 +66,8 @@ static const char *add_intact(struct survey *survey, const struct scan_file *fil
     struct record *rec = survey->rec;
     if (rec->md5[0] && strcmp(rec->md5, scan_object_md5(file)) != 0)
         return "the old disks have different contents for it";
-    if (file->has_manifest && record_set_manifest(rec, &file->manifest))
-        return status_text(ST_NO_MEMORY);
+    if (file->has_manifest)
+        record_set_manifest(rec, &file->manifest);
 
     memcpy(rec->md5, scan_object_md5(file), sizeof rec->md5);
     if (file->unlinked)
@@ -147,7 +147,7 @@ static const char *place(const struct survey *survey, const struct live_disks *l
         for (size_t i = 0; i < survey->count; i++)
             if (record_add_file(survey->rec,
                                 (struct object_file){disk->location, survey->labels[i]}))
-                return status_text(ST_NO_MEMORY);
+                return "it has too many files";
         return NULL;
     }
 
@@ -183,9 +183,8 @@ const char *old_version_describe(struct revival_part *part, const struct scan_gr
 
     if (form_is_readable(survey.labels, survey.count, ALL_FILES)) {
         enum meta_verdict verdict;
-        if (meta_votes_count(&survey.votes, &part->rec, &part->text, &part->meta, &verdict))
-            why = status_text(ST_NO_MEMORY);
-        else if (verdict != META_CERTAIN)
+        if (meta_votes_count(&survey.votes, &part->rec, &part->text, &part->meta, &verdict) ||
+            verdict != META_CERTAIN)
             why = "its stored headers are corrupt, or differ between the old disks";
         else
             why = place(&survey, live, part->meta.stored_size);

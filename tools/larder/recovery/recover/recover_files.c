@@ -94,7 +94,7 @@ static bool find_file(struct job *job, const char *volume, struct label label)
     int dir, error = trusted_path_open(volume, &dir);
     if (!error) {
         if (name_path(&file.path, &job->info.key, rec->generation, rec->naming, label))
-            error = ENOMEM;
+            error = ENOTSUP; /* OpenSSL lacks MD5. */
         else
             error = recovered_file_read(&file, dir);
         (void)close(dir);
@@ -125,9 +125,7 @@ static bool may_use_path(struct job *job, const struct live_disk *disk, size_t i
     const struct record *rec = &job->info.record;
     struct recovered_file *file = &job->files[i], present = RECOVERED_FILE_INIT;
     buf_adds(&present.path, buf_text(&file->path));
-    int error = ENOMEM;
-    if (buf_ok(&present.path))
-        error = recovered_file_read(&present, disk->fd);
+    int error = recovered_file_read(&present, disk->fd);
     bool is_same = !error && !strcmp(present.md5, file->md5);
     recovered_file_close(&present);
 
@@ -182,9 +180,7 @@ static uint64_t announce(struct job *job)
 
     do {
         uint64_t sent_ms = loop_now_ms();
-        st = ST_NO_MEMORY;
-        if (buf_ok(&path))
-            st = client_send(job->client, &spec, buf_text(&path));
+        st = client_send(job->client, &spec, buf_text(&path));
         http = st ? 0 : client_status(job->client);
         if (http == 204)
             return sent_ms + ARRIVAL_MS - MARGIN_MS;

@@ -47,8 +47,6 @@ static enum status post(struct record_recovery *records, const struct revival *r
     buf_adds(&path, ROUTE_FINDINGS "?revival");
     url_put_bytes(&path, "key", records->object.bytes, records->object.len);
     revival_write(&body, &records->object, revival);
-    if (!buf_ok(&path) || !buf_ok(&body))
-        return ST_NO_MEMORY;
 
     const struct http_call_spec spec = {.method = "POST",
                                         .repeatable = true,
@@ -240,7 +238,7 @@ enum status recover_records_run(const struct file_recovery *recovery, struct cli
     struct scan_reader *reader = scan_reader_new(unknown);
     struct scan_group group = {};
 
-    enum status st = reader && records.lookup ? ST_OK : ST_NO_MEMORY;
+    enum status st = ST_OK;
     while (!st) {
         st = scan_next(reader, &group);
         if (!st)

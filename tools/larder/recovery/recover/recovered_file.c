@@ -68,7 +68,7 @@ static int transfer(const struct recovered_file *file, int to, char hex[MD5_HEX 
 {
     char chunk[CHUNK];
     struct md5 *md5 = md5_new();
-    int error = md5 ? 0 : ENOMEM;
+    int error = md5 ? 0 : ENOTSUP; /* OpenSSL may lack MD5. */
     ssize_t len;
 
     for (off_t at = 0; !error && (len = read_chunk(file, chunk, at)); at += len) {
@@ -81,7 +81,7 @@ static int transfer(const struct recovered_file *file, int to, char hex[MD5_HEX 
     }
 
     if (!error && md5_finish_hex(md5, hex))
-        error = ENOMEM;
+        error = ENOTSUP;
     md5_free(md5);
     return error;
 }

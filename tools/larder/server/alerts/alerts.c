@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -97,8 +98,7 @@ static struct json *fetch(struct alerts *alerts, const char *master, const char 
     url_begin(&url, master, path);
     const struct http_call_spec spec = {
         .method = "GET", .url = buf_text(&url), .headers = routine, .timeout_ms = STATUS_MS};
-    if (!buf_ok(&url) || http_fetch(alerts->fetcher, &spec) ||
-        http_fetch_status(alerts->fetcher) != 200)
+    if (http_fetch(alerts->fetcher, &spec) || http_fetch_status(alerts->fetcher) != 200)
         return NULL;
 
     size_t len;
@@ -381,10 +381,7 @@ static void *run(void *arg)
 
 static struct alerts *start(const struct machine *machine)
 {
-    struct alerts *alerts = calloc(1, sizeof *alerts);
-    if (!alerts)
-        return NULL;
-
+    struct alerts *alerts = xcalloc(1, sizeof *alerts);
     alerts->file = history_file_open(directories_home(machine)->fd);
     memcpy(alerts->host, machine->host_name, sizeof alerts->host);
     alerts->fetcher = http_fetcher_new();

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
@@ -106,9 +107,7 @@ static const char *parse(struct delivery *delivery, const char *url, bool allows
 {
     SCOPED_BUF scheme = {}, login = {}, encoded = {};
     encode_semicolons(url, &encoded);
-    delivery->url = curl_url();
-    if (!delivery->url || !buf_ok(&encoded))
-        return "out of memory";
+    delivery->url = allocated(curl_url());
     if (strchr(url, '#') || curl_url_set(delivery->url, CURLUPART_URL, buf_text(&encoded), 0))
         return "it is not a valid URL. Begin with its scheme, and percent-encode special "
                "characters in a user or a password, such as %40 for '@'";
@@ -137,7 +136,7 @@ bool delivery_check_url(const char *url, bool allows_mail, struct buf *why)
     return !fault;
 }
 
-/* --- The request. These functions return false if memory runs out. --- */
+/* --- The request. These functions return false if libcurl refuses a setting. --- */
 
 #define SET(option, value) (curl_easy_setopt(delivery->easy, CURLOPT_##option, value) == CURLE_OK)
 
@@ -192,20 +191,17 @@ static bool prepare_connection(struct delivery *delivery, struct thread *caller)
            SET(XFERINFOFUNCTION, should_stop) && SET(XFERINFODATA, caller);
 }
 
-static bool append(struct curl_slist **list, const char *line)
+static void append(struct curl_slist **list, const char *line)
 {
-    struct curl_slist *longer = curl_slist_append(*list, line);
-    if (longer)
-        *list = longer;
-    return longer != NULL;
+    *list = allocated(curl_slist_append(*list, line));
 }
 
 static bool add_header(struct delivery *delivery, const char *name, const char *value)
 {
     SCOPED_BUF line = {};
     buf_addf(&line, "%s: %s", name, value);
-    return buf_ok(&line) && append(&delivery->headers, line.data) &&
-           SET(HTTPHEADER, delivery->headers);
+    append(&delivery->headers, line.data);
+    return SET(HTTPHEADER, delivery->headers);
 }
 
 static bool prepare_post(struct delivery *delivery, const char *text)
@@ -215,8 +211,7 @@ static bool prepare_post(struct delivery *delivery, const char *text)
     json_begin(&body);
     json_put_text(&body, "text", buf_text(&escaped));
     json_close_object(&body);
-    return buf_ok(&escaped) && buf_ok(&body) &&
-           add_header(delivery, "Content-Type", "application/json") &&
+    return add_header(delivery, "Content-Type", "application/json") &&
            add_header(delivery, "Expect", "") && SET(COPYPOSTFIELDS, body.data);
 }
 
@@ -231,7 +226,7 @@ static bool add_mail_body(struct delivery *delivery, const char *text)
 
     delivery->mail = curl_mime_init(delivery->easy);
     curl_mimepart *part = curl_mime_addpart(delivery->mail);
-    return part && buf_ok(&body) && !curl_mime_data(part, buf_text(&body), body.len) &&
+    return part && !curl_mime_data(part, buf_text(&body), body.len) &&
            !curl_mime_type(part, "text/plain; charset=utf-8") &&
            !curl_mime_encoder(part, "quoted-printable") && SET(MIMEPOST, delivery->mail);
 }
@@ -264,7 +259,7 @@ static bool prepare_greeting(struct delivery *delivery)
     buf_clear(&path);
     buf_addc(&path, '/');
     add_own_name(&path);
-    return buf_ok(&path) && !curl_url_set(delivery->url, CURLUPART_PATH, path.data, 0);
+    return !curl_url_set(delivery->url, CURLUPART_PATH, path.data, 0);
 }
 
 static bool add_mail_headers(struct delivery *delivery, const struct message *message)
@@ -278,8 +273,7 @@ static bool add_mail_headers(struct delivery *delivery, const struct message *me
     buf_addf(&id, "<%s%s>", message->id, strrchr(delivery->from, '@'));
     escape_mail_subject(&subject, message->text);
 
-    return buf_ok(&id) && buf_ok(&subject) && add_header(delivery, "Date", date) &&
-           add_header(delivery, "From", delivery->from) &&
+    return add_header(delivery, "Date", date) && add_header(delivery, "From", delivery->from) &&
            add_header(delivery, "To", delivery->to) &&
            add_header(delivery, "Subject", buf_text(&subject)) &&
            add_header(delivery, "Message-ID", buf_text(&id));
@@ -289,8 +283,9 @@ static bool prepare_mail(struct delivery *delivery, const struct message *messag
 {
     if (!prepare_greeting(delivery) || !add_mail_headers(delivery, message))
         return false;
-    if (!append(&delivery->recipients, delivery->to) || !add_mail_body(delivery, message->text))
+    if (!add_mail_body(delivery, message->text))
         return false;
+    append(&delivery->recipients, delivery->to);
 
     /* Make QUIT a part of the transfer, so that should_stop() can interrupt it. */
     if (!SET(FORBID_REUSE, 1L))

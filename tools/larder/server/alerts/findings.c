@@ -96,7 +96,6 @@ static void add_problems(struct alert_findings *findings, const struct store_sta
         add(findings, buf_text(&name), (struct alert_problem){.effect = problem->refuses});
     }
 
-    findings->check.is_complete &= !outage.failed;
     outage_free(&outage);
 }
 

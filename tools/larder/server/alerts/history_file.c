@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"
@@ -53,7 +54,7 @@ static void write_unsaved(struct history_file *file)
     (void)pthread_mutex_lock(&file->thread.lock);
     SCOPED_BUF text = file->unsaved;
     file->unsaved = (struct buf){};
-    bool is_wanted = text.len && buf_ok(&text) && !file->is_abandoned;
+    bool is_wanted = text.len && !file->is_abandoned;
     (void)pthread_mutex_unlock(&file->thread.lock);
 
     if (is_wanted)
@@ -90,9 +91,7 @@ static bool await_stage(struct history_file *file, enum stage stage)
 
 struct history_file *history_file_open(int home)
 {
-    struct history_file *file = calloc(1, sizeof *file);
-    if (!file)
-        return NULL;
+    struct history_file *file = xcalloc(1, sizeof *file);
 
     /* Without a descriptor, the alerts work as they do with a failed disk. */
     file->home = openat(home, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "tools/larder/server/disks/giving_up.h"
 #include "tools/larder/server/disks/inspection.h"
@@ -200,8 +201,7 @@ static bool forget_disk(struct matching *matching, const char *typed)
     if (!disk)
         return true;
 
-    if (!giving_up_note(matching->machine, disk))
-        return false;
+    giving_up_note(matching->machine, disk);
     giving_up_note_index(matching->machine, disk);
     give_up_volume(members, disk);
     give_up_index(members, disk);
@@ -281,8 +281,7 @@ static bool match_replacement(struct matching *matching, struct inspected *dir)
         return false;
     }
 
-    if (!giving_up_note(matching->machine, disk))
-        return false;
+    giving_up_note(matching->machine, disk);
     return replace_disk(matching, disk, dir);
 }
 
@@ -380,12 +379,7 @@ static bool create_record(struct machine *machine)
         return false;
     }
 
-    struct membership *members = machine->members = calloc(1, sizeof *members);
-    if (!members) {
-        output_error("out of memory");
-        return false;
-    }
-
+    struct membership *members = machine->members = xcalloc(1, sizeof *members);
     members->replicas = 1;
     return new_id(members->store) && new_id(members->machine);
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/format/index_keys.h"
 #include "common/format/leveldb/ldb.h"
@@ -55,20 +56,13 @@ static bool still_works(const struct disk *disk)
     return strcmp(id, disk->id) == 0;
 }
 
-bool giving_up_note(struct machine *machine, const struct disk *disk)
+void giving_up_note(struct machine *machine, const struct disk *disk)
 {
     if (machine->options->allow_loss || !disk->name[0] || !still_works(disk))
-        return true;
+        return;
 
-    struct disk *more = realloc(machine->given_up, (machine->given_up_count + 1) * sizeof *more);
-    if (!more) {
-        output_error("out of memory");
-        return false;
-    }
-
-    machine->given_up = more;
-    more[machine->given_up_count++] = *disk;
-    return true;
+    machine->given_up = xreallocarray(machine->given_up, machine->given_up_count + 1, sizeof *disk);
+    machine->given_up[machine->given_up_count++] = *disk;
 }
 
 void giving_up_note_index(struct machine *machine, const struct disk *disk)
@@ -170,9 +164,7 @@ static enum status count_object(const struct counting *counting, const struct ld
 
     buf_adds(&work_name, INDEX_WORK);
     buf_add(&work_name, name, name_len);
-    enum status st = ST_NO_MEMORY;
-    if (buf_ok(&work_name))
-        st = ldb_get(counting->db, work_name.data, work_name.len, &work);
+    enum status st = ldb_get(counting->db, work_name.data, work_name.len, &work);
     if (!st || st == ST_NOT_FOUND)
         st = record_decode(&record, value, value_len, st ? NULL : buf_text(&work), work.len);
 
@@ -191,9 +183,6 @@ static enum status count_object(const struct counting *counting, const struct ld
 static enum status count_objects(const struct counting *counting, int64_t *count)
 {
     struct ldb_iter *iter = ldb_iter_new(counting->db);
-    if (!iter)
-        return ST_NO_MEMORY;
-
     enum status st = ST_OK;
 
     /* The keys of objects begin with '/', and sort after the index's other entries. */
@@ -229,13 +218,11 @@ static int64_t count_in_index(const struct machine *machine, const struct disk *
     char path[FILE_PATH_SIZE], *error = NULL;
     struct counting counting = {.machine = machine,
                                 .has_failed =
-                                    calloc(machine->members->volumes.count + 1, sizeof(bool))};
+                                    xcalloc(machine->members->volumes.count + 1, sizeof(bool))};
     int64_t count = 0;
 
     (void)snprintf(path, sizeof path, "%s/index", disk->path);
-    enum status st = ST_NO_MEMORY;
-    if (counting.has_failed)
-        st = ldb_open(&counting.db, path, &(struct ldb_options){}, &error);
+    enum status st = ldb_open(&counting.db, path, &(struct ldb_options){}, &error);
     if (!st)
         st = count_objects(&counting, &count);
     if (st)
@@ -264,7 +251,7 @@ static int64_t ask_master(struct machine *machine)
     url_put_text(&path, "leaving", buf_text(&names));
 
     SCOPED_JSON *counts = NULL;
-    if (buf_ok(&names) && buf_ok(&path) && master_client_open(machine))
+    if (master_client_open(machine))
         counts = master_client_get_from(machine, machine->master, path.data, SCAN_TIMEOUT_MS);
     struct volume_keys keys = volume_keys_read(counts);
     return keys.has_last ? (int64_t)(keys.last_unreadable + keys.last_readable) : UNKNOWN_COUNT;

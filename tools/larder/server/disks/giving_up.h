@@ -8,7 +8,7 @@
 #include "tools/larder/server/machine.h"
 
 /* Adds the disk to `machine->given_up` if it still works. Call it before the record changes. */
-bool giving_up_note(struct machine *machine, const struct disk *disk) MUST_CHECK;
+void giving_up_note(struct machine *machine, const struct disk *disk);
 /* Sets `machine->old_index` if the disk still works, and has the store's only index. Call it before
  * the record changes. */
 void giving_up_note_index(struct machine *machine, const struct disk *disk);

@@ -30,12 +30,8 @@ static enum status copy_entries(const char *from, struct checkpoint_load *load,
     *reading = ldb_open(&db, from, &(struct ldb_options){}, NULL);
     if (*reading)
         return ST_OK;
-    struct ldb_iter *iter = ldb_iter_new(db);
-    if (!iter) {
-        ldb_close(db);
-        return ST_NO_MEMORY;
-    }
 
+    struct ldb_iter *iter = ldb_iter_new(db);
     enum status st = ST_OK;
     for (ldb_iter_seek(iter, "", 0); !st && ldb_iter_valid(iter); ldb_iter_next(iter)) {
         size_t key_len, value_len;

@@ -13,6 +13,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "tools/larder/server/disks/bucket_folders.h"
 #include "tools/larder/server/disks/lock_holder.h"
 #include "tools/larder/server/disks/mounts.h"
@@ -102,11 +103,7 @@ static bool add_path(struct inspection *inspection, const struct server_options 
 static bool add_paths(struct inspection *inspection, const struct server_options *options,
                       const struct option_list *list, bool replace)
 {
-    struct probe *probes = calloc(list->count + 1, sizeof *probes);
-    if (!probes) {
-        output_error("out of memory");
-        return false;
-    }
+    struct probe *probes = xcalloc(list->count + 1, sizeof *probes);
 
     for (size_t i = 0; i < list->count && i < DISKS_MAX; i++)
         if (!options_list_has(&options->without, list->items[i]))
@@ -410,11 +407,7 @@ static bool check_usable(const struct inspection *inspection, struct inspected *
 
 struct inspection *inspection_run(const struct server_options *options)
 {
-    struct inspection *inspection = calloc(1, sizeof *inspection);
-    if (!inspection) {
-        output_error("out of memory");
-        return NULL;
-    }
+    struct inspection *inspection = xcalloc(1, sizeof *inspection);
 
     bool ok = add_paths(inspection, options, &options->dirs, false) &&
               add_paths(inspection, options, &options->replace, true);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
@@ -53,10 +54,7 @@ struct member_volume *member_volumes_add(struct member_volumes *list, const char
     while (at < list->count && strcmp(list->items[at].name, volume.name) != 0)
         at++;
     if (at == list->count) {
-        struct member_volume *more = realloc(list->items, (at + 1) * sizeof *more);
-        if (!more)
-            return NULL;
-        list->items = more;
+        list->items = xreallocarray(list->items, at + 1, sizeof *list->items);
         list->count++;
     }
 
@@ -115,28 +113,23 @@ void member_volumes_free(struct member_volumes *list)
 
 /* --- The settings of the store --- */
 
-static bool replace_text(char **text, const char *value)
+static void replace_text(char **text, const char *value)
 {
-    char *copy = value ? strdup(value) : NULL;
-    if (value && !copy)
-        return false;
+    char *copy = value ? xstrdup(value) : NULL;
     free(*text);
     *text = copy;
-    return true;
 }
 
-bool own_setting_set_line(struct own_setting *own, const char *line)
+void own_setting_set_line(struct own_setting *own, const char *line)
 {
-    return replace_text(&own->line, line);
+    replace_text(&own->line, line);
 }
 
-bool own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t time_ms,
+void own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t time_ms,
                       const char *value)
 {
-    if (!replace_text(&own->value, value))
-        return false;
+    replace_text(&own->value, value);
     own->edit = (struct roster_edit){.kind = kind, .time_ms = time_ms};
-    return true;
 }
 
 /* --- Reading a record --- */
@@ -184,7 +177,7 @@ static bool read_failover(const struct json *json, struct membership *m)
 }
 
 /* Reads the members in which release 1.7.0 and earlier kept what the roster had yet to receive. */
-static bool read_earlier_edits(const struct json *json, struct membership *m)
+static void read_earlier_edits(const struct json *json, struct membership *m)
 {
     const struct roster *roster = m->roster;
     const char *values[SHARED_SETTINGS] = {[SHARED_NAME] = json_text(json_member(json, "name"))};
@@ -202,10 +195,9 @@ static bool read_earlier_edits(const struct json *json, struct membership *m)
         values[SHARED_ERASURE] = m->erasure[0] ? m->erasure : NULL;
 
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
-        if (values[i] && !own_setting_edit(&m->shared[i], EDIT_LINE, 0, values[i]))
-            return false;
-    return own_setting_set_line(&m->shared[SHARED_ERASURE],
-                                json_text(json_member(json, "given_erasure")));
+        if (values[i])
+            own_setting_edit(&m->shared[i], EDIT_LINE, 0, values[i]);
+    own_setting_set_line(&m->shared[SHARED_ERASURE], json_text(json_member(json, "given_erasure")));
 }
 
 static bool read_shared(const struct json *json, struct membership *m)
@@ -214,16 +206,17 @@ static bool read_shared(const struct json *json, struct membership *m)
     m->has_lines = read_flag(json, "has_lines");
     if (!json_copy_text(json, "erasure", m->erasure, sizeof m->erasure))
         return false;
-    if (!shared)
-        return read_earlier_edits(json, m);
+    if (!shared) {
+        read_earlier_edits(json, m);
+        return true;
+    }
 
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
         const struct json *item = json_member(shared, roster_option_names[i]);
         struct roster_edit edit = roster_read_edit(item);
         const char *value = edit.kind ? json_text(json_member(item, "value")) : NULL;
-        if (!own_setting_edit(&m->shared[i], edit.kind, edit.time_ms, value) ||
-            !own_setting_set_line(&m->shared[i], json_text(json_member(item, "line"))))
-            return false;
+        own_setting_edit(&m->shared[i], edit.kind, edit.time_ms, value);
+        own_setting_set_line(&m->shared[i], json_text(json_member(item, "line")));
     }
     return true;
 }
@@ -283,12 +276,10 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
                                     const char **why)
 {
     SCOPED_JSON *json = json_parse(text, len, NULL);
-    struct membership *membership = calloc(1, sizeof *membership);
+    struct membership *membership = xcalloc(1, sizeof *membership);
     int64_t format = json_int(json_member(json, "format"), 0);
 
-    if (!membership)
-        *why = "there is not enough memory";
-    else if (format > FORMAT)
+    if (format > FORMAT)
         *why = "a newer release of larder wrote it";
     else if (format < FIRST_FORMAT || (self && !roster_read_id(json_member(json, "self"), self)) ||
              !read_record(json, membership))

@@ -134,20 +134,20 @@ struct membership {
 };
 
 /* Parses a record, and copies the ID of the directory that holds it to `self`, unless that is NULL.
- * Returns NULL, and sets `*why`, if the text is not a valid record or memory runs out. */
+ * Returns NULL, and sets `*why`, if the text is not a valid record. */
 struct membership *membership_parse(const char *text, size_t len, char self[IDENTITY_SIZE + 1],
                                     const char **why) MUST_CHECK;
 /* Appends the record for the directory whose ID is `self`. */
 void membership_format(const struct membership *membership, const char *self, struct buf *out);
 void membership_free(struct membership *membership); /* Accepts NULL. */
 
-/* These copy the string, which may be NULL. They return false if memory runs out. */
-bool own_setting_set_line(struct own_setting *own, const char *line) MUST_CHECK;
-bool own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t time_ms,
-                      const char *value) MUST_CHECK;
+/* These copy the string, which may be NULL. */
+void own_setting_set_line(struct own_setting *own, const char *line);
+void own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t time_ms,
+                      const char *value);
 
 /* Adds a volume, or updates the one with this name, and returns its entry. Returns NULL if the name
- * or the address is invalid, or if memory runs out. */
+ * or the address is invalid. */
 struct member_volume *member_volumes_add(struct member_volumes *list, const char *name,
                                          const char *address, bool lost) MUST_CHECK;
 /* Adds the volumes of a JSON array, in the form that records and tokens use. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/beat.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
@@ -62,9 +63,7 @@ static void deliver(struct announcer *announcer, const char *url)
         if (strcmp(buf_text(&other->url), url) == 0)
             return;
 
-    struct delivery *delivery = malloc(sizeof *delivery);
-    if (!delivery)
-        return;
+    struct delivery *delivery = xmalloc(sizeof *delivery);
     *delivery = (struct delivery){.announcer = announcer, .next = announcer->deliveries};
     announcer->deliveries = delivery;
     buf_adds(&delivery->url, url);
@@ -79,13 +78,7 @@ static void deliver(struct announcer *announcer, const char *url)
                                         .done = delivered,
                                         .arg = delivery,
                                         .timeout_ms = TIMEOUT_MS};
-    if (!buf_ok(&delivery->url) || !buf_ok(&delivery->text)) {
-        end_delivery(announcer, delivery);
-        return;
-    }
-
-    if (!http_call_start(announcer->client, &spec))
-        end_delivery(announcer, delivery);
+    (void)!http_call_start(announcer->client, &spec);
 }
 
 static void announce(void *arg)
@@ -94,9 +87,8 @@ static void announce(void *arg)
     const struct buf *urls = &announcer->urls;
 
     (void)pthread_mutex_lock(&announcer->lock);
-    if (buf_ok(urls) && buf_ok(&announcer->text))
-        for (size_t at = 0; at < urls->len; at += strlen(urls->data + at) + 1)
-            deliver(announcer, urls->data + at);
+    for (size_t at = 0; at < urls->len; at += strlen(urls->data + at) + 1)
+        deliver(announcer, urls->data + at);
     (void)pthread_mutex_unlock(&announcer->lock);
 
     loop_timer_set(announcer->timer, beat_delay_ms(ANNOUNCE_EVERY_MS));
@@ -126,9 +118,7 @@ static void release(struct announcer *announcer)
 
 static struct announcer *create(void)
 {
-    struct announcer *announcer = calloc(1, sizeof *announcer);
-    if (!announcer)
-        return NULL;
+    struct announcer *announcer = xcalloc(1, sizeof *announcer);
 
     (void)pthread_mutex_init(&announcer->lock, NULL);
     announcer->loop = loop_new();
@@ -137,7 +127,7 @@ static struct announcer *create(void)
         announcer->client = http_client_new(announcer->loop, IDLE_CONNECTIONS);
     }
 
-    if (!announcer->timer || !announcer->client) {
+    if (!announcer->client) {
         release(announcer);
         return NULL;
     }

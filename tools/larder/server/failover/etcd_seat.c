@@ -39,8 +39,7 @@ static struct json *call(struct machine *machine, const struct roster_machine *h
                                         .body_length = (int64_t)strlen(body),
                                         .timeout_ms = timeout_ms};
 
-    if (!buf_ok(&url) || http_fetch(machine->fetcher, &spec) ||
-        http_fetch_status(machine->fetcher) != 200)
+    if (http_fetch(machine->fetcher, &spec) || http_fetch_status(machine->fetcher) != 200)
         return NULL;
     const char *text = http_fetch_body(machine->fetcher, &len);
     return json_parse(text, len, NULL);
@@ -185,8 +184,6 @@ static bool add_member(struct machine *machine, const struct roster_machine *via
     json_close_array(&body);
     json_close_object(&body);
 
-    if (!buf_ok(&url))
-        return false;
     return succeeds(call(machine, via, "cluster/member/add", buf_text(&body), CHANGE_TIMEOUT_MS));
 }
 

@@ -91,10 +91,9 @@ static void check_others(const struct membership *members, struct roster *next,
 /*
  * Describes this machine in the roster. Each machine does that for itself.
  *
- * Adds or updates this machine's entry in `next`, once it has a volume in the store. Returns false
- * if memory runs out.
+ * Adds or updates this machine's entry in `next`, once it has a volume in the store.
  */
-static bool registration_propose(const struct failover *failover, struct roster *next)
+static void registration_propose(const struct failover *failover, struct roster *next)
 {
     const struct machine *machine = failover->services->machine;
     const struct process *master = &failover->services->processes->list[PROCESS_MASTER];
@@ -102,6 +101,8 @@ static bool registration_propose(const struct failover *failover, struct roster 
     const struct membership *members = machine->members;
     SCOPED_BUF names = {};
     list_volumes(machine, &names);
+    if (!names.len)
+        return;
 
     struct roster_machine self = {.s3_port = machine->options->s3_port,
                                   .console_port = machine->options->console_port,
@@ -127,11 +128,8 @@ static bool registration_propose(const struct failover *failover, struct roster 
                        "etcd needs %d MiB on the machine's first disk; free some space",
                        ETCD_SPACE_MIB);
 
-    if (!buf_ok(&names) || !names.len)
-        return buf_ok(&names);
-
     check_others(members, next, &self);
-    return roster_put(next, &self);
+    roster_put(next, &self);
 }
 
 /* Sends this machine's entry, its edits and the planner's decision to the roster in one request.
@@ -155,12 +153,11 @@ static bool change_roster(struct failover *failover, bool has_responded)
 
     set_aside_update(&failover->set_aside, machine->members);
     struct roster *next = roster_copy(roster);
-    bool ok =
-        next && registration_propose(failover, next) && shared_propose(machine->members, next);
-    if (!ok) {
-        roster_free(next);
+    if (!next)
         return false;
-    }
+
+    registration_propose(failover, next);
+    shared_propose(machine->members, next);
     planner_decide(&failover->planner, machine, status, next);
 
     /* The change frees `next`, and may free `roster`. */

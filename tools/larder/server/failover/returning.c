@@ -315,7 +315,6 @@ static int64_t count_dependent(struct returning *returning, const struct disk *d
 {
     struct machine *machine = returning->services->machine;
     SCOPED_BUF path = {};
-    SCOPED_JSON *counts = NULL;
     uint64_t began_ms = loop_now_ms();
     if (began_ms < returning->scan_due_ms[disk - machine->members->disks])
         return -1;
@@ -323,8 +322,7 @@ static int64_t count_dependent(struct returning *returning, const struct disk *d
     buf_adds(&path, ROUTE_VOLUME_KEYS);
     url_put_text(&path, "volume", disk->name);
     url_put_text(&path, "leaving", disk->name);
-    if (buf_ok(&path))
-        counts = ask_leader(machine, path.data, SCAN_TIMEOUT_MS);
+    SCOPED_JSON *counts = ask_leader(machine, path.data, SCAN_TIMEOUT_MS);
 
     struct volume_keys keys = volume_keys_read(counts);
     int64_t count = keys.has_last ? (int64_t)(keys.last_unreadable + keys.last_readable) : -1;
@@ -413,7 +411,7 @@ static bool add_parameter(struct buf *path, const char *name, struct ldb *db, co
     SCOPED_BUF value = {};
     bool found = ldb_get(db, key, strlen(key), &value) == ST_OK;
     url_put_text(path, name, buf_text(&value));
-    return found && buf_ok(path);
+    return found;
 }
 
 /* Writes the path of a request that names the index's epoch and last sequence number. Returns false

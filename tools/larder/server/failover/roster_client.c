@@ -3,9 +3,9 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "common/http/client/http_fetch.h"
@@ -123,7 +123,7 @@ bool roster_client_ask_all(struct machine *machine)
     SCOPED_BUF list = {};
     bool found = false;
     list_addresses(machine, &list);
-    for (size_t at = 0; at < list.len && buf_ok(&list); at += strlen(list.data + at) + 1)
+    for (size_t at = 0; at < list.len; at += strlen(list.data + at) + 1)
         if (ask(machine, list.data + at)) {
             found = true;
             (void)snprintf(machine->master, sizeof machine->master, "%s", list.data + at);
@@ -163,8 +163,6 @@ static bool store(struct machine *machine, const struct roster *old, const struc
     (void)snprintf(path, sizeof path, ROUTE_MACHINES "?log=%" PRIu64 "&revision=%" PRIu64,
                    old ? old->log : 0, old ? old->revision : 0);
     roster_format(next, NULL, &text);
-    if (!buf_ok(&text))
-        return false;
 
     return master_client_send(machine, machine->master, "PUT", path, text.data, TIMEOUT_MS) == 204;
 }
@@ -182,11 +180,9 @@ bool roster_client_refresh(struct machine *machine)
     bool is_current = is_ours && !roster_is_newer(members->roster, stored);
 
     if (!is_current && role_of(members) == ROLE_SOLE && responded) {
-        bool has_roster = members->roster != NULL;
-        if (!has_roster)
-            has_roster = roster_client_make_sole(machine, false);
-        if (has_roster)
-            is_current = store(machine, stored, members->roster);
+        if (!members->roster)
+            roster_client_make_sole(machine, false);
+        is_current = store(machine, stored, members->roster);
     }
     roster_free(stored);
 
@@ -222,9 +218,7 @@ bool roster_client_change(struct machine *machine, struct roster *next)
 
 static struct roster *create(const struct membership *members)
 {
-    struct roster *roster = calloc(1, sizeof *roster);
-    if (!roster)
-        return NULL;
+    struct roster *roster = xcalloc(1, sizeof *roster);
 
     memcpy(roster->store, members->store, sizeof roster->store);
     roster->minio_root = members->minio_root;
@@ -233,16 +227,14 @@ static struct roster *create(const struct membership *members)
     roster->minio_openid_full = members->minio_openid_full;
     roster->replicas = members->replicas;
     roster->fixed_replicas = members->fixed_replicas;
-    if (shared_propose(members, roster))
-        return roster;
-    roster_free(roster);
-    return NULL;
+    shared_propose(members, roster);
+    return roster;
 }
 
 /* With `by_operator`, the new `log` is the time in seconds. The machines raise `log` by one at a
  * time, so they never catch up with it. Otherwise `log` rises by one. A store's first roster thus
  * has the lowest `log`, so that a snapshot from before that roster cannot outrank the store. */
-bool roster_client_make_sole(struct machine *machine, bool by_operator)
+void roster_client_make_sole(struct machine *machine, bool by_operator)
 {
     struct membership *members = machine->members;
     struct roster_machine self = {.volumes = ""};
@@ -250,15 +242,8 @@ bool roster_client_make_sole(struct machine *machine, bool by_operator)
     memcpy(self.address, machine->own, sizeof self.address);
 
     struct roster *roster = members->roster ? members->roster : create(members);
-    bool ok = roster != NULL;
-    if (ok && !roster_find(roster, self.id))
-        ok = roster_put(roster, &self);
-    if (!ok) {
-        output_error("out of memory");
-        if (!members->roster)
-            roster_free(roster);
-        return false;
-    }
+    if (!roster_find(roster, self.id))
+        roster_put(roster, &self);
 
     uint64_t now_s = loop_wall_ms() / 1000;
     index_state_begin_log(members, roster,
@@ -270,5 +255,4 @@ bool roster_client_make_sole(struct machine *machine, bool by_operator)
     memset(roster->seats, 0, sizeof roster->seats);
     for (size_t i = 0; i < roster->count; i++)
         roster->machines[i].stopped = false;
-    return true;
 }

@@ -32,4 +32,4 @@ bool roster_client_change(struct machine *machine, struct roster *next) MUST_CHE
 /* Makes this machine the sole master in the record's roster, which is created if necessary. A
  * roster from `by_operator` outranks any that cut-off machines may have agreed on meanwhile. It
  * writes nothing, and roster_client_refresh() later stores the roster in the index. */
-bool roster_client_make_sole(struct machine *machine, bool by_operator) MUST_CHECK;
+void roster_client_make_sole(struct machine *machine, bool by_operator);

@@ -38,10 +38,9 @@ static bool has_entry(struct ldb *db, const char *prefix)
 {
     size_t len = 0;
     struct ldb_iter *iter = ldb_iter_new(db);
-    if (iter)
-        ldb_iter_seek(iter, prefix, strlen(prefix));
+    ldb_iter_seek(iter, prefix, strlen(prefix));
 
-    const char *key = iter && ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "";
+    const char *key = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "";
     bool found = len >= strlen(prefix) && memcmp(key, prefix, strlen(prefix)) == 0;
     ldb_iter_free(iter);
     return found;
@@ -52,9 +51,6 @@ static bool has_entry(struct ldb *db, const char *prefix)
 static enum status mark_restored(struct ldb *db, const char *mark, char **error)
 {
     struct ldb_batch *batch = ldb_batch_new();
-    if (!batch)
-        return ST_NO_MEMORY;
-
     ldb_batch_put(batch, INDEX_RESTORED, strlen(INDEX_RESTORED), mark, strlen(mark));
     ldb_batch_delete(batch, INDEX_CLOSED, strlen(INDEX_CLOSED));
     enum status st = ldb_write(db, batch, true, error);
@@ -215,9 +211,7 @@ bool sole_master_begin(struct machine *machine)
             return false;
     }
 
-    if (!roster_client_make_sole(machine, true))
-        return false;
-
+    roster_client_make_sole(machine, true);
     members->roster->remembers_options = true;
     index_state_set_lost(members, kind == INDEX_UNUSABLE);
     role_choose_master(machine, false);

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
@@ -38,20 +39,19 @@ struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tl
                                       const char *value)
 {
     SCOPED_BUF why = {};
-    struct empty_reply *reply = calloc(1, sizeof *reply);
-    if (reply)
-        reply->loop = loop_new();
-    if (reply && reply->loop) {
-        reply->value = value;
+    struct empty_reply *reply = xcalloc(1, sizeof *reply);
+    reply->value = value;
+    reply->loop = loop_new();
+    if (reply->loop) {
         reply->connections = connections_new(reply->loop, tls, respond, reply);
-        if (reply->connections && connections_listen(reply->connections, listen, &port, &why))
+        if (connections_listen(reply->connections, listen, &port, &why))
             reply->is_running = thread_start(&reply->thread, run, reply->loop);
     }
 
-    if (reply && reply->is_running)
+    if (reply->is_running)
         return reply;
     output_error("cannot listen on port %u of %s: %s", port, listen,
-                 why.len ? buf_text(&why) : "out of memory");
+                 why.len ? buf_text(&why) : "cannot create an event loop or its thread");
     empty_reply_stop(reply);
     return NULL;
 }

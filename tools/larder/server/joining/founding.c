@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/files/file_advice.h"
 #include "common/base/hashes/crypto.h"
 #include "common/base/loop.h"
@@ -101,7 +102,7 @@ bool founding_make_token(struct machine *machine, struct roster *roster)
 {
     struct token *token = &machine->token;
     if (!roster) {
-        output_error("out of memory");
+        output_error("cannot make the token, because the list of machines is invalid or too large");
         return false;
     }
     if (!founding_derive_secrets(machine)) {
@@ -202,12 +203,12 @@ static bool make_proof(const struct peers *peers, const struct peer *peer, char 
     for (size_t i = 0; i < peers->count; i++)
         buf_addf(&text, " %s", peers->list[i].address);
 
-    bool ok = buf_ok(&text) && secret_derive("no store", key) &&
+    bool ok = secret_derive("no store", key) &&
               crypto_hmac(CRYPTO_SHA256, key, sizeof key, text.data, text.len, digest);
     if (ok)
         hex_encode(proof, digest, sizeof digest);
     else
-        output_error("out of memory");
+        output_error("cannot derive a key from the cluster secret, because OpenSSL has failed");
     return ok;
 }
 
@@ -539,12 +540,7 @@ static enum founding_end search_store(struct search *search)
 
 enum founding_end founding_decide(struct machine *machine)
 {
-    struct search *search = calloc(1, sizeof *search);
-    if (!search) {
-        output_error("out of memory");
-        return FOUNDING_FAILED;
-    }
-
+    struct search *search = xcalloc(1, sizeof *search);
     search->machine = machine;
     search->peers = &machine->options->peers;
     enum founding_end end = search_store(search);

@@ -47,7 +47,7 @@ static bool read_stored_token(struct machine *machine)
 
 /* Adds the token's volumes that the record lacks. If `lost_host` is not NULL, the volumes on that
  * host are marked as lost, and so are those that the token marks. */
-static bool adopt_volumes(struct machine *machine, const char *lost_host)
+static void adopt_volumes(struct machine *machine, const char *lost_host)
 {
     struct member_volumes *volumes = &machine->members->volumes;
     for (size_t i = 0; i < machine->token.volumes.count; i++) {
@@ -58,12 +58,9 @@ static bool adopt_volumes(struct machine *machine, const char *lost_host)
             continue;
 
         bool is_lost = lost_host && (volume->lost || address_hosts_equal(host, lost_host));
-        if (!member_volumes_add(volumes, volume->name, volume->address, is_lost)) {
-            output_error("out of memory");
-            return false;
-        }
+        /* This cannot fail, because the token's name and address have been checked. */
+        (void)!member_volumes_add(volumes, volume->name, volume->address, is_lost);
     }
-    return true;
 }
 
 /* Makes this machine the first machine again, after it has lost all its disks. */
@@ -71,8 +68,7 @@ static bool take_over(struct machine *machine, const char *host, unsigned port)
 {
     struct membership *members = machine->members;
     size_t others = 0;
-    if (!adopt_volumes(machine, host))
-        return false;
+    adopt_volumes(machine, host);
 
     for (size_t i = 0; i < members->volumes.count; i++)
         others += !members->volumes.items[i].lost;
@@ -224,9 +220,9 @@ bool join_load_token(struct machine *machine)
     members->tls_declined = !token->tls;
 
     /* Any other record knows the volumes better than a token, which may be old. */
-    if (index_state_of(members) != INDEX_STATE_TAKING_OVER)
-        return true;
-    return adopt_volumes(machine, NULL);
+    if (index_state_of(members) == INDEX_STATE_TAKING_OVER)
+        adopt_volumes(machine, NULL);
+    return true;
 }
 
 /* --- The releases of the other machines --- */

@@ -23,8 +23,7 @@ static const char not_a_token[] = "it is not a complete token. Use the output of
 static bool read_secret(struct buf *secret, const char *text)
 {
     size_t len = strlen(text);
-    char *bytes = len ? buf_extend(secret, len) : NULL;
-    long decoded = bytes ? base64_decode(bytes, len, text, len) : -1;
+    long decoded = base64_decode(buf_extend(secret, len), len, text, len);
     buf_truncate(secret, decoded > 0 ? (size_t)decoded : 0);
     return decoded > 0;
 }
@@ -53,8 +52,7 @@ static bool read_members(struct token *token, const struct json *json)
            !address_volume_name(master, strlen(master), token->master) &&
            revocations_read(&token->revoked, json) &&
            read_secret(&token->secret, string_member(json, "secret")) &&
-           member_volumes_parse(&token->volumes, json_member(json, "volumes")) &&
-           buf_ok(&token->ca) && buf_ok(&token->ca_key);
+           member_volumes_parse(&token->volumes, json_member(json, "volumes"));
 }
 
 /* Ignores any text around the token, such as the greeting of a remote shell. */
@@ -174,8 +172,6 @@ void token_format(const struct token *token, struct buf *out)
     json_put_bytes(out, "ca_key", buf_text(&token->ca_key), token->ca_key.len);
     json_close_object(out);
     json_break(out);
-
-    out->failed |= !buf_ok(&secret);
 }
 
 void token_free(struct token *token)

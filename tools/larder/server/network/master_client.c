@@ -68,7 +68,7 @@ bool master_client_open_without_secret(struct machine *machine, const struct buf
     if (!machine->fetcher)
         machine->fetcher = http_fetcher_new();
     if (!machine->fetcher)
-        output_error("out of memory");
+        output_error("cannot set up an HTTP client");
     return machine->fetcher != NULL;
 }
 
@@ -102,8 +102,6 @@ static int send_once(struct machine *machine, const char *address, const char *p
     SCOPED_BUF url = {};
     url_begin(&url, address, path);
     spec.url = buf_text(&url);
-    if (!buf_ok(&url))
-        return 0;
 
     if (http_fetch(machine->fetcher, &spec) != ST_OK)
         return 0;

@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "common/base/alloc.h"
 #include "common/base/files/durable.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
@@ -45,7 +46,7 @@ uint64_t given_file_version(const char *file)
 static void add_items(struct buf *list, const char *value)
 {
     struct option_list items = {};
-    list->failed |= !options_list_add(&items, value);
+    options_list_add(&items, value);
     for (size_t i = 0; i < items.count; i++)
         buf_addf(list, "%s%s", list->len ? "," : "", items.items[i]);
     options_list_clear(&items);
@@ -54,7 +55,7 @@ static void add_items(struct buf *list, const char *value)
 /* Applies one more value to the entry. It replaces an earlier value, unless the option is a list. A
  * list grows, except that the command line replaces the items from files. `file` is "" for the
  * command line. */
-static bool update(struct given *entry, bool is_list, const char *value, const char *file,
+static void update(struct given *entry, bool is_list, const char *value, const char *file,
                    unsigned line)
 {
     bool is_same_place = strcmp(buf_text(&entry->file), file) == 0;
@@ -71,11 +72,9 @@ static bool update(struct given *entry, bool is_list, const char *value, const c
         buf_adds(&entry->value, value);
     buf_addf(&entry->lines, "%s%u", entry->lines.len ? "," : "", line);
     entry->file_version = given_file_version(file);
-    return buf_ok(&entry->name) && buf_ok(&entry->value) && buf_ok(&entry->file) &&
-           buf_ok(&entry->lines);
 }
 
-bool given_add(struct given **list, const struct option_spec *option, const char *value,
+void given_add(struct given **list, const struct option_spec *option, const char *value,
                const char *file, unsigned line)
 {
     char path[DISK_PATH_SIZE] = "";
@@ -85,26 +84,23 @@ bool given_add(struct given **list, const struct option_spec *option, const char
     while (*list && strcmp(buf_text(&(*list)->name), option->name) != 0)
         list = &(*list)->next;
     if (!*list) {
-        *list = calloc(1, sizeof **list);
-        if (*list)
-            buf_adds(&(*list)->name, option->name);
+        *list = xcalloc(1, sizeof **list);
+        buf_adds(&(*list)->name, option->name);
     }
 
-    if (*list && update(*list, option->kind == OPTION_LIST, value, file, line))
-        return true;
-    output_error("out of memory");
-    return false;
+    update(*list, option->kind == OPTION_LIST, value, file, line);
 }
 
 bool given_note(void *list, const struct option_spec *option, const char *value, const char *file,
                 unsigned line)
 {
-    return given_add((struct given **)list, option, value, file, line);
+    given_add((struct given **)list, option, value, file, line);
+    return true;
 }
 
-bool given_set(struct given **list, const char *name, const char *value)
+void given_set(struct given **list, const char *name, const char *value)
 {
-    return given_add(list, &(struct option_spec){name, .kind = OPTION_TEXT}, value, NULL, 0);
+    given_add(list, &(struct option_spec){name, .kind = OPTION_TEXT}, value, NULL, 0);
 }
 
 const struct given *given_find(const struct given *list, const char *name)

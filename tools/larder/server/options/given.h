@@ -15,15 +15,15 @@ struct given {
     uint64_t file_version;  /* given_file_version() of the file when it was read. */
 };
 
-/* Adds a value as the parser applies it (options_trace.h). Returns false after printing an
- * error. */
-bool given_add(struct given **list, const struct option_spec *option, const char *value,
-               const char *file, unsigned line) MUST_CHECK;
-/* Works like that as the `note` of a trace, whose `arg` is the address of the list. */
+/* Adds a value as the parser applies it (options_trace.h). */
+void given_add(struct given **list, const struct option_spec *option, const char *value,
+               const char *file, unsigned line);
+/* Works like that as the `note` of a trace, whose `arg` is the address of the list. It always
+ * returns true. */
 bool given_note(void *list, const struct option_spec *option, const char *value, const char *file,
-                unsigned line) MUST_CHECK;
+                unsigned line);
 /* Works like given_add() for a value that is plain text, and comes from no file. */
-bool given_set(struct given **list, const char *name, const char *value) MUST_CHECK;
+void given_set(struct given **list, const char *name, const char *value);
 /* These return the entry or its value, or NULL if the option was not given. */
 const struct given *given_find(const struct given *list, const char *name);
 const char *given_text(const struct given *list, const char *name);

@@ -151,19 +151,18 @@ static const char *why_unused(const struct minio_openid *openid,
 
 /* --- Translating the variables --- */
 
-static bool add_role_policies(struct option_list *list, const char *names)
+static void add_role_policies(struct option_list *list, const char *names)
 {
     struct option_list originals = {};
     char alias[POLICY_ALIAS_SIZE];
-    bool ok = options_list_add(&originals, names ? names : "");
-    for (size_t i = 0; ok && i < originals.count; i++)
-        ok = options_list_add(list, web_session_policy_name(originals.items[i], alias));
+    options_list_add(&originals, names ? names : "");
+    for (size_t i = 0; i < originals.count; i++)
+        options_list_add(list, web_session_policy_name(originals.items[i], alias));
     options_list_clear(&originals);
-    return ok;
 }
 
 /* Adds a provider other than the console's as an item of --oidc-extra-issuer. */
-static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const char *ca)
+static void add_extra_issuer(struct minio_openid *openid, size_t provider, const char *ca)
 {
     const char *client = value_of(openid, provider, "CLIENT_ID");
     struct option_list policies = {};
@@ -175,19 +174,18 @@ static bool add_extra_issuer(struct minio_openid *openid, size_t provider, const
     if (ca && *ca)
         buf_addf(&item, " ca=\"%s\"", ca);
 
-    bool ok = add_role_policies(&policies, value_of(openid, provider, "ROLE_POLICY"));
+    add_role_policies(&policies, value_of(openid, provider, "ROLE_POLICY"));
     for (size_t i = 0; i < policies.count; i++)
         buf_addf(&item, " role-policies=%s", policies.items[i]);
     options_list_clear(&policies);
-    return ok && buf_ok(&item) && options_list_add(&openid->extra_issuers, item.data);
+    options_list_add(&openid->extra_issuers, item.data);
 }
 
 /*
  * Sets `openid->redirect_uri` to REDIRECT_URI, or else to the callback below BROWSER_URL, or else
- * to the callback's bare path. A dynamic or invalid URI also gives that path. Returns false if
- * memory runs out.
+ * to the callback's bare path. A dynamic or invalid URI also gives that path.
  */
-static bool find_redirect_uri(struct minio_openid *openid)
+static void find_redirect_uri(struct minio_openid *openid)
 {
     const char *uri = value_of(openid, CONSOLE, "REDIRECT_URI"), *console = getenv(BROWSER_URL);
     if (variables_switch(value_of(openid, CONSOLE, "REDIRECT_URI_DYNAMIC")) == OPTION_ON ||
@@ -200,20 +198,17 @@ static bool find_redirect_uri(struct minio_openid *openid)
     }
 
     buf_adds(&openid->redirect_uri, uri ? uri : OIDC_MINIO_CALLBACK);
-    return buf_ok(&openid->redirect_uri);
 }
 
-static bool add_all(struct option_list *to, const struct option_list *from)
+static void add_all(struct option_list *to, const struct option_list *from)
 {
     for (size_t i = 0; i < from->count; i++)
-        if (!options_list_add(to, from->items[i]))
-            return false;
-    return true;
+        options_list_add(to, from->items[i]);
 }
 
 /* Fills in the values of the options. It stops early if the variables are unsupported, which
- * minio_openid_apply() reports later. Returns false only if memory runs out. */
-static bool translate(struct minio_openid *openid, const struct oidc_options *typed)
+ * minio_openid_apply() reports later. */
+static void translate(struct minio_openid *openid, const struct oidc_options *typed)
 {
     const char *prefix = value_of(openid, CONSOLE, "CLAIM_PREFIX"),
                *name = value_of(openid, CONSOLE, "CLAIM_NAME"),
@@ -223,34 +218,28 @@ static bool translate(struct minio_openid *openid, const struct oidc_options *ty
     /* With a role, only --oidc-admin reads the claim. */
     const char *usual = value_of(openid, CONSOLE, "ROLE_POLICY") ? "groups" : "policy";
     buf_addf(&openid->claim, "%s%s", prefix ? prefix : "", name ? name : usual);
-    bool ok = buf_ok(&openid->claim) && options_list_add(&openid->scopes, scopes ? scopes : "");
+    options_list_add(&openid->scopes, scopes ? scopes : "");
 
     SCOPED_BUF text = {};
     if (why_unsupported(openid, true, &text))
-        return ok;
+        return;
 
-    for (size_t i = CONSOLE + 1; ok && i < openid->providers.count; i++)
-        ok = add_extra_issuer(openid, i, typed->ca);
-    if (!ok)
-        return false;
+    for (size_t i = CONSOLE + 1; i < openid->providers.count; i++)
+        add_extra_issuer(openid, i, typed->ca);
+    add_all(&openid->extra_issuers, &typed->extra_issuers);
 
-    ok = add_all(&openid->extra_issuers, &typed->extra_issuers) &&
-         options_list_add(&openid->audiences, client) &&
-         options_list_add(&openid->parties, client) && add_all(&openid->parties, &typed->parties) &&
-         add_role_policies(&openid->role_policies, value_of(openid, CONSOLE, "ROLE_POLICY"));
-    if (!ok)
-        return false;
-    return find_redirect_uri(openid);
+    options_list_add(&openid->audiences, client);
+    options_list_add(&openid->parties, client);
+    add_all(&openid->parties, &typed->parties);
+    add_role_policies(&openid->role_policies, value_of(openid, CONSOLE, "ROLE_POLICY"));
+    find_redirect_uri(openid);
 }
 
-bool minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed)
+void minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed)
 {
-    bool ok = minio_providers_take(&openid->providers);
-    if (ok && openid->providers.count)
-        ok = translate(openid, typed);
-    if (!ok)
-        output_error("out of memory");
-    return ok;
+    minio_providers_take(&openid->providers);
+    if (openid->providers.count)
+        translate(openid, typed);
 }
 
 /* --- Applying them --- */

@@ -24,8 +24,8 @@ struct minio_openid {
 };
 
 /* Takes the variables from the environment. `typed` has the --oidc options, whose lists the
- * variables extend. Call minio_openid_free() even after a failure. */
-bool minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed) MUST_CHECK;
+ * variables extend. */
+void minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed);
 /* Returns whether the variables apply, and if so sets their options in `machine->sso`. It warns
  * about each variable that has no effect. */
 bool minio_openid_apply(struct machine *machine) MUST_CHECK;

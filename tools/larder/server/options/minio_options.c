@@ -86,42 +86,35 @@ static const char *why_ignored(const struct machine *machine, const char *text)
     return NULL;
 }
 
-/*
- * Adds one variable to `machine->variables`, or warns that it is ignored. Returns false only if
- * memory runs out.
- */
-static bool apply(struct machine *machine, const struct mapping *mapping)
+/* Adds one variable to `machine->variables`, or warns that it is ignored. */
+static void apply(struct machine *machine, const struct mapping *mapping)
 {
     const struct setting_spec *setting = setting_of(mapping);
     const char *text = given_text(machine->options->environment, setting->name);
     if (!text)
-        return true;
+        return;
     if (setting_choice(machine, setting->name)) {
         output_error("%s is ignored, because the option '%s' is set", setting->variable,
                      setting->name);
-        return true;
+        return;
     }
 
     SCOPED_BUF value = {};
     const char *why = why_ignored(machine, text);
-    if (!why)
-        add_items(mapping, text, &value);
-    if (why)
+    if (why) {
         output_error("%s is ignored, because %s; use %s", setting->variable, why,
                      mapping->replacement);
-
-    if (!buf_ok(&value)) {
-        output_error("out of memory");
-        return false;
+        return;
     }
-    if (why || !value.len)
-        return true;
-    return given_set(&machine->variables, setting->name, value.data);
+
+    add_items(mapping, text, &value);
+    if (value.len)
+        given_set(&machine->variables, setting->name, value.data);
 }
 
 /* Enables the variables for a new store only if it has a root access key. Without one the store may
  * be open to anyone, and a stray variable must not expose it to web pages. */
-bool minio_options_apply(struct machine *machine)
+void minio_options_apply(struct machine *machine)
 {
     struct membership *members = machine->members;
     bool has_any = members->minio_root;
@@ -132,7 +125,5 @@ bool minio_options_apply(struct machine *machine)
         members->minio_options = has_any && machine->root_key.name;
 
     for (size_t i = 0; i < MAPPINGS; i++)
-        if (!apply(machine, &mappings[i]))
-            return false;
-    return true;
+        apply(machine, &mappings[i]);
 }

@@ -13,5 +13,5 @@
 struct machine;
 
 /* Call this after own_files_read() and root_key_choose(). It warns about whatever it does not
- * apply, and fails only if memory runs out. */
-bool minio_options_apply(struct machine *machine) MUST_CHECK;
+ * apply. */
+void minio_options_apply(struct machine *machine);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 
 char *minio_providers_get(const struct minio_providers *providers, const char *suffix,
@@ -58,43 +59,35 @@ static void find_enabled(struct minio_providers *providers)
     qsort_r((void *)providers->suffixes, kept, sizeof *providers->suffixes, by_rank, providers);
 }
 
-/* Moves one variable out of the environment. Returns false if memory runs out. */
-static bool take(struct minio_providers *providers, const char *text)
+/* Moves one variable out of the environment. */
+static void take(struct minio_providers *providers, const char *text)
 {
-    struct openid_variable *all =
-        realloc(providers->variables, (providers->variable_count + 1) * sizeof *all);
-    if (!all)
-        return false;
-    providers->variables = all;
-
-    char *entry = strdup(text), *value = entry;
-    if (!entry)
-        return false;
-
-    const char *name = strsep(&value, "=");
-    bool ok = unsetenv(name) == 0;
-    if (ok)
-        value = text_trim(value);
-    if (ok && *value)
-        all[providers->variable_count++] =
-            (struct openid_variable){entry, entry + strlen(MINIO_OPENID), value};
-    else
+    char *entry = xstrdup(text), *value = entry;
+    (void)unsetenv(strsep(&value, "="));
+    value = text_trim(value);
+    if (!*value) {
         free(entry);
-    return ok;
+        return;
+    }
+
+    providers->variables = xreallocarray(providers->variables, providers->variable_count + 1,
+                                         sizeof *providers->variables);
+    providers->variables[providers->variable_count++] =
+        (struct openid_variable){entry, entry + strlen(MINIO_OPENID), value};
 }
 
-bool minio_providers_take(struct minio_providers *providers)
+void minio_providers_take(struct minio_providers *providers)
 {
-    for (char **entry = environ; *entry;)
-        if (fnmatch(MINIO_OPENID "*=*", *entry, 0) != 0)
-            entry++;
-        else if (take(providers, *entry))
+    for (char **entry = environ; *entry;) {
+        if (fnmatch(MINIO_OPENID "*=*", *entry, 0) == 0) {
+            take(providers, *entry);
             entry = environ; /* Start again, because unsetenv() has changed the array. */
-        else
-            return false;
+        } else {
+            entry++;
+        }
+    }
 
     find_enabled(providers);
-    return true;
 }
 
 void minio_providers_free(struct minio_providers *providers)

@@ -24,8 +24,8 @@ struct minio_providers {
 };
 
 /* Moves the variables from the environment to a zeroed struct, so that no child inherits a client
- * secret. Returns false if memory runs out. Call minio_providers_free() in both cases. */
-bool minio_providers_take(struct minio_providers *providers) MUST_CHECK;
+ * secret. */
+void minio_providers_take(struct minio_providers *providers);
 void minio_providers_free(struct minio_providers *providers);
 
 /* Returns a provider's value for a setting such as "CLIENT_ID", or NULL. */

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "tools/larder/server/failover/etcd_program.h"
@@ -41,42 +42,34 @@ static void clear_client_variables(void)
 
 /* Moves a variable out of the environment into `*value`, which the caller frees. `*value` stays
  * unchanged if the variable is unset or blank. */
-static bool take(const char *name, char **value)
+static void take(const char *name, char **value)
 {
     const char *raw = getenv(name);
-    char *copy = strdup(raw ? raw : "");
-    const char *trimmed = copy ? text_trim(copy) : "";
-    bool ok = copy != NULL;
-    if (*trimmed) {
-        *value = strdup(trimmed);
-        ok = *value != NULL;
-    }
-    if (!ok)
-        output_error("out of memory");
+    char *copy = xstrdup(raw ? raw : "");
+    const char *trimmed = text_trim(copy);
+    if (*trimmed)
+        *value = xstrdup(trimmed);
 
     free(copy);
     (void)unsetenv(name);
-    return ok;
 }
 
-bool variables_take(struct server_options *options)
+void variables_take(struct server_options *options)
 {
     clear_client_variables();
     etcd_program_clear_environment();
 
-    bool ok = true;
-    for (enum variable i = 0; i < VARIABLES && ok; i++)
-        ok = take(variable_names[i], &options->variables[i]);
+    for (enum variable i = 0; i < VARIABLES; i++)
+        take(variable_names[i], &options->variables[i]);
 
-    for (const struct setting_spec *row = settings_table(); row->name && ok; row++) {
+    for (const struct setting_spec *row = settings_table(); row->name; row++) {
         char *value = NULL;
         if (row->variable)
-            ok = take(row->variable, &value);
+            take(row->variable, &value);
         if (value)
-            ok = given_set(&options->environment, row->name, value);
+            given_set(&options->environment, row->name, value);
         free(value);
     }
-    return ok;
 }
 
 /* An invalid value stops the start if it is meant for a server. */
@@ -96,8 +89,7 @@ bool variables_apply(struct machine *machine)
 
         if (setting_is_flag(row))
             value = variables_switch(value) == OPTION_ON ? "true" : "false";
-        if (!given_set(&machine->variables, row->name, value))
-            return false;
+        given_set(&machine->variables, row->name, value);
     }
     return true;
 }
@@ -131,7 +123,7 @@ static const char *advice_for(const char *name)
 
 /* Collects the names before it removes any, because unsetenv() changes `environ`. The warnings omit
  * the values, which may be secrets. */
-bool variables_drop_unused(void)
+void variables_drop_unused(void)
 {
     SCOPED_BUF names = {}; /* Each is followed by a NUL. */
     for (char **entry = environ; *entry; entry++) {
@@ -141,16 +133,11 @@ bool variables_drop_unused(void)
         }
     }
 
-    bool ok = buf_ok(&names);
-    if (!ok)
-        output_error("out of memory");
-
-    for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1) {
+    for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1) {
         const char *name = names.data + at;
         output_error("%s is ignored; %s", name, advice_for(name));
         (void)unsetenv(name);
     }
-    return ok;
 }
 
 void variables_free(struct server_options *options)

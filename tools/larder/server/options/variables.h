@@ -27,14 +27,14 @@ enum variable {
 extern const char *const variable_names[VARIABLES];
 
 /* Fills `variables` and `environment` with the values, without surrounding white space. A blank
- * variable counts as unset. Call variables_free() even after a failure. */
-bool variables_take(struct server_options *options) MUST_CHECK;
+ * variable counts as unset. */
+void variables_take(struct server_options *options);
 /* Checks larder's own variables for settings, and adds them to `machine->variables`. For MinIO's,
  * see minio_options.h. */
 bool variables_apply(struct machine *machine) MUST_CHECK;
 /* Names every MINIO_ variable that is still in the environment in a warning, and removes it. Call
  * this after variables_take(), webhook_file_choose() and minio_openid_take() have taken theirs. */
-bool variables_drop_unused(void) MUST_CHECK;
+void variables_drop_unused(void);
 void variables_free(struct server_options *options);
 
 /* Parses "on", "off" and their synonyms. Returns OPTION_UNSET for NULL and for any other value. */

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/text.h"
 #include "common/format/webhook_targets.h"
 #include "tools/larder/server/files.h"
@@ -31,19 +32,17 @@ static const char *suffix_of(const char *name, const char *base)
 }
 
 /* Returns a variable without surrounding white space, or "" if it is unset. `storage` owns the
- * result, and is marked as failed if memory runs out. */
+ * result. */
 static const char *value_of(const char *base, const char *suffix, struct buf *storage)
 {
     buf_addf(storage, "%s%s", base, suffix);
-    if (!buf_ok(storage))
-        return "";
 
     const char *value = getenv(buf_text(storage));
     buf_clear(storage);
 
     /* The space makes sure that the buffer is allocated even if the value is empty. */
     buf_addf(storage, "%s ", value ? value : "");
-    return buf_ok(storage) ? text_trim(storage->data) : "";
+    return text_trim(storage->data);
 }
 
 static bool is_set(const char *base, const char *suffix)
@@ -61,9 +60,7 @@ static bool add_target(struct webhook_targets *targets, const char *suffix)
     const char *token = value_of(WEBHOOK "AUTH_TOKEN", suffix, &storage[2]);
 
     const char *why = NULL;
-    if (!buf_ok(&storage[0]) || !buf_ok(&storage[1]) || !buf_ok(&storage[2]))
-        why = "out of memory";
-    else if (*enable && text_choice(ON "|" OFF, enable, strlen(enable)) < 0)
+    if (*enable && text_choice(ON "|" OFF, enable, strlen(enable)) < 0)
         why = "its _ENABLE variable must be 'on' or 'off'";
     else if (text_choice(OFF, enable, strlen(enable)) >= 0)
         why = NULL;               /* A target that is turned off is skipped. */
@@ -132,10 +129,7 @@ static bool take_variables(struct webhook_targets *targets, bool has_file)
         }
     }
 
-    bool ok = buf_ok(&names);
-    if (!ok)
-        output_error("out of memory");
-
+    bool ok = true;
     for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1)
         ok = read_variable(targets, names.data + at, has_file);
     for (size_t at = 0; ok && at < names.len; at += strlen(names.data + at) + 1)
@@ -160,10 +154,10 @@ bool webhook_file_check(const char *path)
     }
 
     SCOPED_BUF why = {};
-    struct webhook_targets *targets = calloc(1, sizeof *targets);
-    bool ok = targets && webhook_targets_read(targets, path, &why);
+    struct webhook_targets *targets = xcalloc(1, sizeof *targets);
+    bool ok = webhook_targets_read(targets, path, &why);
     if (!ok)
-        output_error("--webhooks: %s", targets ? buf_text(&why) : "out of memory");
+        output_error("--webhooks: %s", buf_text(&why));
     free(targets);
     return ok;
 }
@@ -175,11 +169,7 @@ bool webhook_file_choose(struct server_options *options)
         return false;
     }
 
-    struct webhook_targets *targets = calloc(1, sizeof *targets);
-    if (!targets) {
-        output_error("out of memory");
-        return false;
-    }
+    struct webhook_targets *targets = xcalloc(1, sizeof *targets);
 
     bool ok = take_variables(targets, has_own_file(options));
     for (size_t i = 0; i < targets->count; i++)
@@ -197,7 +187,7 @@ bool webhook_file_prepare(struct machine *machine)
     if (has_own_file(options) && !files_absolute(options->webhooks, false, machine->webhooks))
         return false;
 
-    if (!options->minio_webhooks.len && buf_ok(&options->minio_webhooks)) {
+    if (!options->minio_webhooks.len) {
         files_remove_generated(home, MINIO_WEBHOOKS_FILE, machine->webhooks);
         return true;
     }

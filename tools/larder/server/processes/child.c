@@ -30,6 +30,7 @@ enum {
 void child_set_path(struct child *child, const char *label, const char *path)
 {
     child->label = label;
+    child->is_too_long = false;
     child->hides_output = false;
     buf_clear(&child->arguments);
     child_add(child, "%s", path);
@@ -53,7 +54,7 @@ void child_add(struct child *child, const char *format, ...)
     va_end(args);
 
     if (len < 0 || len >= ARGUMENT_MAX)
-        child->arguments.failed = true;
+        child->is_too_long = true;
     else
         buf_add(&child->arguments, argument, (size_t)len + 1);
 }
@@ -68,7 +69,7 @@ static bool split_arguments(const struct child *child, char *argv[ARGUMENTS_MAX 
         count++;
     }
     argv[count] = NULL;
-    return count && at == child->arguments.len && buf_ok(&child->arguments);
+    return count && at == child->arguments.len && !child->is_too_long;
 }
 
 /* --- Starting --- */
@@ -282,4 +283,5 @@ void child_free(struct child *child)
     if (child->pid)
         (void)close(child->output);
     buf_free(&child->arguments);
+    child->is_too_long = false;
 }

@@ -17,6 +17,7 @@ enum { CHILD_LINE_MAX = 8192 };
 struct child {
     const char *label;    /* Names the child in the log. The caller owns the string. */
     struct buf arguments; /* The program and its arguments, each followed by a NUL. */
+    bool is_too_long;     /* An argument did not fit, so the command line must not be run. */
     bool hides_output;    /* Standard output is discarded, and only standard error is copied. */
     int results;          /* Unless it is 0, this descriptor receives standard output instead. */
     int input;            /* Unless it is 0, this descriptor is standard input. */

@@ -12,6 +12,7 @@
 #include <sys/signalfd.h>
 #include <unistd.h>
 
+#include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/base/reload.h"
 #include "common/format/wake_hours.h"
@@ -52,10 +53,9 @@ struct processes *processes_new(void)
     (void)prctl(PR_SET_NAME, "larder-server");
     http_fetch_set_stop(is_stop_pending);
 
-    struct processes *processes = calloc(1, sizeof *processes);
-    if (processes)
-        processes->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
-    if (!processes || processes->signals < 0) {
+    struct processes *processes = xcalloc(1, sizeof *processes);
+    processes->signals = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    if (processes->signals < 0) {
         output_error("cannot watch for signals: %s", strerror(errno));
         free(processes);
         return NULL;

@@ -40,7 +40,6 @@ static void add_settings(const struct machine *machine, enum recipient to, unsig
         struct setting_value value = setting_resolve(machine, setting, to, &scratch);
         if (value.argument)
             child_add(child, "--%s=%s", setting_own_name(setting), value.argument);
-        child->arguments.failed |= !buf_ok(&scratch);
     }
     add_users(machine, child);
     child_add(child, "--port=%u", port);
@@ -58,7 +57,7 @@ void programs_add_new_disks(const struct machine *machine, struct child *child)
         if (directories_uses(disk) && !disk->name[0] && !disk->replaces)
             buf_addf(&list, "%s,", address);
     }
-    add_text(child, "volumes", buf_ok(&list) ? buf_text(&list) : NULL);
+    add_text(child, "volumes", buf_text(&list));
 }
 
 /* The master tries the members of etcd in order, so this machine's comes first. */
@@ -80,7 +79,6 @@ static void add_cluster_options(const struct machine *machine, struct child *chi
     }
 
     child_add(child, "--cluster=%s", buf_text(&urls));
-    child->arguments.failed |= !buf_ok(&urls);
     child_add(child, "--cluster-prefix=/larder/%" PRIu64, roster->log);
     add_text(child, "cluster-cert", machine->paths.etcd_cert);
     add_text(child, "cluster-ca", machine->paths.etcd_ca);
@@ -162,7 +160,6 @@ void programs_volume(const struct machine *machine, const struct disk *disk, str
     SCOPED_BUF masters = {};
     programs_list_volume_masters(machine, &masters);
     add_text(child, "master", buf_text(&masters));
-    child->arguments.failed |= !buf_ok(&masters);
 
     uint64_t size = size_in_mib(machine, disk);
     if (size)
@@ -230,7 +227,6 @@ void programs_rebuild(const struct machine *machine, struct child *child)
     child_add(child, "--subvolumes=1");
     add_text(child, "volumes", buf_text(&volumes));
     add_text(child, "without", buf_text(&lost));
-    child->arguments.failed |= !buf_ok(&volumes) || !buf_ok(&lost);
 }
 
 void programs_remove_lost(const struct machine *machine, const char *volume, struct child *child)

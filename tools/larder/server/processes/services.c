@@ -330,8 +330,8 @@ void services_go_alone(struct services *services)
     if (!child_exited_with(&process_at(services, PROCESS_MASTER)->child, EXIT_OK))
         return;
 
-    if (roster_client_make_sole(services->machine, false))
-        directories_save(services->machine);
+    roster_client_make_sole(services->machine, false);
+    directories_save(services->machine);
 }
 
 void services_free(struct services *services)

@@ -17,6 +17,7 @@
 #include <time.h>
 
 #include "common/access/secret.h"
+#include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/http/http_tls.h"
@@ -33,13 +34,13 @@ enum {
 
 static BIO *reader(const struct buf *pem)
 {
-    return BIO_new_mem_buf(buf_text(pem), (int)pem->len);
+    return allocated(BIO_new_mem_buf(buf_text(pem), (int)pem->len));
 }
 
 static X509 *read_certificate(const struct buf *pem)
 {
     BIO *in = reader(pem);
-    X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+    X509 *certificate = PEM_read_bio_X509(in, NULL, NULL, NULL);
     BIO_free(in);
     return certificate;
 }
@@ -49,7 +50,7 @@ static EVP_PKEY *read_key(const struct buf *pem)
 {
     char password[] = "";
     BIO *in = reader(pem);
-    EVP_PKEY *key = in ? PEM_read_bio_PrivateKey(in, NULL, NULL, password) : NULL;
+    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, password);
     BIO_free(in);
     return key;
 }
@@ -58,18 +59,18 @@ static EVP_PKEY *read_key(const struct buf *pem)
 static bool write_pem(X509 *certificate, EVP_PKEY *key, struct buf *out)
 {
     char *text = NULL;
-    BIO *memory = BIO_new(BIO_s_mem());
-    bool ok = false;
-    if (memory && certificate)
+    BIO *memory = allocated(BIO_new(BIO_s_mem()));
+    bool ok;
+    if (certificate)
         ok = PEM_write_bio_X509(memory, certificate);
-    else if (memory)
+    else
         ok = PEM_write_bio_PrivateKey(memory, key, NULL, NULL, 0, NULL, NULL);
 
     long len = ok ? BIO_get_mem_data(memory, &text) : 0;
     if (len > 0)
         buf_add(out, text, (size_t)len);
     BIO_free(memory);
-    return len > 0 && buf_ok(out);
+    return len > 0;
 }
 
 /* --- Creating certificates --- */
@@ -185,7 +186,7 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
     struct buf renewed = {};
     char *rest = NULL;
     BIO *in = reader(ca);
-    X509 *certificate = in ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+    X509 *certificate = PEM_read_bio_X509(in, NULL, NULL, NULL);
     EVP_PKEY *key = read_key(ca_key);
 
     bool ok = certificate && key && has_own_name(certificate) && X509_verify(certificate, key) == 1;
@@ -204,7 +205,7 @@ bool certificates_renew_ca(struct buf *ca, const struct buf *ca_key)
     X509_free(certificate);
     EVP_PKEY_free(key);
 
-    if (!ok || !buf_ok(&renewed)) {
+    if (!ok) {
         buf_free(&renewed);
         return false;
     }
@@ -246,8 +247,7 @@ static bool issue(const struct buf *ca, const struct buf *ca_key, const char *ho
 
     X509 *issuer = read_certificate(ca);
     EVP_PKEY *issuer_key = read_key(ca_key);
-    bool ok =
-        buf_ok(&names) && issuer && issuer_key && X509_check_private_key(issuer, issuer_key) == 1;
+    bool ok = issuer && issuer_key && X509_check_private_key(issuer, issuer_key) == 1;
     if (ok)
         ok = create("larder server", EVP_EC_gen("P-256"), !for_etcd, extensions, issuer, issuer_key,
                     out, out);
@@ -337,7 +337,7 @@ bool certificates_public_key(const struct buf *pem, struct buf *out)
     const ASN1_BIT_STRING *key = certificate ? X509_get0_pubkey_bitstr(certificate) : NULL;
     if (key)
         base64_add(out, ASN1_STRING_get0_data(key), (size_t)ASN1_STRING_length(key));
-    bool ok = key && buf_ok(out);
+    bool ok = key != NULL;
     X509_free(certificate);
     ERR_clear_error();
     return ok;
@@ -382,7 +382,7 @@ bool certificates_extract(const struct buf *pem, struct buf *out)
 {
     BIO *in = reader(pem);
     size_t before = out->len;
-    bool ok = in != NULL;
+    bool ok = true;
     for (X509 *certificate; ok && (certificate = PEM_read_bio_X509(in, NULL, NULL, NULL));) {
         ok = write_pem(certificate, NULL, out);
         X509_free(certificate);

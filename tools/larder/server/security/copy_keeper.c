@@ -136,7 +136,8 @@ static bool update_disk(const struct machine *machine, const struct disk *disk,
     if (!update->file.len &&
         !secrets_copy_encrypt(&machine->token.secret, &update->content, password, &update->file)) {
         buf_clear(&update->file);
-        output_error("cannot encrypt the copy of the secrets: out of memory");
+        output_error("cannot encrypt the copy of the secrets. That needs OpenSSL, and 64 MiB of "
+                     "free memory");
         return false;
     }
     return secrets_copy_write(disk, COPY_FILE, &update->file);

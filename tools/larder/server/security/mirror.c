@@ -108,12 +108,13 @@ static bool rewrite_content(struct mirror *mirror, const struct buf *stored)
             note_undone(&rewrite, entry->name);
     }
 
-    revision_line_add(&rewrite.out, mirror->revision, &rewrite.store);
+    if (!revision_line_add(&rewrite.out, mirror->revision, &rewrite.store))
+        ok = false;
     buf_free(&mirror->content);
     mirror->content = rewrite.out;
     account_table_free(&rewrite.file);
     account_table_free(&rewrite.store);
-    return ok && buf_ok(&mirror->content);
+    return ok;
 }
 
 /* Rewrites the mirror from `stored`. The lock keeps `larder key` out, but not an editor. If the
@@ -142,7 +143,7 @@ bool mirror_merge(struct mirror *mirror, struct buf *stored)
     url_put_text(&path, "merge", mirror->source == SOURCE_MIRROR ? "mirror" : "import");
     url_put_flag(&path, "sealed");
 
-    bool ok = buf_ok(&path) && secret_encrypt(&body, ACCOUNTS_REQUEST, &mirror->content);
+    bool ok = secret_encrypt(&body, ACCOUNTS_REQUEST, &mirror->content);
     if (ok)
         ok = mirror->post(mirror->arg, path.data, body.data, &response);
     if (!ok) {
@@ -175,7 +176,7 @@ static bool keep_copy(struct mirror *mirror, struct buf *path)
     buf_addf(path, "%s.refused-%" PRIu64, mirror->path,
              revision_line_number(buf_text(&mirror->content)));
 
-    bool ok = buf_ok(path) && edited_file_open(&file, path->data, true, &mirror->why);
+    bool ok = edited_file_open(&file, path->data, true, &mirror->why);
     if (ok && !buf_equal(&file.content, &mirror->content))
         ok = edited_file_replace(&file, &mirror->content, &mirror->why);
 

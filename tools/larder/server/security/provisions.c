@@ -167,9 +167,7 @@ static bool parse_buckets(const char *origin, const char *list, struct buf *buck
         list += len;
     }
 
-    if (!buf_ok(buckets))
-        output_error("out of memory");
-    return buf_ok(buckets);
+    return true;
 }
 
 bool provisions_check_buckets(const char *list)

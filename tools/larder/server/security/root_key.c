@@ -88,7 +88,7 @@ static bool read_file(const char *path, const char *origin, const char *what, st
     else if (text.len)
         buf_adds(out, text_trim(text.data));
     if (!why && !out->len)
-        why = buf_ok(out) ? "it is empty" : status_text(ST_NO_MEMORY);
+        why = "it is empty";
 
     if (why)
         output_error("%s must name a file that contains the %s, but that file cannot be used: %s",
@@ -121,8 +121,7 @@ static bool check_key(const struct root_key *key, const char *secret_origin, boo
         return false;
     }
 
-    why = buf_ok(&key->secret) ? account_text_check_secret(buf_text(&key->secret))
-                               : status_text(ST_NO_MEMORY);
+    why = account_text_check_secret(buf_text(&key->secret));
     if (why)
         output_error("%s is not valid: %s", secret_origin, why);
     return !why;
@@ -145,7 +144,7 @@ static bool read_part(char *const *values, struct part part, const char *directo
     SCOPED_BUF path = {};
     if (directory && *file != '/')
         buf_addf(&path, "%s/%s", directory, file);
-    bool is_there = path.len && buf_ok(&path) && access(path.data, F_OK) == 0;
+    bool is_there = path.len && access(path.data, F_OK) == 0;
     return read_file(is_there ? path.data : file, variable_names[part.file], what, out);
 }
 
@@ -183,7 +182,7 @@ static bool read_key(const struct server_options *options, const struct variable
     if (!ok)
         return false;
 
-    return check_key(key, origin, key->secret.len || !buf_ok(&key->secret));
+    return check_key(key, origin, key->secret.len > 0);
 }
 
 /* Refuses a root key that the operator's own credentials file defines too. Both would set the
@@ -304,7 +303,7 @@ static bool replace_line(struct buf *content, unsigned number, const char *line,
     struct buf edited = {};
     bool ok = credentials_edit_line(&edited, content, number, line);
     if (!ok)
-        buf_adds(why, status_text(ST_NO_MEMORY));
+        buf_adds(why, "the file cannot be converted from UTF-16");
     buf_free(content);
     *content = edited;
     return ok;
@@ -346,13 +345,11 @@ static bool edit_accounts(const struct root_key *key, const char *mark, struct b
     outcome->has_kept_similar |= survey.has_similar || survey.doubtful_line;
     outcome->has_added |= !survey.own_line && survey.has_accounts && !has_removed;
 
-    SCOPED_BUF line = {};
-    add_line(&line, key, mark);
-    content->failed |= !buf_ok(&line);
-    if (!buf_ok(content))
-        return false;
     if (survey.is_current)
         return true;
+
+    SCOPED_BUF line = {};
+    add_line(&line, key, mark);
     return replace_line(content, survey.own_line, line.data, why);
 }
 
@@ -405,8 +402,8 @@ static bool has_waiting_revocation(const struct machine *machine, const struct b
 
     /* --setup-only has no later chance to apply another secret key. */
     enum account_part part = machine->options->setup_only ? ACCOUNT_SECRET : ACCOUNT_NAME;
-    bool was_stored = revision_line_parse(&revision_line, buf_text(content)) &&
-                      revision_line_has(&revision_line, buf_text(&given), part) &&
+    revision_line_parse(&revision_line, buf_text(content));
+    bool was_stored = revision_line_has(&revision_line, buf_text(&given), part) &&
                       !account_merge(&table, content, SOURCE_SEPARATE, &why);
 
     const char *line = account_table_line(&table, machine->root_key.name);
@@ -423,7 +420,6 @@ static void add_digest(struct buf *out, const struct root_key *key)
     SCOPED_BUF line = {};
     add_line(&line, key, "");
     buf_addf(out, "%016" PRIx64 "\n", account_line_digest(buf_text(&line), ACCOUNT_SECRET));
-    out->failed |= !buf_ok(&line);
 }
 
 /* Returns whether this machine is known to have had another root key at its last start. */
@@ -431,8 +427,7 @@ static bool has_operator_changed_key(const struct machine *machine)
 {
     SCOPED_BUF last = {}, now = {};
     add_digest(&now, &machine->root_key);
-    return files_read(secrets_home(machine), LAST_KEY_FILE, &last) && buf_ok(&now) &&
-           !buf_equal(&last, &now);
+    return files_read(secrets_home(machine), LAST_KEY_FILE, &last) && !buf_equal(&last, &now);
 }
 
 /* Records a digest of the key for the next start. If that fails, the old file is deleted, because
@@ -442,7 +437,7 @@ static void remember_key(const struct machine *machine)
     const struct disk *home = secrets_home(machine);
     SCOPED_BUF digest = {};
     add_digest(&digest, &machine->root_key);
-    if (!buf_ok(&digest) || !files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))
+    if (!files_write(home, LAST_KEY_FILE, &digest, FILE_PRIVATE))
         (void)unlinkat(home->fd, LAST_KEY_FILE, 0);
 }
 
@@ -459,10 +454,11 @@ static bool is_superseded(const struct machine *machine, const struct buf *conte
     struct revision_line revision_line = {};
     SCOPED_BUF given = {};
     add_line(&given, &machine->root_key, "");
-    bool superseded =
-        files_exist(secrets_home(machine), LAST_KEY_FILE) && !has_operator_changed_key(machine) &&
-        revision_line_parse(&revision_line, buf_text(content)) && revision_line.count &&
-        !revision_line_has(&revision_line, buf_text(&given), ACCOUNT_SECRET);
+    revision_line_parse(&revision_line, buf_text(content));
+
+    bool superseded = files_exist(secrets_home(machine), LAST_KEY_FILE) &&
+                      !has_operator_changed_key(machine) && revision_line.count &&
+                      !revision_line_has(&revision_line, buf_text(&given), ACCOUNT_SECRET);
     revision_line_free(&revision_line);
     return superseded;
 }

@@ -32,7 +32,6 @@ void secrets_copy_format(const struct secrets_copy *copy, struct buf *content)
     json_put_text(content, "previous_secret", buf_text(&previous));
     json_put_text(content, "root_user", buf_text(&copy->root_user));
     json_close_object(content);
-    content->failed |= !buf_ok(&token) || !buf_ok(&previous) || !buf_ok(&copy->root_user);
 }
 
 bool secrets_copy_parse(struct secrets_copy *copy, const struct buf *content)
@@ -46,14 +45,14 @@ bool secrets_copy_parse(struct secrets_copy *copy, const struct buf *content)
     size_t len = strlen(previous);
     if (len) {
         char *bytes = buf_extend(&copy->previous_secret, len);
-        long decoded = bytes ? base64_decode(bytes, len, previous, len) : -1;
+        long decoded = base64_decode(bytes, len, previous, len);
         if (decoded < 0)
             return false;
         buf_truncate(&copy->previous_secret, (size_t)decoded);
     }
 
     buf_adds(&copy->root_user, string_member(json, "root_user"));
-    return copy->root_user.len && buf_ok(&copy->root_user);
+    return copy->root_user.len > 0;
 }
 
 void secrets_copy_free(struct secrets_copy *copy)

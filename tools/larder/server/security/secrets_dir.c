@@ -267,8 +267,6 @@ static bool copy_file(struct source *source, int fd, const char *name)
                                            : file_advice_unreadable(buf_text(&from), errno));
         return false;
     }
-    if (!buf_ok(&to))
-        return false;
 
     return files_write(home, to.data + strlen(home->path) + 1, &content,
                        strcmp(name, "ca.pem") == 0 ? FILE_PUBLIC : FILE_PRIVATE);

@@ -315,7 +315,7 @@ static bool issue_certificate(const struct machine *machine)
 
     buf_clear(&pem);
     network_add_own_hosts(&hosts);
-    if (buf_ok(&hosts) && certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem))
+    if (certificates_issue(&token->ca, &token->ca_key, buf_text(&hosts), &pem))
         return store(machine, SERVER_CERT, &pem);
 
     output_error("cannot issue a certificate, because %s or its private key is corrupt. "

@@ -95,13 +95,10 @@ static bool check_item(const struct form *form, const char *text)
 static bool check_list(const struct form *form, const char *value)
 {
     struct option_list list = {};
-    bool ok = options_list_add(&list, value);
+    options_list_add(&list, value);
+    bool ok = list.count <= form->items_max;
     if (!ok)
-        output_error("out of memory");
-    if (list.count > form->items_max) {
         output_error("--%s: at most %zu can be listed", form->name, form->items_max);
-        ok = false;
-    }
 
     for (size_t i = 0; i < list.count && ok; i++)
         ok = check_item(form, list.items[i]);

@@ -41,15 +41,15 @@ static bool is_new_in_1_8(enum roster_option option)
            option == SHARED_HEARTBEAT;
 }
 
-bool earlier_lines_recall(struct machine *machine, const char *const lines[SHARED_SETTINGS])
+void earlier_lines_recall(struct machine *machine, const char *const lines[SHARED_SETTINGS])
 {
     struct membership *members = machine->members;
-    bool is_sole = role_of(members) == ROLE_SOLE, ok = true;
+    bool is_sole = role_of(members) == ROLE_SOLE;
     SCOPED_BUF text = {};
     in_force_read_last(machine, &text);
     SCOPED_JSON *report = json_parse_names(buf_text(&text), text.len, NULL);
 
-    for (enum roster_option i = 0; i < SHARED_SETTINGS && ok; i++) {
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
         const struct setting_spec *setting = settings_find(roster_option_names[i]);
         const struct json *json = json_find(json_member(report, "settings"), "name", setting->name);
         struct setting_row row = setting_row_read(json);
@@ -69,9 +69,8 @@ bool earlier_lines_recall(struct machine *machine, const char *const lines[SHARE
             last_line = read_line(machine, setting, &row, lines[i]);
 
         /* Without a roster, the lines were the only place of the values. */
-        ok = own_setting_set_line(own, last_line);
-        if (ok && is_sole && !members->roster && lines[i])
-            ok = own_setting_edit(own, EDIT_LINE, 0, lines[i]);
+        own_setting_set_line(own, last_line);
+        if (is_sole && !members->roster && lines[i])
+            own_setting_edit(own, EDIT_LINE, 0, lines[i]);
     }
-    return ok;
 }

@@ -4,6 +4,5 @@
 #include "tools/larder/server/machine.h"
 
 /* Puts the lines of the last start into the record, so that the store keeps its settings unless
- * `lines`, which are this start's, were edited since. Returns false if memory runs out. */
-bool earlier_lines_recall(struct machine *machine,
-                          const char *const lines[SHARED_SETTINGS]) MUST_CHECK;
+ * `lines`, which are this start's, were edited since. */
+void earlier_lines_recall(struct machine *machine, const char *const lines[SHARED_SETTINGS]);

@@ -45,7 +45,7 @@ void encrypted_settings_follow_secret(struct machine *machine)
 
         /* The edit is only just later than the old one, so that a machine with an outdated roster
          * cannot undo a newer edit. */
-        if (shared_command(machine, i, buf_text(&encrypted), latest.time_ms + 1))
-            directories_save(machine);
+        shared_command(machine, i, buf_text(&encrypted), latest.time_ms + 1);
+        directories_save(machine);
     }
 }

@@ -109,7 +109,6 @@ static void add_row(const struct machine *machine, const struct setting_spec *se
         warn_at_start(&row, &before);
 
     setting_row_write(&row, out);
-    out->failed |= !buf_ok(&shown) || !buf_ok(&place) || !buf_ok(&edit);
 }
 
 /* Adds the row for the recipient `to`. If a setting has both recipients, one of them gets a row,
@@ -131,7 +130,6 @@ static void add_setting(const struct machine *machine, const struct setting_spec
     buf_adds(&name, setting->name);
     if (is_shown)
         add_row(machine, setting, buf_text(&name), &value, earlier, out);
-    out->failed |= !buf_ok(&scratch) || !buf_ok(&name);
 }
 
 static void format(const struct machine *machine, const struct buf *previous, struct buf *out)

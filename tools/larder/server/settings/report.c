@@ -112,7 +112,7 @@ int settings_report_reload(struct settings_report *report)
         return errno;
 
     char *bytes = buf_extend(&text, REPORT_MAX);
-    ssize_t len = bytes ? pread(fd, bytes, REPORT_MAX, 0) : -1;
+    ssize_t len = pread(fd, bytes, REPORT_MAX, 0);
     int error = len < 0 ? errno : EBADMSG;
     (void)close(fd);
 

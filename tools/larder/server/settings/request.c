@@ -51,30 +51,26 @@ bool request_exists(int dir)
     return has_file(dir, REQUEST_FILE) || has_file(dir, REQUEST_TAKEN);
 }
 
-static bool apply(struct machine *machine, int dir)
+static void apply(struct machine *machine, int dir)
 {
     SCOPED_JSON *request = request_read(dir);
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
         const struct json *edit = json_member(request, roster_option_names[i]);
         const char *value = json_text(json_member(edit, "value"));
-        if (edit && !shared_command(machine, i, value, json_unsigned(edit, "time_ms"))) {
-            output_error("out of memory");
-            return false;
-        }
+        if (edit)
+            shared_command(machine, i, value, json_unsigned(edit, "time_ms"));
     }
 
     if (request)
         shared_follow(machine);
-    return true;
 }
 
-bool request_begin(struct machine *machine)
+void request_begin(struct machine *machine)
 {
     const struct membership *members = machine->members;
     for (size_t i = 0; i < members->disk_count; i++)
-        if (directories_uses(&members->disks[i]) && !apply(machine, members->disks[i].fd))
-            return false;
-    return true;
+        if (directories_uses(&members->disks[i]))
+            apply(machine, members->disks[i].fd);
 }
 
 void request_delete_strays(const struct machine *machine)
@@ -89,9 +85,10 @@ void request_delete_strays(const struct machine *machine)
 void request_take(struct machine *machine)
 {
     int home = directories_home(machine)->fd;
-    if (!has_file(home, REQUEST_FILE) || machine->unsaved_ms || !apply(machine, home))
+    if (!has_file(home, REQUEST_FILE) || machine->unsaved_ms)
         return;
 
+    apply(machine, home);
     if (!directories_save(machine) || renameat(home, REQUEST_FILE, home, REQUEST_TAKEN))
         return;
     (void)fsync(home);

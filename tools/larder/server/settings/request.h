@@ -24,8 +24,8 @@ void request_warn(int dir);
 bool request_exists(int dir) MUST_CHECK;
 
 /* Puts the edits of a request that has waited for this start into the record, but writes nothing.
- * The request is on another disk if the home was unavailable. Returns false if memory runs out. */
-bool request_begin(struct machine *machine) MUST_CHECK;
+ * The request is on another disk if the home was unavailable. */
+void request_begin(struct machine *machine);
 /* Deletes the requests on those other disks. Call it once the record is saved. */
 void request_delete_strays(const struct machine *machine);
 /* Carries out step 2, if a request is waiting. */

@@ -14,7 +14,6 @@
 #include "tools/larder/server/settings/check.h"
 #include "tools/larder/server/settings/earlier_lines.h"
 #include "tools/larder/server/settings/value.h"
-#include "tools/larder/terminal/output.h"
 
 enum roster_option shared_find(const char *name)
 {
@@ -79,25 +78,25 @@ bool shared_is_pending(const struct membership *members)
 /* --- New edits --- */
 
 /* Keeps the edit that the facts show, if there is one. */
-static bool keep_edit(struct membership *members, enum roster_option option,
+static void keep_edit(struct membership *members, enum roster_option option,
                       struct edit_facts *facts)
 {
     facts->now_ms = loop_wall_ms();
     struct edit_verdict verdict = edit_rule_decide(facts);
     if (!verdict.is_new)
-        return true;
+        return;
 
     const struct edit *edit = &verdict.pending;
-    return own_setting_edit(&members->shared[option], edit->kind, edit->time_ms, edit->value);
+    own_setting_edit(&members->shared[option], edit->kind, edit->time_ms, edit->value);
 }
 
-bool shared_command(struct machine *machine, enum roster_option option, const char *value,
+void shared_command(struct machine *machine, enum roster_option option, const char *value,
                     uint64_t time_ms)
 {
     struct edit_facts facts = gather(machine->members, option);
     const char *reset = settings_find(roster_option_names[option])->reset;
     facts.command = (struct edit){EDIT_COMMAND, time_ms, value ? value : reset};
-    return keep_edit(machine->members, option, &facts);
+    keep_edit(machine->members, option, &facts);
 }
 
 /* Returns whether this is the machine's first start in a store that has its settings already. A
@@ -111,35 +110,33 @@ static bool is_first_start(const struct machine *machine)
 }
 
 /* Compares one line, which may be NULL, with that of the last start, and then records it. */
-static bool compare_line(struct machine *machine, enum roster_option option, const char *line)
+static void compare_line(struct machine *machine, enum roster_option option, const char *line)
 {
     struct own_setting *own = &machine->members->shared[option];
 
     /* These starts do not see all lines, so a missing one may not have been deleted. */
     bool is_first = is_first_start(machine);
     if (!line && !is_first && (machine->options->setup_only || machine->has_master_pipe))
-        return true;
+        return;
 
     struct edit_facts facts = gather(machine->members, option);
     bool is_untouched = facts.stored.kind == EDIT_NONE && !facts.stored.value;
     facts.last_line = own->line;
     facts.line = line;
     facts.only_records = is_first && !(founding_is_cofounder(machine) && is_untouched);
-    if (!keep_edit(machine->members, option, &facts))
-        return false;
-    return own_setting_set_line(own, line);
+    keep_edit(machine->members, option, &facts);
+    own_setting_set_line(own, line);
 }
 
 /* A new store turns these on. Their defaults stay off for the stores that are older than they. */
-static bool turn_on_new_features(struct membership *members)
+static void turn_on_new_features(struct membership *members)
 {
-    if (!own_setting_edit(&members->shared[SHARED_FAILOVER], EDIT_LINE, 0, "true"))
-        return false;
-    return members->needs_rebuild ||
-           own_setting_edit(&members->shared[SHARED_CLIENT_KEYS], EDIT_LINE, 0, "true");
+    own_setting_edit(&members->shared[SHARED_FAILOVER], EDIT_LINE, 0, "true");
+    if (!members->needs_rebuild)
+        own_setting_edit(&members->shared[SHARED_CLIENT_KEYS], EDIT_LINE, 0, "true");
 }
 
-static bool compare_lines(struct machine *machine)
+static void compare_lines(struct machine *machine)
 {
     struct membership *members = machine->members;
     char code[CODE_TEXT];
@@ -148,26 +145,21 @@ static bool compare_lines(struct machine *machine)
         lines[i] = setting_choice(machine, roster_option_names[i]);
     lines[SHARED_ERASURE] = check_spell_code(lines[SHARED_ERASURE], code);
 
-    bool ok = true;
     if (machine->is_new && !machine->token.store[0])
-        ok = turn_on_new_features(members);
+        turn_on_new_features(members);
     else if (!machine->is_new && !members->has_lines)
-        ok = earlier_lines_recall(machine, lines);
+        earlier_lines_recall(machine, lines);
     members->has_lines = true;
 
-    for (enum roster_option i = 0; i < SHARED_SETTINGS && ok; i++)
-        ok = compare_line(machine, i, lines[i]);
-    return ok;
+    for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
+        compare_line(machine, i, lines[i]);
 }
 
 bool shared_begin(struct machine *machine)
 {
     const struct membership *members = machine->members;
     uint64_t began_ms = loop_wall_ms();
-    if (!compare_lines(machine)) {
-        output_error("out of memory");
-        return false;
-    }
+    compare_lines(machine);
     shared_follow(machine);
 
     /* Only an edit of this start is refused, because no other can be corrected here. */
@@ -212,7 +204,7 @@ void shared_follow(struct machine *machine)
     monitor_choose_replicas(machine, replicas.is_own ? replicas.latest.value : NULL);
 }
 
-static bool propose_edit(const struct membership *members, enum roster_option option,
+static void propose_edit(const struct membership *members, enum roster_option option,
                          const struct edit *edit, struct roster *next)
 {
     struct roster_edit *stored = &next->edits[option];
@@ -221,10 +213,11 @@ static bool propose_edit(const struct membership *members, enum roster_option op
 
     if (option == SHARED_FAILOVER)
         next->failover = text_is_one_of("true", edit->value) ? FAILOVER_ON : FAILOVER_OFF;
-    return option >= ROSTER_VALUES || roster_set_option(next, option, edit->value);
+    if (option < ROSTER_VALUES)
+        roster_set_option(next, option, edit->value);
 }
 
-bool shared_propose(const struct membership *members, struct roster *next)
+void shared_propose(const struct membership *members, struct roster *next)
 {
     /* A sole master raises an automatic number by itself. */
     if (role_of(members) == ROLE_SOLE || shared_decide(members, SHARED_REPLICAS).is_own) {
@@ -238,8 +231,8 @@ bool shared_propose(const struct membership *members, struct roster *next)
     struct roster_machine *self = roster_find(next, members->machine);
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++) {
         struct edit_verdict verdict = shared_decide(members, i);
-        if (verdict.is_own && !propose_edit(members, i, &verdict.latest, next))
-            return false;
+        if (verdict.is_own)
+            propose_edit(members, i, &verdict.latest, next);
 
         const char *line = members->shared[i].line, *value = verdict.latest.value;
         if (self)
@@ -248,11 +241,10 @@ bool shared_propose(const struct membership *members, struct roster *next)
 
     if (self)
         self->names_lines = true;
-    return true;
 }
 
 void shared_note_published(struct membership *members)
 {
     for (enum roster_option i = 0; i < SHARED_SETTINGS; i++)
-        (void)!own_setting_edit(&members->shared[i], EDIT_NONE, 0, NULL);
+        own_setting_edit(&members->shared[i], EDIT_NONE, 0, NULL);
 }

@@ -24,13 +24,13 @@ bool shared_begin(struct machine *machine) MUST_CHECK;
  * text of the record before that start. */
 void shared_undo(struct machine *machine, const struct buf *loaded);
 /* Puts a command's edit into the record. `value` is NULL for `larder config unset`. */
-bool shared_command(struct machine *machine, enum roster_option option, const char *value,
-                    uint64_t time_ms) MUST_CHECK;
+void shared_command(struct machine *machine, enum roster_option option, const char *value,
+                    uint64_t time_ms);
 /* Makes the record's number of replicas and its erasure code follow the edits in force. */
 void shared_follow(struct machine *machine);
 
 /* Puts this machine's edits, and the names of its lines, into `next`, which is a copy of the
- * record's roster. Returns false if memory runs out. */
-bool shared_propose(const struct membership *members, struct roster *next) MUST_CHECK;
+ * record's roster. */
+void shared_propose(const struct membership *members, struct roster *next);
 /* Notes that the roster has received what shared_propose() put into it. */
 void shared_note_published(struct membership *members);

@@ -400,7 +400,7 @@ static bool note_given(void *list, const struct option_spec *option, const char 
     }
 
     if (strcmp(option->name, "fallback") != 0 || !strpbrk(value, "@?"))
-        return given_add((struct given **)list, option, value, file, line);
+        return given_note(list, option, value, file, line);
     output_error("%s:%u: fallback: the URL may contain a secret, which all users would see in the "
                  "list of processes. Move the line to a file that 'master-config = FILE' names",
                  file, line);

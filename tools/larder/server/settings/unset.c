@@ -76,7 +76,7 @@ void unset_begin(struct machine *machine)
     if (setting && setting_belongs_to_store(setting)) { /* Release 1.7.0 has left the request. */
         enum roster_option option = shared_find(name);
         uint64_t latest_ms = shared_decide(machine->members, option).latest.time_ms;
-        (void)!shared_command(machine, option, NULL, edit_rule_date(loop_wall_ms(), latest_ms));
+        shared_command(machine, option, NULL, edit_rule_date(loop_wall_ms(), latest_ms));
         return;
     }
     if (!setting || setting_choice(machine, name) || *unset_find_obstacle(machine, setting))

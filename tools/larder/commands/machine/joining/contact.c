@@ -2,10 +2,10 @@
 #include "tools/larder/commands/machine/joining/contact.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/alloc.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
@@ -29,20 +29,16 @@ enum { MASTERS_KEPT = 8, RETRY_MS = 500, PATIENCE_MS = 15 * 1000, RESOLVE_MS = 3
 /* --- Finding the masters --- */
 
 /* Resets the contact, so that its machine is new, with an empty record and no token. */
-static bool begin(struct contact *contact, const struct job *job)
+static void begin(struct contact *contact, const struct job *job)
 {
     *contact = (struct contact){.machine = {.options = &job->conf.options, .is_new = true}};
-    contact->machine.members = calloc(1, sizeof *contact->machine.members);
-    if (!contact->machine.members)
-        output_error("out of memory");
-    return contact->machine.members != NULL;
+    contact->machine.members = xcalloc(1, sizeof *contact->machine.members);
 }
 
 bool contact_open(struct contact *contact, const struct job *job, const struct buf *token)
 {
     struct machine *machine = &contact->machine;
-    if (!begin(contact, job))
-        return false;
+    begin(contact, job);
 
     const char *why = token_parse(&machine->token, buf_text(token), token->len);
     if (why)
@@ -114,7 +110,8 @@ static bool derive_token(const struct job *job, struct buf *token)
 {
     const struct server_options *options = &job->conf.options;
     struct contact contact;
-    bool ok = begin(&contact, job) && options->peers.count && options->settings[SETTING_SECRET];
+    begin(&contact, job);
+    bool ok = options->peers.count && options->settings[SETTING_SECRET];
 
     for (size_t i = 0; i < SETTINGS && ok; i++)
         if (options->settings[i])

@@ -130,7 +130,7 @@ static bool read_token(const char *path, struct buf *token)
     ssize_t len = -1;
     if (fd >= 0)
         len = path || !isatty(fd);
-    while (len > 0 && token->len <= TOKEN_MAX && buf_ok(token)) {
+    while (len > 0 && token->len <= TOKEN_MAX) {
         char chunk[4096];
         len = read(fd, chunk, sizeof chunk);
         if (len > 0)

@@ -109,7 +109,7 @@ static void edit_conf(struct job *job, const struct contact *contact)
 {
     const struct token *token = &contact->machine.token;
     const char *listen = job->conf.options.settings[SETTING_LISTEN];
-    struct buf *text = &job->conf.text;
+    struct conf_text *text = &job->conf.text;
 
     bool lists_directories = !is_configured(job);
     for (size_t i = 0; i < job->count && lists_directories; i++) {

@@ -100,7 +100,7 @@ static bool print_token(const struct job *job)
             token_format(&token, &text);
         output_bytes(buf_text(&text), text.len);
         token_free(&token);
-        return ok && buf_ok(&text);
+        return ok;
     }
 
     output_error("no disk of this machine has the token. Restart the service to write it again");
