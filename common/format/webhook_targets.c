@@ -133,7 +133,7 @@ bool webhook_targets_parse(struct webhook_targets *targets, const char *text, si
     size_t number = 0;
     targets->count = 0;
     if (!text_decode(&decoded, text, len))
-        cause = "out of memory";
+        cause = "the C library cannot convert the file from UTF-16";
     else if (strlen(buf_text(&decoded)) != decoded.len)
         cause = "the file is not text";
 

@@ -105,7 +105,7 @@ static void responded(void *arg, struct http_call *call, enum status st)
         return;
     }
 
-    (void)!http_call_start(request->worker->client, &request->spec);
+    http_call_start(request->worker->client, &request->spec);
 }
 
 /* Sends the request to the key's shard. `shard` is 0 if the key has moved to this shard meanwhile,
@@ -173,7 +173,7 @@ void shard_client_mark_suspect(struct worker *worker, unsigned shard, const stru
                                         .repeatable = true,
                                         .done = ignore,
                                         .timeout_ms = READ_MS};
-    (void)!shards_call(worker, shard, &spec);
+    shards_call(worker, shard, &spec);
 }
 
 /* An edit that is tried locally if the key is here, and sent to another shard otherwise. */

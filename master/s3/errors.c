@@ -34,6 +34,7 @@ enum s3_error s3_error_of(enum status st)
         [ST_NOT_IMPLEMENTED] = S3_NotImplemented,
         [ST_CONFLICT] = S3_SlowDown, /* Clients retry after SlowDown, but not after a 409. */
         [ST_BUSY] = S3_SlowDown,
+        [ST_NO_MEMORY] = S3_SlowDown,
         [ST_QUOTA] = S3_QuotaExceeded,
         [ST_NO_SPACE] = S3_InsufficientStorage,
     };

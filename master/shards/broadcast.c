@@ -82,7 +82,7 @@ static void send_request(struct broadcast *broadcast, size_t i)
     broadcast->slots[i] = broadcast;
     broadcast->spec.url = buf_text(&url);
     broadcast->spec.arg = &broadcast->slots[i];
-    (void)!http_call_start(broadcast->worker->client, &broadcast->spec);
+    http_call_start(broadcast->worker->client, &broadcast->spec);
     broadcast->pending++;
 }
 

@@ -226,7 +226,7 @@ static void probe_joiner(struct shards_request *request)
                    request->incoming.report.address);
     const struct http_call_spec spec = {
         .method = "GET", .url = url, .done = on_probe, .arg = request, .timeout_ms = PROBE_MS};
-    (void)!http_call_start(request->worker->client, &spec);
+    http_call_start(request->worker->client, &spec);
 }
 
 /* Returns true if the join can still be cancelled, which requires that no shard has sent keys to

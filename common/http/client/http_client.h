@@ -171,8 +171,7 @@ void http_client_free(struct http_client *client);
 /* Starts a call. Every failure is reported to `done`. If a reused connection closes before the
  * response begins, a request that is harmless to repeat is sent again, up to five times, unless its
  * body comes from `read`. Any other request is sent at most once. */
-struct http_call *http_call_start(struct http_client *client,
-                                  const struct http_call_spec *spec) MUST_CHECK;
+struct http_call *http_call_start(struct http_client *client, const struct http_call_spec *spec);
 /* Resumes a paused call, because `read` has data again or `write` has space again. It takes effect
  * after the current callback of the event loop has returned. It does nothing if the call is not
  * paused. */

@@ -135,7 +135,7 @@ static void ask(struct page *page, const char *address)
                                         .arg = part,
                                         .name_timeout_ms = LOOKUP_MS,
                                         .timeout_ms = PART_MS};
-    (void)!http_call_start(page->worker->client, &spec);
+    http_call_start(page->worker->client, &spec);
     page->pending++;
 }
 

@@ -513,7 +513,7 @@ static void list_directory(struct lister *lister)
     };
 
     orphans->allowance--;
-    (void)!http_call_start(worker->client, &spec);
+    http_call_start(worker->client, &spec);
     lister->state = LISTER_WAITING;
 }
 

@@ -143,7 +143,7 @@ void shards_submit_list(struct worker *worker, struct pool_job *job, shards_refu
 /* Starts a request to a shard. `spec->url` is only the path and query. Returns NULL if the shard
  * is down. */
 struct http_call *shards_call(struct worker *worker, unsigned shard,
-                              const struct http_call_spec *spec) MUST_CHECK;
+                              const struct http_call_spec *spec);
 
 /* Returns the version of the list that the shard had when it began its response. Returns 0 if the
  * response did not come from that shard. */

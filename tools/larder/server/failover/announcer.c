@@ -78,7 +78,7 @@ static void deliver(struct announcer *announcer, const char *url)
                                         .done = delivered,
                                         .arg = delivery,
                                         .timeout_ms = TIMEOUT_MS};
-    (void)!http_call_start(announcer->client, &spec);
+    http_call_start(announcer->client, &spec);
 }
 
 static void announce(void *arg)
