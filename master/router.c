@@ -40,7 +40,6 @@
 #include "master/context.h"
 #include "master/http/cors.h"
 #include "master/objects/edit.h"
-#include "master/objects/shard_client.h"
 #include "master/s3/endpoint.h"
 #include "master/shards/map/shards.h"
 #include "master/shards/route.h"

@@ -13,7 +13,6 @@
 #include "common/access/secret.h"
 #include "common/base/files/durable.h"
 #include "common/base/hashes/crypto.h"
-#include "common/base/text.h"
 #include "common/format/objects/key.h"
 
 enum { PRINCIPAL_MAX = 255, NAME_SHOWN = 64 }; /* An ACL cannot have a longer owner. */

@@ -1,7 +1,6 @@
 /* This file implements the hash function and the allocation helpers for in-memory tables. */
 #include "common/base/table.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/random.h>

@@ -2,7 +2,6 @@
 #include "common/format/iso_time.h"
 
 #include <stdcountof.h>
-#include <stdio.h>
 #include <string.h>
 #include <time.h>
 

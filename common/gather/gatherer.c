@@ -31,7 +31,6 @@
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/alloc.h"
 #include "common/base/loop.h"

@@ -21,7 +21,6 @@
 #include <unistd.h>
 
 #include "common/base/alloc.h"
-#include "common/base/attr.h"
 #include "common/base/beat.h"
 #include "common/base/idle.h"
 #include "common/base/lock.h"

@@ -3,7 +3,6 @@
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
 #include "common/format/roster.h"
-#include "common/protocol/volume_list.h"
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/volumes/volumes_state.h"

@@ -1,5 +1,4 @@
 /* Adds the findings about --wake-hours to the health summary. None of them refuses a request. */
-#include <stdio.h>
 
 #include "common/base/lock.h"
 #include "common/protocol/reports/store_status.h"

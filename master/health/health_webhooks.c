@@ -1,5 +1,4 @@
 /* Adds the findings about webhook targets to the health summary. None of them refuses a request. */
-#include <stdio.h>
 
 #include "master/context.h"
 #include "master/health/health.h"

@@ -7,8 +7,6 @@
  */
 #include "master/http/readiness.h"
 
-#include <string.h>
-
 #include "common/http/server/http_request.h"
 #include "master/config.h"
 #include "master/context.h"

@@ -15,7 +15,6 @@
 
 #include "common/base/alloc.h"
 #include "common/base/lock.h"
-#include "common/base/log.h"
 #include "common/format/entry.h"
 #include "master/index/index_cursor.h"
 #include "master/index/index_state.h"

@@ -12,7 +12,6 @@
  */
 #include "master/shards/settings_copies.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

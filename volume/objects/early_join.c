@@ -10,7 +10,6 @@
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"
-#include "common/base/text.h"
 #include "common/base/thread.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/part_stub.h"

@@ -21,7 +21,6 @@
 #include <sys/stat.h>
 
 #include "common/base/log.h"
-#include "common/base/loop.h"
 #include "common/base/nanoseconds.h"
 #include "common/format/objects/compact_attribute.h"
 #include "common/format/reserve.h"

@@ -4,9 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/access/accounts/account_overrides.h"
-#include "common/access/accounts/credentials.h"
-
 #define PARENT_WORD "parent="
 
 static void explain_use(const char *used, const char *user, struct buf *why)

@@ -6,7 +6,6 @@
 #include "common/access/accounts/account_marks.h"
 #include "common/access/accounts/account_text.h"
 #include "common/access/accounts/credentials.h"
-#include "common/access/accounts/link_entry.h"
 #include "common/access/web_session.h"
 #include "common/base/files/durable.h"
 #include "common/base/json.h"

@@ -3,7 +3,6 @@
  * the creator's secret key under that identity. */
 #include "common/access/accounts/link_entry.h"
 
-#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 

@@ -1,8 +1,6 @@
 /* Writes and reads the description of an account; see account_report.h. */
 #include "common/protocol/reports/account_report.h"
 
-#include "common/base/json.h"
-
 static void wire_permissions(struct wire *wire, struct prefix_permissions *may)
 {
     wire_text(wire, "prefix", &may->prefix);

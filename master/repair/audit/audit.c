@@ -26,7 +26,6 @@
 #include <sys/param.h>
 
 #include "common/base/alloc.h"
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"

@@ -24,7 +24,6 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/s3/lifecycle/lifecycle_page.h"
-#include "master/s3/names.h"
 #include "master/timed_job.h"
 
 enum { TICK_MS = 500, PASSES_PER_DAY = 24 };

@@ -13,7 +13,6 @@
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
-#include "master/context.h"
 #include "master/s3/objects/client_keys.h"
 #include "master/s3/s3.h"
 

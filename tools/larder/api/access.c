@@ -5,8 +5,6 @@
 #include <stdcountof.h>
 #include <string.h>
 
-#include "common/access/accounts/credentials.h"
-#include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"

@@ -9,7 +9,6 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/options/options.h"
-#include "common/base/status.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/terminal/output.h"

@@ -8,7 +8,6 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/options/options.h"

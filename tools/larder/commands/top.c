@@ -1,6 +1,5 @@
 /* Implements `larder top`, which shows who uses the store, and who is refused. */
 #include <stdcountof.h>
-#include <stdio.h>
 #include <time.h>
 
 #include "common/base/buf.h"

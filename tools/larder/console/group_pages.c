@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/access/accounts/account_text.h"
 #include "common/access/accounts/credentials.h"
 #include "common/base/json.h"
 #include "tools/larder/console/html.h"

@@ -1,7 +1,6 @@
 /* This file handles the console's requests for groups, which work like `larder key group`. */
 #include <string.h>
 
-#include "common/access/accounts/account_text.h"
 #include "common/base/json.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/groups.h"

@@ -10,7 +10,6 @@
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/follow/follow_removed.h"
-#include "tools/larder/follow/rclone_run.h"
 
 enum { KEYS_LOGGED = 100 };
 

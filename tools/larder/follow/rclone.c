@@ -2,7 +2,6 @@
 #include "tools/larder/follow/rclone.h"
 
 #include <stdcountof.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -1,7 +1,6 @@
 /* Counts and reports what an import does; see job.h. */
 #include "tools/larder/import/job.h"
 
-#include "common/format/objects/import_stamp.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/terminal/interrupt.h"
 

@@ -3,7 +3,6 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "common/base/text.h"
 #include "tools/larder/offsite/chosen_time.h"
 #include "tools/larder/offsite/medium/scratch.h"
 #include "tools/larder/offsite/mirror/earlier.h"

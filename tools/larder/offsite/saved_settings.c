@@ -1,8 +1,6 @@
 /* Fetches, joins and compares the buckets' settings. */
 #include "tools/larder/offsite/saved_settings.h"
 
-#include <string.h>
-
 #include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"

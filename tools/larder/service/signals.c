@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/terminal/commands.h"
 
 /* PENDING means that a signal has arrived while the signals were held. */

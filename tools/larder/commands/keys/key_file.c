@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "common/access/accounts/account_links.h"
 #include "common/access/accounts/account_marks.h"
 #include "common/access/accounts/account_merge.h"
 #include "common/access/accounts/account_request.h"

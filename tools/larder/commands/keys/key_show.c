@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/base/status.h"
 #include "tools/larder/terminal/output.h"
 
 static void add_fact(struct buf *out, const char *label, const char *text)

@@ -2,7 +2,6 @@
 #include "tools/larder/commands/machine/config_store.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/json_writer.h"

@@ -16,7 +16,6 @@
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/server/security/replacement.h"
-#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/output.h"

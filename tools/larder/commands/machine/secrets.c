@@ -36,7 +36,6 @@
 #include "tools/larder/offsite/renewal.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
-#include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/arguments.h"

@@ -22,7 +22,6 @@
 #include <unistd.h>
 
 #include "common/base/alloc.h"
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/options/options.h"
 #include "common/http/client/http_fetch.h"

@@ -29,7 +29,6 @@
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/alloc.h"
 #include "common/base/buf.h"

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "common/base/json_writer.h"
-#include "common/base/text.h"
 #include "common/format/json_key.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options/options.h"

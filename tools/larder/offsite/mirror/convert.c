@@ -14,7 +14,6 @@
 #include <stdcountof.h>
 
 #include "common/base/json.h"
-#include "common/base/text.h"
 #include "tools/larder/follow/follow_history.h"
 #include "tools/larder/offsite/mirror/mirror.h"
 #include "tools/larder/terminal/output.h"

@@ -6,7 +6,6 @@
 #include "common/access/accounts/restore_key.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
-#include "common/base/text.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/digest.h"
 #include "tools/larder/import/minio_policy.h"

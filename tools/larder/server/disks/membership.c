@@ -10,7 +10,6 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
-#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/failover/role.h"
 

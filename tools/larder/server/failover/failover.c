@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/base/attr.h"
 #include "common/base/version.h"
 #include "common/format/network/address.h"
 #include "common/protocol/reports/store_status.h"

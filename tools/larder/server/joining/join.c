@@ -10,7 +10,6 @@
 #include "common/format/network/address.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_list.h"
-#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/index_state.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/failover/roster_client.h"

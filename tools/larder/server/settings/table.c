@@ -2,7 +2,6 @@
  * the master and the volume servers with those programs' own. */
 #include "tools/larder/server/settings/table.h"
 
-#include <assert.h>
 #include <stdcountof.h>
 #include <string.h>
 

@@ -6,7 +6,6 @@
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/disks/directories.h"
-#include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/network/own_address.h"
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/server/security/security.h"
