@@ -437,7 +437,7 @@ TEST(the_upload_cannot_be_started)
     uploads.cannot_start = true;
     start();
     index_commits();
-    ck_trace("lock commit unlock reply:500 ");
+    ck_trace("lock commit unlock reply:503 ");
     ck_index("", INTENT);
 }
 
