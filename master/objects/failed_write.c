@@ -13,6 +13,7 @@
 
 #include "common/base/alloc.h"
 #include "master/context.h"
+#include "master/index/index.h"
 #include "master/objects/versions/history.h"
 #include "master/objects/versions/history_change.h"
 #include "master/replicas/purge.h"
@@ -22,6 +23,12 @@
     "a failed upload to this key may have left a file on a volume that is offline or has only "    \
     "just started, and a rebuild of the index would prefer that file. Try again in a few "         \
     "seconds, start that volume if it is down, or store the object again"
+
+#define INTERRUPTED                                                                                \
+    "an upload to this key was in progress when the master stopped, and may have left a file on "  \
+    "a "                                                                                           \
+    "volume that is offline or has only just started. Try again in a few seconds, or start that "  \
+    "volume if it is down"
 
 struct settling {
     struct edit *edit;
@@ -176,6 +183,22 @@ static void version_locked(void *arg, enum status st)
     next_version(settling);
 }
 
+/* Returns true if a version that the edit does not name has files of an inherited intent left. A
+ * tombstone would have those deleted instead of set aside. */
+static bool has_inherited_version(const struct settling *settling)
+{
+    const struct edit *edit = settling->edit;
+    const struct record *failed = &settling->failed;
+    for (size_t i = 0; i < failed->garbage.count; i++) {
+        const struct garbage_entry *file = &failed->garbage.list[i];
+        if (!naming_is_null(file->naming) &&
+            !version_id_equal(version_id_of(file->generation, file->naming), edit->op.version) &&
+            index_is_inherited_intent(edit->worker->master->index, &edit->key, failed, file))
+            return true;
+    }
+    return false;
+}
+
 /* Chooses the next version that has files left, drops those files from `failed`, and locks that
  * version. If only files of the null version remain, it continues with settle_null(). */
 static void next_version(struct settling *settling)
@@ -200,7 +223,10 @@ static void next_version(struct settling *settling)
 
 static void files_removed(void *settling)
 {
-    next_version(settling);
+    if (has_inherited_version(settling))
+        finish(settling, ST_UNAVAILABLE, INTERRUPTED);
+    else
+        next_version(settling);
 }
 
 /* Continues after a commit of the unchanged record. If an earlier commit has failed, its write may

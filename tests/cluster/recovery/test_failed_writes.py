@@ -12,6 +12,7 @@ versioning. soon() repeats a request while it gets 409, and patiently() while it
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from pathlib import Path
 from typing import NamedTuple
 
 from harness import fetch
@@ -135,6 +136,26 @@ class FailedWrites(RebuildTest):
         self.rebuild_despite(store, failed_files, on=store.volumes[0])
         self.assertEqual(self.tags(self.object_key), [])
         self.assertEqual(texts(self.read_back("/new", versioning=""), "Status"), [])
+
+    @no_stalls
+    def test_a_version_from_before_the_start_is_set_aside_before_another_is_changed(self):
+        """The master cannot know that the upload has failed, because its index may be a copy."""
+        store = self.start_s3_store()
+        first = store.volumes[0]
+        self.put()
+        [failed_file] = self.fail_on_first_volume(store, lambda: self.s3.put(self.object_key, b"failed"))
+        store.master.kill()
+        store.client.close()
+        store.start_master(ready=False)
+        store.wait_master_ready()
+
+        refusal = self.soon(lambda: self.set_hold(self.object_key, "ON"), 503)
+        self.assertIn(b"was in progress when the master stopped", refusal.body)
+
+        self.start_volumes(store, [first])
+        self.patiently(lambda: self.set_hold(self.object_key, "ON"), 200)
+        set_aside = Path(first.dir).rglob(".larder/set-aside/*/*/*/*")
+        self.assertEqual([file.name for file in set_aside], [Path(failed_file).name])
 
     @no_stalls
     def test_a_delete_or_a_change_supersedes_a_failed_put(self):

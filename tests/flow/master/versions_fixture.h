@@ -100,6 +100,12 @@ enum status index_get_all(struct index *, const struct key *key, struct record *
     return decode(rec, entry_of("", key), entry_of(INDEX_WORK, key));
 }
 
+bool index_is_inherited_intent(const struct index *, const struct key *, const struct record *,
+                               const struct garbage_entry *)
+{
+    return false;
+}
+
 enum status index_get_meta(struct index *, const struct key *key, const struct record *rec,
                            struct buf *, struct meta *meta)
 {

@@ -60,12 +60,13 @@ TEST(damaged_work_is_passed_over)
     ldb_batch_free(batch);
     ldb_close(db);
 
-    struct index_options options = {.path = path, .sync = true};
-    ck_assert_int_eq(index_open(&index_of_test, &options), ST_OK);
-    ck_assert_uint_eq(index_corrupt_count(index_of_test), 0);
-
     ck_assert_int_ge(dup2(fileno(captured), STDERR_FILENO), 0);
     log_set_level(LOG_ERROR);
+
+    /* The index finds both when it opens. */
+    struct index_options options = {.path = path, .sync = true};
+    ck_assert_int_eq(index_open(&index_of_test, &options), ST_OK);
+    ck_assert_uint_eq(index_corrupt_count(index_of_test), 2);
 
     /* A scan reports the corruption, and still lists the intact entries. */
     for (int i = 0; i < 3; i++) {
