@@ -13,52 +13,51 @@
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/store.h"
 
-/* Moves the file from its directory into the open directory `to`. */
-static enum status move_file(const struct store_op *op, struct subvolume *sub, int root, int to)
+/* Moves the file out of its open directory `from`. Most interrupted uploads have no file, and must
+ * not leave empty directories behind. */
+static enum status move_file(const struct store_op *op, const struct parents *from, uint64_t number)
 {
-    struct parents from;
-    enum status st = parents_open(&from, sub, root, op->file, false, op->request);
+    const struct disk *disk = subvolume_disk(from->sub);
+    const char *name = parents_name(op->file);
+    struct stat file;
+    if (disk->stat_at(from->fd, name, &file) && errno == ENOENT)
+        return ST_NOT_FOUND;
+
+    SCOPED_BUF path = {};
+    buf_addf(&path, ".larder/" SET_ASIDE_DIRECTORY "/%" PRIu64 "/%s", number, op->file);
+    struct parents to;
+    enum status st = parents_open(&to, from->sub, from->root, path.data, true, op->request);
     if (st)
         return st;
 
-    st = store_begin_change(op, root);
+    st = store_begin_change(op, from->root);
     if (!st) {
-        const char *name = parents_name(op->file);
-        int err = subvolume_disk(sub)->rename(from.fd, name, to, name) ? errno : 0;
-        owners_end_change(sub);
+        int err = disk->rename(from->fd, name, to.fd, name) ? errno : 0;
+        owners_end_change(from->sub);
         if (err == ENOENT)
             st = ST_NOT_FOUND;
         else if (err)
-            st = subvolume_error(sub, op->request, "set aside", op->file, err);
+            st = subvolume_error(from->sub, op->request, "set aside", op->file, err);
     }
 
-    enum status closed = parents_close(&from, true);
+    enum status closed = parents_close(&to, true);
     return closed ? closed : st;
 }
 
 enum status set_aside_file(const struct store_op *op, uint64_t number)
 {
-    SCOPED_BUF path = {};
-    buf_addf(&path, ".larder/" SET_ASIDE_DIRECTORY "/%" PRIu64 "/%s", number, op->file);
-
     struct subvolume *sub;
     enum status st;
     int root = store_enter(op, SUBVOLUME_DELETE, &sub, &st);
     if (root < 0)
         return st;
 
-    /* Most interrupted uploads have no file, and must not leave empty directories behind. */
-    struct stat file;
-    if (subvolume_disk(sub)->stat_at(root, op->file, &file) && errno == ENOENT) {
-        (void)subvolume_disk(sub)->close(root);
-        return ST_NOT_FOUND;
-    }
-
-    struct parents to;
-    st = parents_open(&to, sub, root, buf_text(&path), true, op->request);
+    /* The directory is synced even if the file is missing, so that its absence is durable too. */
+    struct parents from;
+    st = parents_open(&from, sub, root, op->file, false, op->request);
     if (!st) {
-        st = move_file(op, sub, root, to.fd);
-        enum status closed = parents_close(&to, true);
+        st = move_file(op, &from, number);
+        enum status closed = parents_close(&from, true);
         st = closed ? closed : st;
     }
 
