@@ -16,6 +16,25 @@
 #include "common/base/table.h"
 #include "common/format/objects/key.h"
 
+/* Creates a temporary file whose name ends in `created`, and returns true if the file is also found
+ * with the ending `sought`. */
+static bool confuses(int dir, const char *created, const char *sought)
+{
+    char name[40], other[40];
+    uint64_t random = hash_seed();
+    (void)snprintf(name, sizeof name, ".larder-%" PRIx64 "%s", random, created);
+    (void)snprintf(other, sizeof other, ".larder-%" PRIx64 "%s", random, sought);
+
+    int file = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (file < 0)
+        return false;
+    (void)close(file);
+
+    bool is_found = !faccessat(dir, other, F_OK, 0);
+    (void)unlinkat(dir, name, 0);
+    return is_found;
+}
+
 struct name_rules name_rules_probe(const char *directory)
 {
     char path[PATH_MAX];
@@ -27,28 +46,11 @@ struct name_rules name_rules_probe(const char *directory)
     if (dir < 0)
         return (struct name_rules){};
 
-    /* Each spelling differs from the first in one way. */
-    enum { ORIGINAL, UPPER_CASE, FINAL_DOT, DECOMPOSED, COMPATIBLE, SPELLINGS };
-    static const char *const endings[SPELLINGS] = {[ORIGINAL] = "a2\u00e9",
-                                                   [UPPER_CASE] = "A2\u00e9",
-                                                   [FINAL_DOT] = "a2\u00e9.",
-                                                   [DECOMPOSED] = "a2e\u0301",
-                                                   [COMPATIBLE] = "a\u00b2\u00e9"};
-    char names[SPELLINGS][40];
-    uint64_t random = hash_seed();
-    for (size_t i = 0; i < SPELLINGS; i++)
-        (void)snprintf(names[i], sizeof names[i], ".larder-%" PRIx64 "%s", random, endings[i]);
-
     struct name_rules rules = {};
-    int file = openat(dir, names[ORIGINAL], O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (file >= 0) {
-        (void)close(file);
-        rules.ignores_case = !faccessat(dir, names[UPPER_CASE], F_OK, 0);
-        rules.ignores_final_dots = !faccessat(dir, names[FINAL_DOT], F_OK, 0);
-        rules.ignores_composition = !faccessat(dir, names[DECOMPOSED], F_OK, 0);
-        rules.ignores_variants = !faccessat(dir, names[COMPATIBLE], F_OK, 0);
-        (void)unlinkat(dir, names[ORIGINAL], 0);
-    }
+    rules.ignores_case = confuses(dir, "a", "A");
+    rules.ignores_final_dots = confuses(dir, "a", "a.");
+    rules.ignores_composition = confuses(dir, "\u00e9", "e\u0301");
+    rules.ignores_variants = confuses(dir, "2", "\u00b2");
     (void)close(dir);
     return rules;
 }

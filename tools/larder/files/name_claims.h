@@ -12,8 +12,8 @@
 /* Returns true if two different keys can get the same file. */
 bool name_rules_ignore_any(struct name_rules rules) MUST_CHECK;
 
-/* Finds out the rules of a directory by creating a temporary file. For a missing directory, it uses
- * the nearest parent that exists. If it cannot create the file, nothing counts as ignored. */
+/* Finds out the rules of a directory by creating temporary files. For a missing directory, it uses
+ * the nearest parent that exists. If it cannot create them, nothing counts as ignored. */
 struct name_rules name_rules_probe(const char *directory) MUST_CHECK;
 
 /* The caller sets `rules`, and zeroes the rest. The keys are kept in memory, but only if the file
