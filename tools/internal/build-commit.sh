@@ -12,7 +12,7 @@ if [ ! -e "$tree/built" ]; then
     # ccache keeps the objects for other clones.
     mkdir -p "$tree" && git -C "$root" archive "$commit" | tar -x -C "$tree" &&
         MAKEFLAGS='' CCACHE_NOHASHDIR=1 make -s -C "$tree" -j2 \
-            CC="$("$root/tools/internal/find-ccache.sh") ${CC:-cc}" \
+            CC="$("$root/tools/internal/find-ccache.sh") $("$root/tools/internal/find-compiler.sh")" \
             CCACHE= SAN= PLANTED= WARN= ${2:+"OPT=-O0 -g0" HARDEN=-fPIE} all >&2 &&
         : >"$tree/built" || exit 1
 fi
