@@ -128,14 +128,13 @@ bool etcd_is_full(void)
 
 bool etcd_problem(char text[ETCD_PROBLEM_MAX])
 {
-    (void)pthread_mutex_lock(&trouble_lock);
+    SCOPED_LOCK(&trouble_lock);
     const char *problem = full;
     if (*outage)
         problem = outage;
     else if (emptied)
         problem = ETCD_EMPTIED;
     (void)snprintf(text, ETCD_PROBLEM_MAX, "%s", problem);
-    (void)pthread_mutex_unlock(&trouble_lock);
     return *text != 0;
 }
 

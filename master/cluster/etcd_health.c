@@ -130,9 +130,8 @@ static bool probe_once(struct etcd_probe *probe)
     if (!needs_status(probe)) {
         bool succeeded = read_key(probe, &same_term);
         if (!succeeded) {
-            (void)pthread_mutex_lock(&cluster->lock);
+            SCOPED_LOCK(&cluster->lock);
             probe->member.healthy = false;
-            (void)pthread_mutex_unlock(&cluster->lock);
         }
     }
     if (same_term) {
@@ -155,14 +154,13 @@ static bool probe_once(struct etcd_probe *probe)
     if (healthy)
         cluster->space_alarm = has_space_alarm(status);
 
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     probe->member.healthy = healthy;
     probe->leads = *id && strcmp(id, leader) == 0;
     (void)snprintf(probe->id, sizeof probe->id, "%s", id);
     if (status)
         (void)snprintf(probe->member.version, sizeof probe->member.version, "%s",
                        string_member(status, "version"));
-    (void)pthread_mutex_unlock(&cluster->lock);
     return healthy;
 }
 
@@ -223,12 +221,11 @@ bool etcd_health_move_leader(struct cluster *cluster, struct etcd *etcd)
     for (size_t i = 0; i < count; i++) {
         const struct etcd_probe *probe = &cluster->probes[i];
         bool is_own = shares_own_slow_disk(probe), is_slow = has_slow_disk(probe);
-        (void)pthread_mutex_lock(&cluster->lock);
+        SCOPED_LOCK(&cluster->lock);
         if (is_own && probe->leads)
             leader = i;
         else if (!is_slow && probe->id[0] && (probe->member.healthy || !*request))
             (void)snprintf(request, sizeof request, "{\"targetID\":\"%s\"}", probe->id);
-        (void)pthread_mutex_unlock(&cluster->lock);
     }
     if (leader == count || !*request)
         return false;

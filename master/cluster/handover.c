@@ -125,16 +125,13 @@ static bool release(struct cluster *cluster, struct read_index_wait *list, bool 
             continue;
         }
 
-        (void)pthread_mutex_lock(&cluster->lock);
+        SCOPED_LOCK(&cluster->lock);
         wait->next = cluster->awaiting_leader;
         cluster->awaiting_leader = wait;
-        (void)pthread_mutex_unlock(&cluster->lock);
     }
 
-    (void)pthread_mutex_lock(&cluster->lock);
-    bool waiting = cluster->awaiting_leader != NULL;
-    (void)pthread_mutex_unlock(&cluster->lock);
-    return waiting;
+    SCOPED_LOCK(&cluster->lock);
+    return cluster->awaiting_leader != NULL;
 }
 
 static struct read_index_wait *take_all(struct cluster *cluster)

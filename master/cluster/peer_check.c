@@ -113,9 +113,8 @@ void peer_check_note(struct cluster *cluster, const char *checker)
     for (size_t i = 0; cluster_running_master(cluster, i, &master); i++) {
         if (strcmp(master.address, checker) != 0)
             continue;
-        (void)pthread_mutex_lock(&cluster->lock);
+        SCOPED_LOCK(&cluster->lock);
         buf_add(&cluster->checkers, master.address, sizeof master.address);
-        (void)pthread_mutex_unlock(&cluster->lock);
     }
 }
 

@@ -363,10 +363,9 @@ static void retry(struct cluster *cluster, struct read_index_wait *list)
  * even if no read is waiting, so that its reads need not wake the thread. */
 static unsigned plan_pause(struct cluster *cluster)
 {
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     bool sleeps = idle_now() && !has_waiting_reads(cluster);
     cluster->read_index_sleeps = sleeps;
-    (void)pthread_mutex_unlock(&cluster->lock);
     return sleeps ? IDLE_MS : POLL_MS;
 }
 

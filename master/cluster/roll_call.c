@@ -253,9 +253,8 @@ bool cluster_options_differ(struct cluster *cluster, char text[CLUSTER_DIFFERENC
     text[0] = 0;
     if (!cluster)
         return false;
-    (void)pthread_mutex_lock(&cluster->lock);
+    SCOPED_LOCK(&cluster->lock);
     if (loop_now_ms() - cluster->difference_ms >= DIFFERENCE_MS)
         (void)snprintf(text, CLUSTER_DIFFERENCE_MAX, "%s", buf_text(&cluster->difference));
-    (void)pthread_mutex_unlock(&cluster->lock);
     return text[0] != 0;
 }

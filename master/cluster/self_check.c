@@ -203,9 +203,8 @@ static void *run(void *arg)
         if (round % PROBE_ROUNDS == 0 || check->failed || check->slow || check->is_slow)
             probe_disk(check);
         struct sickness sickness = examine(check);
-        (void)pthread_mutex_lock(&check->thread.lock);
+        SCOPED_LOCK(&check->thread.lock);
         check->sickness = sickness;
-        (void)pthread_mutex_unlock(&check->thread.lock);
     }
     return NULL;
 }

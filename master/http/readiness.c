@@ -7,6 +7,7 @@
  */
 #include "master/http/readiness.h"
 
+#include "common/base/lock.h"
 #include "common/http/server/http_request.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -19,12 +20,11 @@ static bool volumes_lack_only_space(const struct master *master)
 {
     struct volumes *volumes = master->volumes;
     size_t working = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         enum volume_state state = volumes_state_of(volumes->list[i], NULL);
         working += !volumes->list[i]->facts.removed && volume_repairable(state);
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return working >= master->config->min_replicas;
 }
 

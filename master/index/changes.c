@@ -320,7 +320,7 @@ enum status changes_read(struct changes *changes, struct changes_watcher *watche
                          bool *more)
 {
     *more = false;
-    (void)pthread_mutex_lock(&changes->lock);
+    SCOPED_LOCK(&changes->lock);
     bool gone = watcher->seen < changes->oldest || watcher->seen > changes->newest;
     if (!gone) {
         size_t at = find_after(changes, watcher->seen);
@@ -337,7 +337,6 @@ enum status changes_read(struct changes *changes, struct changes_watcher *watche
             watcher->seen = changes->newest;
     }
 
-    (void)pthread_mutex_unlock(&changes->lock);
     return gone ? ST_GONE : ST_OK;
 }
 

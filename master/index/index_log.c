@@ -212,13 +212,12 @@ enum status index_flush(struct index *index, uint64_t *synced)
     enum status st = index->db ? ldb_sync(index->db) : ST_IO;
     (void)pthread_rwlock_unlock(&index->db_lock);
 
-    (void)pthread_mutex_lock(&index->write_lock);
+    SCOPED_LOCK(&index->write_lock);
     if (index->sequence < sequence) /* The database was replaced. */
         sequence = index->sequence;
     if (!st)
         st = index->broken ? ST_IO : note_synced(index, sequence);
     *synced = index->synced;
-    (void)pthread_mutex_unlock(&index->write_lock);
     return st;
 }
 

@@ -107,7 +107,7 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
 {
     uint64_t id = id_of(attempts, key, kind);
 
-    (void)pthread_mutex_lock(&attempts->lock);
+    SCOPED_LOCK(&attempts->lock);
     *attempt = (struct attempt){.id = id,
                                 .fingerprint = (uint32_t)fingerprint + attempts->successes,
                                 .successes = (uint8_t)attempts->successes,
@@ -124,7 +124,6 @@ bool attempts_begin(struct attempts *attempts, const struct key *key, enum attem
         bool is_news = last->successes != attempt->successes;
         attempt->corrupt_files = is_news ? 0 : last->corrupt_files;
     }
-    (void)pthread_mutex_unlock(&attempts->lock);
 
     return attempt->failures < ATTEMPTS_MAX || attempt->is_probe;
 }

@@ -267,7 +267,7 @@ const char *volumes_reach(struct volumes *volumes, const char *location, struct 
                           char header[VOLUMES_HEADER], size_t *batch_base)
 {
     const char *rest;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &rest);
     *batch_base = volume && volume->takes_batches ? out->len + strlen(volume->facts.address) : 0;
     volumes_write_address(volume, location, out);
@@ -275,6 +275,5 @@ const char *volumes_reach(struct volumes *volumes, const char *location, struct 
     bool known = volume && volume->facts.id[0];
     if (known)
         (void)stpcpy(stpcpy(header, HEADER_IDENTITY ": "), volume->facts.id);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return known ? header : NULL;
 }

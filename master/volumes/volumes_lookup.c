@@ -168,9 +168,8 @@ uint64_t volumes_nearest(struct volumes *volumes, const char *address, const cha
                          size_t count)
 {
     bool any_remote = false;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     uint64_t nearest = find_on_host(volumes, address, locations, count, &any_remote);
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return any_remote ? nearest : 0;
 }
 

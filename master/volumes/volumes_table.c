@@ -598,7 +598,7 @@ bool volumes_settling(struct volumes *volumes, unsigned enough)
     bool old_is_settling = false;
     bool any_is_settling = false;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         bool settling = volumes_is_settling(volume);
@@ -606,7 +606,6 @@ bool volumes_settling(struct volumes *volumes, unsigned enough)
         any_is_settling = any_is_settling || settling;
         writable += !settling && volume_writable(volumes_state_of(volume, NULL));
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return old_is_settling || (any_is_settling && writable < enough);
 }
 
@@ -637,10 +636,9 @@ void volumes_check_completed(struct volumes *volumes, size_t i, uint64_t started
     if (is_recorded)
         return;
 
-    (void)pthread_rwlock_wrlock(&volumes->lock);
+    SCOPED_WRITE_LOCK(&volumes->lock);
     if (!volumes_is_settling(volumes->list[i]))
         volumes->list[i]->completed_ms = started_ms;
-    (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
 /* Records a health check that got no response. `why` is empty unless TLS, the cluster secret or the

@@ -300,7 +300,7 @@ bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg
 {
     size_t hosts = 0, passing = 0;
 
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
 
     /* Each host is counted at its first volume, and passes if any of its volumes does. */
     for (size_t i = 0; i < volumes->count; i++) {
@@ -314,6 +314,5 @@ bool volumes_on_most_hosts(struct volumes *volumes, bool (*test)(const void *arg
         hosts += is_first;
         passing += is_first && passes;
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
     return 2 * passing > hosts;
 }

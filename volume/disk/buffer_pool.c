@@ -88,10 +88,9 @@ void *buffer_pool_take(struct buffer_pool *pool, size_t size)
 
     buffer = standard ? new_standard(pool) : malloc(size);
     if (!buffer) {
-        (void)pthread_mutex_lock(&pool->lock);
+        SCOPED_LOCK(&pool->lock);
         pool->available += size;
         pool->used -= standard;
-        (void)pthread_mutex_unlock(&pool->lock);
     }
     return buffer;
 }

@@ -284,10 +284,9 @@ void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int ro
         enum status st = write_file(root, entry->shard, &owner);
         disk_queue_wait_end(queue, began);
 
-        (void)pthread_mutex_lock(&owners->lock);
+        SCOPED_LOCK(&owners->lock);
         if (!st)
             entry->saved = owner.epoch.number;
-        (void)pthread_mutex_unlock(&owners->lock);
     }
     (void)pthread_rwlock_unlock(&owners->changes);
 }
@@ -414,14 +413,13 @@ bool owners_report(struct subvolumes *disks, unsigned subvolume, unsigned shard,
     if (!owners)
         return false;
 
-    (void)pthread_mutex_lock(&owners->lock);
+    SCOPED_LOCK(&owners->lock);
     const struct shard_owner *current = find_shard(owners, shard);
     const struct shard_owner *entry = current ? current : owners->first;
     if (entry) {
         *owner = entry->owner;
         *active = is_active(entry);
     }
-    (void)pthread_mutex_unlock(&owners->lock);
     return current != NULL;
 }
 

@@ -234,10 +234,9 @@ static void resolve_all(struct access_list *masters)
     for (size_t i = 0; i < access_list_count(masters); i++)
         resolve(masters, i);
 
-    (void)pthread_mutex_lock(&masters->lock);
+    SCOPED_LOCK(&masters->lock);
     masters->resolving = false;
     masters->resolved_ms = loop_now_ms();
-    (void)pthread_mutex_unlock(&masters->lock);
 }
 
 bool access_list_contains(struct access_list *masters, const char *peer)

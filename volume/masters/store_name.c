@@ -80,9 +80,8 @@ enum status store_name_set(struct store_name *stored, const char *name)
     if (changed)
         st = durable_write(stored->dir_fd, FILE_NAME, line, (size_t)len);
     if (!st) {
-        (void)pthread_mutex_lock(&stored->lock);
+        SCOPED_LOCK(&stored->lock);
         memcpy(stored->name, name, strlen(name) + 1);
-        (void)pthread_mutex_unlock(&stored->lock);
     }
     (void)pthread_mutex_unlock(&stored->writing);
 

@@ -227,9 +227,8 @@ enum check_result backfill_step(struct backfill *backfill, const struct store_op
         return result;
 
     result = read_more(backfill, op, object);
-    (void)pthread_mutex_lock(lock);
+    SCOPED_LOCK(lock);
     backfill->result = result;
-    (void)pthread_mutex_unlock(lock);
     return result;
 }
 

@@ -226,7 +226,7 @@ static void *run(void *arg)
         subvolume_check(join->sub);
     subvolume_add_reclaimable(join->sub, -(int64_t)join->size);
 
-    (void)pthread_mutex_lock(&joins->lock);
+    SCOPED_LOCK(&joins->lock);
     for (size_t i = 0; i < WINDOW; i++)
         free(join->waiting[i]);
     buf_free(&join->held);
@@ -235,7 +235,6 @@ static void *run(void *arg)
     join->handover = NULL;
     join->ended = true;
     (void)pthread_cond_broadcast(&joins->changed);
-    (void)pthread_mutex_unlock(&joins->lock);
     return NULL;
 }
 

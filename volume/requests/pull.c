@@ -216,11 +216,10 @@ void pulls_free(struct pulls *pulls)
 static enum status advance(struct pull *pull, enum pull_state state)
 {
     struct pulls *pulls = pull->flow.service->pulls;
-    (void)pthread_mutex_lock(&pulls->lock);
+    SCOPED_LOCK(&pulls->lock);
     bool running = !pulls->stopped && pull->state == PULL_RUNNING;
     if (running)
         pull->state = state;
-    (void)pthread_mutex_unlock(&pulls->lock);
     return running ? ST_OK : ST_CLOSED;
 }
 

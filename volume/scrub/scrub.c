@@ -443,10 +443,9 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
                   "quarantine=\"%s\" result=\"%s\"",
                   subvolume_name(sub), path, examine.reason, st ? "" : id,
                   st ? status_text(st) : "set aside");
-        (void)pthread_mutex_lock(&scrub->lock);
+        SCOPED_LOCK(&scrub->lock);
         scrub->corrupt_total++;
         add_finding(scrub, disk, path, st ? "" : id, UNREPORTED);
-        (void)pthread_mutex_unlock(&scrub->lock);
     }
 
     if (examine.err)
@@ -459,10 +458,8 @@ static enum examine_result check(struct lane *lane, struct scrub_disk *disk, con
 static bool is_running(void *arg, uint64_t)
 {
     struct scrub *scrub = ((struct lane *)arg)->scrub;
-    (void)pthread_mutex_lock(&scrub->lock);
-    bool stopping = scrub->stopping;
-    (void)pthread_mutex_unlock(&scrub->lock);
-    return !stopping;
+    SCOPED_LOCK(&scrub->lock);
+    return !scrub->stopping;
 }
 
 /* Handles a SUSPECT or REPORTED finding. Returns true if the finding can be freed. */
@@ -948,9 +945,8 @@ static void read_round(struct lane *lane, struct scrub_disk *disk)
     if (same_disk)
         save(scrub, disk, &p);
     if (finished) {
-        (void)pthread_mutex_lock(&scrub->lock);
+        SCOPED_LOCK(&scrub->lock);
         disk->position = p;
-        (void)pthread_mutex_unlock(&scrub->lock);
     }
 }
 

@@ -1011,10 +1011,8 @@ const char *credentials_why_incomplete(const struct credentials *c)
 
 bool credentials_are_empty(struct credentials *c)
 {
-    pthread_mutex_lock(&c->lock);
-    bool empty = !c->accounts;
-    pthread_mutex_unlock(&c->lock);
-    return empty;
+    SCOPED_LOCK(&c->lock);
+    return !c->accounts;
 }
 
 /* Every request calls this function, so it writes only once per second. */
@@ -1046,13 +1044,12 @@ bool credentials_find(struct credentials *c, const char *access_key, struct acco
         return false;
 
     struct account wanted = {.name = access_key ? access_key : ANONYMOUS};
-    pthread_mutex_lock(&c->lock);
+    SCOPED_LOCK(&c->lock);
     struct account **node = tfind(&wanted, &c->accounts, by_name);
     if (node && !is_named_policy(*node)) {
         *found = *node;
         atomic_fetch_add(&(*found)->refs, 1);
     }
-    pthread_mutex_unlock(&c->lock);
     return *found != NULL;
 }
 
@@ -1062,12 +1059,10 @@ static bool have_policy(struct credentials *c, const char *name, const char *exc
     char entry[POLICY_ENTRY_SIZE];
     (void)snprintf(entry, sizeof entry, POLICY_ENTRY "%s", name);
 
-    pthread_mutex_lock(&c->lock);
+    SCOPED_LOCK(&c->lock);
     const struct account *a = find_in(&c->accounts, entry);
-    bool exists = a && !(except && a->details[DETAIL_DOCUMENT] &&
-                         !strcmp(a->details[DETAIL_DOCUMENT], except));
-    pthread_mutex_unlock(&c->lock);
-    return exists;
+    return a &&
+           !(except && a->details[DETAIL_DOCUMENT] && !strcmp(a->details[DETAIL_DOCUMENT], except));
 }
 
 bool credentials_have_policy(struct credentials *c, const char *name)
@@ -1157,7 +1152,7 @@ static bool is_same(const struct account *a, const struct account *b)
 bool credentials_still_have(struct credentials *c, const struct account *a)
 {
     a = a->is_session ? a->parent : a;
-    pthread_mutex_lock(&c->lock);
+    SCOPED_LOCK(&c->lock);
     struct account **node = tfind(a, &c->accounts, by_name);
     bool has;
     if (a->display_name)
@@ -1167,6 +1162,5 @@ bool credentials_still_have(struct credentials *c, const struct account *a)
     else
         has = node && is_same(*node, a) && is_same((*node)->public, a->public) &&
               is_same((*node)->parent, a->parent);
-    pthread_mutex_unlock(&c->lock);
     return has;
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 
@@ -52,10 +53,9 @@ static const EVP_MD *algorithm(void)
     static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
     static EVP_MD *_Atomic fetched;
     if (!atomic_load(&fetched)) {
-        (void)pthread_mutex_lock(&lock);
+        SCOPED_LOCK(&lock);
         if (!atomic_load(&fetched))
             atomic_store(&fetched, fetch_algorithm());
-        (void)pthread_mutex_unlock(&lock);
     }
     return atomic_load(&fetched);
 }

@@ -248,7 +248,7 @@ bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, str
     bool skips = false;
     buf_clear(next);
 
-    (void)pthread_mutex_lock(&gaps->lock);
+    SCOPED_LOCK(&gaps->lock);
     size_t i = find(set, bound_of(key));
     if (starts_by(set, i, bound_of(key))) {
         const struct gap *gap = set->list[i++];
@@ -261,7 +261,6 @@ bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, str
 
     if (i < set->count)
         buf_add(next, set->list[i]->from.bytes, set->list[i]->from.len);
-    (void)pthread_mutex_unlock(&gaps->lock);
     return skips;
 }
 

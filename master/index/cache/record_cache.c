@@ -26,6 +26,7 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
+#include "common/base/lock.h"
 #include "common/base/table.h"
 #include "common/base/text.h"
 #include "common/format/objects/meta.h"
@@ -411,10 +412,9 @@ void record_cache_changed(struct record_cache *cache)
 {
     for (struct shard *shard; (shard = cache->changing);) {
         cache->changing = shard->next_changing;
-        (void)pthread_mutex_lock(&shard->lock);
+        SCOPED_LOCK(&shard->lock);
         shard->changing = false;
         note_change(cache, shard);
-        (void)pthread_mutex_unlock(&shard->lock);
     }
 }
 
@@ -432,10 +432,9 @@ void record_cache_clear(struct record_cache *cache)
 {
     for (size_t i = 0; i < SHARDS; i++) {
         struct shard *shard = &cache->shards[i];
-        (void)pthread_mutex_lock(&shard->lock);
+        SCOPED_LOCK(&shard->lock);
         empty(cache, shard);
         note_change(cache, shard);
-        (void)pthread_mutex_unlock(&shard->lock);
     }
 }
 
@@ -445,11 +444,10 @@ void record_cache_counters(struct record_cache *cache, uint64_t *hits, uint64_t 
     *hits = *misses = *keys = 0;
     for (size_t i = 0; i < SHARDS; i++) {
         struct shard *shard = &cache->shards[i];
-        (void)pthread_mutex_lock(&shard->lock);
+        SCOPED_LOCK(&shard->lock);
         *hits += shard->hits;
         *misses += shard->misses;
         *keys += shard->keys;
-        (void)pthread_mutex_unlock(&shard->lock);
     }
 }
 

@@ -437,9 +437,8 @@ static void last_updated(void *arg)
     if (needed && census->updating.lost) {
         withdraw_report(census);
     } else if (needed) {
-        (void)pthread_mutex_lock(&census->lock);
+        SCOPED_LOCK(&census->lock);
         report_tally(census, &census->updating);
-        (void)pthread_mutex_unlock(&census->lock);
     }
     tally_free(&census->updating);
 }

@@ -178,7 +178,7 @@ bool code_fit_is_nearly_full(struct volumes *volumes, const char *location)
 bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes)
 {
     double usable = 0, total = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
+    SCOPED_READ_LOCK(&volumes->lock);
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         for (size_t j = 0; j < volume->subvolume_count; j++) {
@@ -189,7 +189,6 @@ bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes)
             total += (double)disk->total;
         }
     }
-    (void)pthread_rwlock_unlock(&volumes->lock);
 
     return usable < (double)bytes && usable < total / 2;
 }

@@ -41,6 +41,7 @@
 
 #include "common/base/alloc.h"
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
@@ -131,9 +132,8 @@ struct follower {
 /* Makes the next event or heartbeat report a gap. */
 static void expect_gap(struct follower *follower)
 {
-    pthread_mutex_lock(&follower->lock);
+    SCOPED_LOCK(&follower->lock);
     follower->is_continuous = false;
-    pthread_mutex_unlock(&follower->lock);
 }
 
 /* Records the time of an event or heartbeat, and any gap before it. The caller holds the lock. */
@@ -147,9 +147,8 @@ static void note_arrival(struct follower *follower)
 static void on_heartbeat(void *arg)
 {
     struct follower *follower = arg;
-    pthread_mutex_lock(&follower->lock);
+    SCOPED_LOCK(&follower->lock);
     note_arrival(follower);
-    pthread_mutex_unlock(&follower->lock);
 }
 
 static void add_event(struct news *news, char kind, const char *name)
@@ -192,14 +191,13 @@ static bool on_change(void *arg, const struct json *json)
     else if (!deleted && (is_impossible || kind == SOURCE_KEY_OUTSIDE))
         source_log_skipped(&follower->prefix, name, SOURCE_RENAME_ADVICE);
 
-    pthread_mutex_lock(&follower->lock);
+    SCOPED_LOCK(&follower->lock);
     if (kind == SOURCE_KEY_VERBATIM)
         add_event(&follower->news, deleted ? DELETED : WRITTEN, name);
     follower->news.has_encoded_name |= kind == SOURCE_KEY_ENCODED;
     follower->news.has_impossible_key |= is_impossible && !deleted;
     follower->news.has_freed_key |= deleted && (is_impossible || kind == SOURCE_KEY_FOLDER);
     note_arrival(follower);
-    pthread_mutex_unlock(&follower->lock);
     return true;
 }
 
@@ -213,9 +211,8 @@ static void *watch(void *arg)
         interrupt_sleep(IDLE_MS);
     }
 
-    pthread_mutex_lock(&follower->lock);
+    SCOPED_LOCK(&follower->lock);
     follower->news.has_ended = true;
-    pthread_mutex_unlock(&follower->lock);
     return NULL;
 }
 
@@ -644,12 +641,11 @@ static bool has_withheld_news(struct follower *follower, const struct extras *ex
         return false;
 
     interrupt_sleep(SETTLE_MS);
-    pthread_mutex_lock(&follower->lock);
+    SCOPED_LOCK(&follower->lock);
     bool has = has_unnamed_changes(follower);
     const char *at = follower->news.events.data;
     for (size_t i = 0; i < follower->news.count && !has; i++, at += strlen(at) + 1)
         has = extras_both_have(extras, at + 1) && withheld_has(&follower->withheld, at + 1);
-    pthread_mutex_unlock(&follower->lock);
     return has;
 }
 

@@ -9,6 +9,7 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/crc.h"
+#include "common/base/lock.h"
 #include "tools/larder/import/number_list.h"
 #include "tools/larder/import/record.h"
 #include "tools/larder/terminal/output.h"
@@ -157,14 +158,13 @@ static bool save_list(struct journal *journal, struct buf *why)
 static void add_entry(struct journal *journal, uint64_t entry)
 {
     SCOPED_BUF why = {};
-    pthread_mutex_lock(&journal->lock);
+    SCOPED_LOCK(&journal->lock);
     buf_add(&journal->unsaved, &entry, sizeof entry);
 
     /* Ignore a failure here, because journal_save() tries again, and reports it. */
     size_t count = journal->unsaved.len / ENTRY_SIZE;
     if (count && count % NUMBER_LIST_MAX == 0)
         (void)save_list(journal, &why);
-    pthread_mutex_unlock(&journal->lock);
 }
 
 void journal_add(struct journal *journal, uint64_t digest, enum arrival arrival)
@@ -181,10 +181,8 @@ bool journal_announce(struct journal *journal, const uint64_t *digests, size_t c
     for (size_t i = 0; i < count; i++)
         list.numbers[i] = digests[i] + ENTRY_UNSURE;
 
-    pthread_mutex_lock(&journal->lock);
-    bool ok = append_list(journal, &list, why);
-    pthread_mutex_unlock(&journal->lock);
-    return ok;
+    SCOPED_LOCK(&journal->lock);
+    return append_list(journal, &list, why);
 }
 
 void journal_withdraw(struct journal *journal, uint64_t digest)

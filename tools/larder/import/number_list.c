@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/lock.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
@@ -69,11 +70,10 @@ bool number_list_read(struct list_place place, struct number_list *list, struct 
 {
     *list = (struct number_list){};
 
-    pthread_mutex_lock(&client_lock);
+    SCOPED_LOCK(&client_lock);
     bool ok = send_request(place, "GET", NULL, why);
     if (ok && client_status(place.client) != 404)
         decode_response(place.client, list);
-    pthread_mutex_unlock(&client_lock);
     return ok;
 }
 
@@ -82,16 +82,13 @@ bool number_list_create(struct list_place place, const struct number_list *list,
     char header[sizeof PROPERTY_TAGS ": " + NUMBER_TAGS_SIZE];
     number_tags_encode(stpcpy(header, PROPERTY_TAGS ": "), list);
 
-    pthread_mutex_lock(&client_lock);
+    SCOPED_LOCK(&client_lock);
     bool ok = send_request(place, "PUT", (const char *const[]){header, NULL}, why);
-    pthread_mutex_unlock(&client_lock);
     return ok;
 }
 
 bool number_list_delete(struct list_place place, struct buf *why)
 {
-    pthread_mutex_lock(&client_lock);
-    bool ok = send_request(place, "DELETE", NULL, why);
-    pthread_mutex_unlock(&client_lock);
-    return ok;
+    SCOPED_LOCK(&client_lock);
+    return send_request(place, "DELETE", NULL, why);
 }

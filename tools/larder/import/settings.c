@@ -10,6 +10,7 @@
 #include <stdcountof.h>
 
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/bucket.h"
@@ -627,10 +628,8 @@ bool import_lift_quota(struct import_job *job)
     if (!job->import->replaces_settings)
         return false;
 
-    pthread_mutex_lock(&lock);
-    bool is_lifted = lift_quota(job);
-    pthread_mutex_unlock(&lock);
-    return is_lifted;
+    SCOPED_LOCK(&lock);
+    return lift_quota(job);
 }
 
 /* Sets *rules to the store's lifecycle rules that larder accepts, or to NULL if there are none.

@@ -7,6 +7,7 @@
 
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/lock.h"
 #include "common/base/log_observer.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
@@ -145,7 +146,7 @@ static void add_message(const char *text, size_t len, bool is_error)
     SCOPED_BUF line = {};
     buf_addf(&line, "%.*s\n", (int)len, text);
 
-    pthread_mutex_lock(&attempt.lock);
+    SCOPED_LOCK(&attempt.lock);
     bool fits = is_error || attempt.messages.len < HEAD_BYTES;
     bool is_from_rclone =
         text_after_prefix(text, "rclone: ") || text_after_prefix(text, "[rclone] ");
@@ -160,7 +161,6 @@ static void add_message(const char *text, size_t len, bool is_error)
     bool is_due = !is_flood || loop_now_ms() - attempt.saved_ms >= FLOOD_SAVE_MS;
     if (is_error && is_due && !attempt.once)
         set_state(OUTCOME_FAILED);
-    pthread_mutex_unlock(&attempt.lock);
 }
 
 static void on_log(enum log_level level, const char *line, size_t len)
@@ -178,10 +178,9 @@ static void on_output(enum output_kind kind, const char *text)
         return;
     }
 
-    pthread_mutex_lock(&attempt.lock);
+    SCOPED_LOCK(&attempt.lock);
     if (attempt.results.len < RECORD_BYTES)
         buf_adds(&attempt.results, text);
-    pthread_mutex_unlock(&attempt.lock);
 }
 
 /* --- The attempt --- */
@@ -199,12 +198,11 @@ void offsite_outcome_begin(bool once)
 
 void offsite_outcome_note_progress(uint64_t copied)
 {
-    pthread_mutex_lock(&attempt.lock);
+    SCOPED_LOCK(&attempt.lock);
     if (attempt.saved.state == OUTCOME_AWAITED && attempt.saved.copied != copied) {
         attempt.saved.copied = copied;
         save(&attempt.saved);
     }
-    pthread_mutex_unlock(&attempt.lock);
 }
 
 void offsite_outcome_note_round(enum outcome_state state)
@@ -212,22 +210,20 @@ void offsite_outcome_note_round(enum outcome_state state)
     if (attempt.once)
         return;
 
-    pthread_mutex_lock(&attempt.lock);
+    SCOPED_LOCK(&attempt.lock);
     set_state(state);
     if (state == OUTCOME_COMPLETE) {
         buf_clear(&attempt.results);
         buf_clear(&attempt.messages);
         attempt.rclone_lines = 0;
     }
-    pthread_mutex_unlock(&attempt.lock);
 }
 
 void offsite_outcome_forget_messages(void)
 {
-    pthread_mutex_lock(&attempt.lock);
+    SCOPED_LOCK(&attempt.lock);
     buf_clear(&attempt.messages);
     attempt.rclone_lines = 0;
-    pthread_mutex_unlock(&attempt.lock);
 }
 
 void offsite_outcome_end(bool has_succeeded)

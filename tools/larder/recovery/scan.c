@@ -280,9 +280,8 @@ enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *k
         return ST_INTERNAL;
 
     if (label_is_fragment(file->label)) {
-        (void)pthread_mutex_lock(&scan->lock);
+        SCOPED_LOCK(&scan->lock);
         label_set_add_code(&scan->labels, file->label.code);
-        (void)pthread_mutex_unlock(&scan->lock);
     }
     if (file->generation || label_is_fragment(file->label) || key_is_internal(key->bytes, key->len))
         scan->has_larder_names = true;

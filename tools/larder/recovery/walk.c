@@ -490,9 +490,8 @@ static void walk_starts(void *state, void *)
         (void)fail(walk, walk_directory(walker, directory));
         progress_advance(walk->progress, 1.0 / (double)walk->start_count);
 
-        (void)pthread_mutex_lock(&walk->lock);
+        SCOPED_LOCK(&walk->lock);
         starts->threads--;
-        (void)pthread_mutex_unlock(&walk->lock);
     }
 }
 

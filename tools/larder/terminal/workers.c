@@ -168,13 +168,12 @@ uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t no
     if (throttle->rate <= 0)
         return 0;
 
-    (void)pthread_mutex_lock(&throttle->lock);
+    SCOPED_LOCK(&throttle->lock);
     /* Idle time is not saved up for a later burst. */
     if (throttle->due_ms < (double)now_ms)
         throttle->due_ms = (double)now_ms;
     throttle->due_ms += (double)bytes / throttle->rate;
     double wait = throttle->due_ms - (double)now_ms;
-    (void)pthread_mutex_unlock(&throttle->lock);
     return wait < 1e15 ? (uint64_t)wait : (uint64_t)1e15;
 }
 

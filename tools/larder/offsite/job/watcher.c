@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "common/base/json.h"
+#include "common/base/lock.h"
 #include "common/base/thread.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/offsite/store.h"
@@ -56,9 +57,8 @@ static void *watch(void *arg)
         interrupt_sleep(REOPEN_MS);
     }
 
-    pthread_mutex_lock(&watcher->lock);
+    SCOPED_LOCK(&watcher->lock);
     watcher->news.has_ended = true;
-    pthread_mutex_unlock(&watcher->lock);
     return NULL;
 }
 
@@ -83,10 +83,9 @@ bool watcher_start(struct watcher *watcher, const struct offsite_token *token)
 
 struct watch_news watcher_take(struct watcher *watcher)
 {
-    pthread_mutex_lock(&watcher->lock);
+    SCOPED_LOCK(&watcher->lock);
     struct watch_news news = watcher->news;
     watcher->news = (struct watch_news){.has_ended = news.has_ended};
-    pthread_mutex_unlock(&watcher->lock);
     return news;
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
+#include "common/base/lock.h"
 #include "tools/larder/offsite/target.h"
 #include "tools/larder/terminal/output.h"
 
@@ -188,9 +189,8 @@ const char *medium_present_name(const struct medium_writer *writer)
 void medium_note_added(struct medium_writer *writer)
 {
     struct medium *medium = writer->medium;
-    (void)pthread_mutex_lock(&medium->added_lock);
+    SCOPED_LOCK(&medium->added_lock);
     buf_add(&medium->added, writer->name.data, writer->name.len + 1);
-    (void)pthread_mutex_unlock(&medium->added_lock);
 }
 
 static void free_writer(struct medium_writer *writer)
