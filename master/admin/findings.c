@@ -190,11 +190,10 @@ static void findings_remove(struct worker *worker, struct http_request *req, con
 
 bool findings_accept_key(struct worker *worker, struct http_request *req, struct key *key)
 {
-    struct buf text = {};
+    SCOPED_BUF text = {};
     enum status st = input_text(req, "key", &text);
     if (!st)
         st = key_from_bytes(key, buf_text(&text), text.len);
-    buf_free(&text);
 
     if (st) {
         http_reply_status(req, st, st == ST_BAD_REQUEST ? "key= must name a key" : NULL);

@@ -295,7 +295,7 @@ static enum status add_records(struct keys *keys, const struct master *master)
     enum status st = ST_OK;
     for (const char *name = buf_text(&keys->names); name < end && !st; name += strlen(name) + 1) {
         struct key key;
-        struct record rec;
+        SCOPED_RECORD rec = {};
         st = key_from_bytes(&key, name, strlen(name));
         if (!st)
             st = read_record(master, &key, &rec);
@@ -308,7 +308,6 @@ static enum status add_records(struct keys *keys, const struct master *master)
             if (!st)
                 add_row(keys, &(struct entry_op){key.bytes, key.len, buf_text(&json), json.len});
         }
-        record_free(&rec);
     }
     return st;
 }
@@ -422,13 +421,11 @@ static void keys_send(void *arg, enum status st, const char *why)
  * index lookups. */
 static void send_record(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct record rec;
+    SCOPED_RECORD rec = {};
     SCOPED_BUF text = {};
     enum status st = read_record(worker->master, key, &rec);
-    if (route_if_gone(worker, req, key)) {
-        record_free(&rec);
+    if (route_if_gone(worker, req, key))
         return;
-    }
 
     if (!st && rec.state == KEY_ABSENT)
         st = ST_NOT_FOUND;
@@ -441,7 +438,6 @@ static void send_record(struct worker *worker, struct http_request *req, const s
         json_break(&text);
         http_text_reply(req, 200, HTTP_TEXT_JSON, &text);
     }
-    record_free(&rec);
 }
 
 /* A request for one record, which may have to wait for the object's MD5. */

@@ -170,12 +170,11 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
         return ST_OK;
 
     struct key key;
-    struct record rec;
+    SCOPED_RECORD rec = {};
     size_t skip = is_work ? prefix : 0;
     bool has_key = !key_from_bytes(&key, name + skip, len - skip);
 
     enum status st = ST_OK;
-    record_init(&rec);
     if (!is_work)
         st = record_decode(&rec, value, value_len, NULL, 0);
     else if (has_key)
@@ -189,6 +188,5 @@ enum status last_replicas_add(struct last_replicas *last, const struct master *m
     if (counts)
         count_record(last, master->volumes, &rec,
                      has_key ? needed_bad_files(master, &key, &rec) : 0);
-    record_free(&rec);
     return st;
 }

@@ -390,14 +390,13 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
     const char *name = json_text(json_member(json, "key"));
     const char *value = json_text(json_member(json, "value"));
     const char *work = json_text(json_member(json, "work"));
-    struct record rec;
+    SCOPED_RECORD rec = {};
     struct key key;
     if (!name || key_from_path(&key, name, strlen(name)))
         return ST_BAD_REQUEST;
     if (!shards_is_placed(reconcile->worker->master->shards, &key))
         return ST_CONFLICT;
 
-    record_init(&rec);
     enum status st =
         record_decode(&rec, value, value ? strlen(value) : 0, work, work ? strlen(work) : 0);
     if (!st)
@@ -414,7 +413,6 @@ static enum status add_record(struct reconcile *reconcile, const struct json *js
     else if (!st)
         st = update_meta(reconcile, &key, &rec, encoded, reread);
 
-    record_free(&rec);
     return st == ST_CORRUPT ? ST_BAD_REQUEST : st;
 }
 

@@ -78,14 +78,13 @@ static void describe(const struct replica *replica)
     const struct key *key = &replica->key;
     struct http_request *req = replica->req;
     SCOPED_BUF text = {}, manifest = {};
-    struct record rec;
+    SCOPED_RECORD rec = {};
     if (trust_miss(master) != ST_NOT_FOUND || !shards_has_history(master->shards, key)) {
         http_reply_status(req, ST_UNAVAILABLE, "the index may be outdated. Try again later");
         return;
     }
 
     struct key holder = *key; /* The key of the record that has the file. */
-    record_init(&rec);
     enum status st =
         locked_record_locate(master->index, &holder, replica->generation, replica->naming);
     if (!st)
@@ -98,7 +97,6 @@ static void describe(const struct replica *replica)
     if (!st && label_is_fragment(replica->label))
         manifest_encode(&manifest, record_manifest(&rec, replica->label.code));
     bool is_unlinked = !st && rec.state == KEY_UNLINKED;
-    record_free(&rec);
 
     if (route_if_gone(replica->worker, req, key))
         return;

@@ -199,7 +199,7 @@ static void count_listed(struct volume_change *change, const char *name, size_t 
 static bool count_entry(void *arg, const char *key, size_t len, const char *value, size_t value_len)
 {
     struct volume_change *change = arg;
-    struct record rec;
+    SCOPED_RECORD rec = {};
     if (*change->last.leaving)
         change->st =
             last_replicas_add(&change->last, change->worker->master, key, len, value, value_len);
@@ -208,7 +208,6 @@ static bool count_entry(void *arg, const char *key, size_t len, const char *valu
     if (change->st || !memmem(value, value_len, change->name, strlen(change->name)))
         return !change->st;
 
-    record_init(&rec);
     if (key[0] == '/') {
         change->st = record_decode(&rec, value, value_len, NULL, 0);
         if (any_is_on(rec.locations, rec.location_count, change->name))
@@ -217,7 +216,6 @@ static bool count_entry(void *arg, const char *key, size_t len, const char *valu
         change->st = record_decode(&rec, NULL, 0, value, value_len);
         change->count.work += has_work_on(&rec, change->name);
     }
-    record_free(&rec);
     return !change->st;
 }
 

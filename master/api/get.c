@@ -318,7 +318,7 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
     if (!index_may_be_suspect(master->index, key))
         return bits;
 
-    struct record rec;
+    SCOPED_RECORD rec = {};
     if (index_get_all(master->index, key, &rec))
         bits = UINT64_MAX;
 
@@ -330,7 +330,6 @@ static uint64_t doubtful_replicas(struct master *master, const struct key *key,
                        volumes_in_doubt(master->volumes, location, record_suspect_since(&rec))))
             bits |= (uint64_t)1 << i;
     }
-    record_free(&rec);
     return bits;
 }
 

@@ -235,12 +235,10 @@ enum status index_scan(struct index *index, const struct buf *prefix, const stru
     begin_keys(&cursor, index, prefix, start);
 
     for (bool more = true; more && index_cursor_next(&cursor);) {
-        struct record rec;
-        record_init(&rec);
+        SCOPED_RECORD rec = {};
         st = record_decode(&rec, cursor.value, cursor.value_len, NULL, 0);
         st = report_if_corrupt(index, st, cursor.key, cursor.key_len);
         more = !st && fn(arg, cursor.key, cursor.key_len, &rec);
-        record_free(&rec);
     }
 
     enum status end = index_cursor_end(&cursor);
@@ -275,24 +273,21 @@ enum status index_scan_work(struct index *index, const struct buf *start,
 {
     static const size_t skip = sizeof INDEX_WORK - 1;
     struct index_cursor cursor;
-    struct buf from = {};
+    SCOPED_BUF from = {};
     enum status st = ST_OK;
 
     buf_adds(&from, INDEX_WORK);
     buf_add(&from, buf_text(start), start->len);
     index_cursor_begin(&cursor, index, INDEX_WORK, skip, &from);
-    buf_free(&from);
 
     for (bool more = true; more && index_cursor_next(&cursor);) {
-        struct record rec;
-        record_init(&rec);
+        SCOPED_RECORD rec = {};
         enum status read = record_decode(&rec, NULL, 0, cursor.value, cursor.value_len);
         read = report_if_corrupt(index, read, cursor.key + skip, cursor.key_len - skip);
         if (read)
             st = read;
         else
             more = fn(arg, cursor.key + skip, cursor.key_len - skip, &rec);
-        record_free(&rec);
     }
 
     enum status end = index_cursor_end(&cursor);

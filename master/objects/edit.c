@@ -416,7 +416,7 @@ static enum status send_heads(struct edit *edit)
 static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
 {
     const struct record *rec = subject_record(edit);
-    struct buf text = {};
+    SCOPED_BUF text = {};
     struct meta meta;
     char etag[META_ETAG];
     if (!tags || is_any(tags))
@@ -425,7 +425,6 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
     bool known = !index_get_meta(edit->worker->master->index, subject_key(edit), rec, &text, &meta);
     if (known)
         meta_etag(&meta, rec->md5, etag);
-    buf_free(&text);
     if (known && conditions_match(tags, etag, weak))
         return true;
 

@@ -372,11 +372,9 @@ static enum status pass_on(struct changing *changing, unsigned shard)
 
 static bool has_failed_write(const struct changing *changing)
 {
-    struct record rec;
-    bool failed = index_get_all(changing->worker->master->index, &changing->key, &rec) ||
-                  failed_write_outranks(&rec);
-    record_free(&rec);
-    return failed;
+    SCOPED_RECORD rec = {};
+    return index_get_all(changing->worker->master->index, &changing->key, &rec) ||
+           failed_write_outranks(&rec);
 }
 
 /* Returns true if the change has no effect, and cannot be the repetition of one that had. */

@@ -182,11 +182,10 @@ enum status stored_read(const struct master *master, struct stored *object)
 
 bool stored_may_be_outdated(const struct master *master, const struct stored *object)
 {
-    struct record current;
+    SCOPED_RECORD current = {};
     struct key buffer;
     enum status st = index_get(master->index, stored_record_key(object, &buffer), &current);
     bool outdated = st == ST_NOT_FOUND || (!st && !stored_is_current(object, &current));
-    record_free(&current);
     return outdated || !shards_is_here(master->shards, &object->key);
 }
 

@@ -205,7 +205,7 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
 {
     struct janitor *janitor = arg;
     struct round *round = &janitor->round;
-    struct record work = {};
+    SCOPED_RECORD work = {};
     if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
         return KEY_WALK_CORRUPT;
 
@@ -239,7 +239,6 @@ static unsigned classify_key(void *arg, const struct index_cursor *entry)
             reason = CLEAR;
     }
 
-    record_free(&work);
     return reason;
 }
 

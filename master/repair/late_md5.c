@@ -383,10 +383,9 @@ static void job_watch(void *arg)
 {
     struct job *job = arg;
     struct master *master = master_of(job);
-    struct record rec;
+    SCOPED_RECORD rec = {};
     enum status st = index_get_all(master->index, &job->entry.key, &rec);
     bool obsolete = st || job->late->stopped || !is_same_object(job, &rec);
-    record_free(&rec);
 
     loop_timer_set(job->watch, WATCH_MS);
     if (obsolete) {
@@ -519,7 +518,7 @@ bool late_md5_schedule(struct late_md5 *late, const struct key *key, bool urgent
 
 bool late_md5_demand(struct master *master, const struct key *key)
 {
-    struct record rec;
+    SCOPED_RECORD rec = {};
 
     /* The first test is a cheap filter, which saves reading the work of most keys. It is true for
      * every key whose MD5 is pending. */
@@ -527,7 +526,6 @@ bool late_md5_demand(struct master *master, const struct key *key)
         return false;
 
     bool pending = !index_get_all(master->index, key, &rec) && record_awaits_md5(&rec);
-    record_free(&rec);
     if (!pending)
         return false;
 

@@ -17,7 +17,7 @@ enum status locked_record_locate(struct index *index, struct key *key, uint64_t 
                                  enum naming naming)
 {
     struct key version;
-    struct record rec;
+    SCOPED_RECORD rec = {};
     if (key_is_internal(key->bytes, key->len) || !index_may_have_history(index, key) ||
         version_key(&version, key, version_id_of(generation, naming)))
         return ST_OK;
@@ -25,7 +25,6 @@ enum status locked_record_locate(struct index *index, struct key *key, uint64_t 
     enum status st = index_get(index, &version, &rec);
     if (!st && rec.generation == generation)
         *key = version;
-    record_free(&rec);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 

@@ -12,7 +12,7 @@ enum { PAUSE_MS = 2000, PAUSE_FACTOR = 19 };
 static unsigned count_key(void *arg, const struct index_cursor *entry)
 {
     struct queue_count *count = arg;
-    struct record work = {};
+    SCOPED_RECORD work = {};
     if (record_decode(&work, NULL, 0, entry->value, entry->value_len))
         return KEY_WALK_SKIP;
 
@@ -21,7 +21,6 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
         if (work.since && (!count->oldest_ms || work.since < count->oldest_ms))
             count->oldest_ms = work.since;
     }
-    record_free(&work);
     return KEY_WALK_SKIP;
 }
 

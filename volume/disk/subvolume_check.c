@@ -472,7 +472,7 @@ static void probe_sync(struct subvolume *sub)
 static void remove_leftovers(struct subvolume *sub, int root)
 {
     (void)pthread_mutex_lock(&sub->lock);
-    struct buf names = sub->leftovers;
+    SCOPED_BUF names = sub->leftovers;
     sub->leftovers = (struct buf){};
     (void)pthread_mutex_unlock(&sub->lock);
 
@@ -486,7 +486,6 @@ static void remove_leftovers(struct subvolume *sub, int root)
 
     if (removed > 0)
         log_event(LOG_INFO, "subvolume", "temp_files_removed=%u", removed);
-    buf_free(&names);
 }
 
 /* Updates the write stamp (write_stamp.h). `root` is the subvolume's directory. The stamp of a

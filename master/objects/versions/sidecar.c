@@ -70,9 +70,8 @@ bool sidecar_lock_is_lost(const struct stored *object)
 static enum status override_if_lost(const struct master *master, struct stored *object,
                                     const struct key *sidecar)
 {
-    struct record rec;
+    SCOPED_RECORD rec = {};
     bool is_lost = !index_get_all(master->index, sidecar, &rec) && record_is_lost(&rec);
-    record_free(&rec);
     if (!is_lost)
         return ST_NO_METADATA;
 
@@ -93,7 +92,7 @@ static enum status apply_from_index(const struct master *master, struct stored *
 {
     struct key key;
     SCOPED_BUF text = {};
-    struct record rec;
+    SCOPED_RECORD rec = {};
     struct meta meta;
 
     /* A sidecar that has not arrived may hold a stricter ACL or a longer retention. */
@@ -111,32 +110,27 @@ static enum status apply_from_index(const struct master *master, struct stored *
     enum status st = index_get_object(master->index, &key, &rec, &text, &meta);
     if (!st)
         st = override_from_headers(object, &meta);
-    record_free(&rec);
     return st == ST_NOT_FOUND ? ST_OK : st;
 }
 
 bool sidecar_occupies_generation_0(const struct master *master, const struct key *key)
 {
     struct key sidecar;
-    struct record rec;
+    SCOPED_RECORD rec = {};
     if (!index_may_have_history(master->index, key) || key_is_internal(key->bytes, key->len) ||
         version_sidecar_key(&sidecar, key, 0))
         return false;
 
-    bool occupied = index_get_all(master->index, &sidecar, &rec) || rec.state != KEY_ABSENT;
-    record_free(&rec);
-    return occupied;
+    return index_get_all(master->index, &sidecar, &rec) || rec.state != KEY_ABSENT;
 }
 
 bool sidecar_has_failed_write(const struct master *master, const struct stored *object)
 {
     struct key key;
-    struct record rec;
+    SCOPED_RECORD rec = {};
     if (version_sidecar_key(&key, &object->key, object->rec.generation))
         return false;
-    bool failed = index_get_all(master->index, &key, &rec) || failed_write_outranks(&rec);
-    record_free(&rec);
-    return failed;
+    return index_get_all(master->index, &key, &rec) || failed_write_outranks(&rec);
 }
 
 /* --- Asking the volumes --- */

@@ -257,14 +257,13 @@ static unsigned count_key(void *arg, const struct index_cursor *entry)
         return KEY_WALK_CORRUPT;
     enum key_kind kind =
         key_is_internal(entry->key, entry->key_len) ? KEYS_INTERNAL : KEYS_OF_CLIENTS;
-    struct record work = read_work(census, entry);
+    SCOPED_RECORD work = read_work(census, entry);
     if (work.loss_acknowledged)
         count_acknowledged(census, entry, &view);
     else if (view.state == KEY_LIVE)
         count_live(census, kind, entry, &view, &work);
     else
         count_unlinked(census, &census->tally.counts[kind], entry, &view, &work);
-    record_free(&work);
     return KEY_WALK_SKIP;
 }
 

@@ -158,9 +158,8 @@ static enum status count_object(const struct counting *counting, const struct ld
     size_t name_len, value_len;
     const char *name = ldb_iter_key(iter, &name_len), *value = ldb_iter_value(iter, &value_len);
     SCOPED_BUF work_name = {}, work = {};
-    struct record record;
+    SCOPED_RECORD record = {};
     struct key key;
-    record_init(&record);
 
     buf_adds(&work_name, INDEX_WORK);
     buf_add(&work_name, name, name_len);
@@ -176,7 +175,6 @@ static enum status count_object(const struct counting *counting, const struct ld
             ++*count;
     }
 
-    record_free(&record);
     return st;
 }
 
