@@ -94,7 +94,6 @@ struct volume_change {
     struct registry_change recorded;
 };
 
-static void change_flushed(void *arg, enum status st);
 static void change_counted(struct volume_change *change);
 static void count_on_shards(struct volume_change *change);
 static void change_recorded(void *arg, enum status st);

@@ -80,7 +80,6 @@ struct watch {
     } held;
 };
 
-static void watch_pump(struct watch *watch);
 static void watch_piece_sent(void *arg, bool alive);
 static void watch_woken(void *arg);
 static void watch_tick(void *arg);

@@ -88,7 +88,6 @@ static void edit_new(struct worker *worker, const struct key *key, const struct 
     edit->op = *op;
     edit->key = *key;
     edit->flow = flow;
-    record_init(&edit->rec);
 
     if (prefetch(edit))
         return;

@@ -229,8 +229,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
 dev_t subvolume_device(struct subvolume *sub)
 {
     SCOPED_LOCK(&sub->lock);
-    dev_t device = sub->device;
-    return device;
+    return sub->device;
 }
 
 /* --- Errors --- */

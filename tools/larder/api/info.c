@@ -22,7 +22,6 @@
 void info_init(struct info *info)
 {
     memset(info, 0, sizeof *info);
-    record_init(&info->record);
 }
 
 void info_free(struct info *info)

@@ -83,8 +83,7 @@ bool number_list_create(struct list_place place, const struct number_list *list,
     number_tags_encode(stpcpy(header, PROPERTY_TAGS ": "), list);
 
     SCOPED_LOCK(&client_lock);
-    bool ok = send_request(place, "PUT", (const char *const[]){header, NULL}, why);
-    return ok;
+    return send_request(place, "PUT", (const char *const[]){header, NULL}, why);
 }
 
 bool number_list_delete(struct list_place place, struct buf *why)

@@ -1111,7 +1111,6 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     struct record *record = &resolution->record;
     const struct scan_file *chosen = NULL;
     memset(resolution, 0, sizeof *resolution);
-    record_init(record);
     resolver->known = known;
     resolver->group = group;
     resolution->may_be_abandoned =

@@ -196,8 +196,7 @@ void key_printer_add_record(struct key_printer *printer, const struct info *info
 
 void key_printer_add_object(struct key_printer *printer, const struct listed_object *object)
 {
-    struct info info;
-    info_init(&info);
+    struct info info = {};
     info.key = object->key;
     info.record.state = printer->unlinked ? KEY_UNLINKED : KEY_LIVE;
     memcpy(info.record.md5, object->md5, MD5_HEX);
