@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "tools/larder/api/offsite_reports.h"
 #include "tools/larder/api/report.h"
 #include "tools/larder/console/html.h"
-#include "tools/larder/console/offsite_section.h"
 #include "tools/larder/console/pages.h"
 #include "tools/larder/console/store.h"
 #include "tools/larder/console/traffic_section.h"
@@ -18,6 +18,41 @@ static void add_button(struct console_page *page, const char *action, const char
          "<form id='$t:$u' method=post action='/$t'><input type=hidden name=token value=$t>"
          "<button name=volume value='$t'>$t</button></form>",
          action, volume, action, page->token, volume, label);
+}
+
+/* Starts the page with a warning, and returns true, if an offsite copy is overdue or failing. */
+static bool begin_offsite_warning(struct console_page *page, const struct offsite_copies *copies)
+{
+    for (size_t i = 0; i < copies->count; i++) {
+        if (copies->list[i].overdue) {
+            page_begin_health(page, "care", "The store works, but its offsite copy is overdue");
+            return true;
+        }
+        if (copies->list[i].failing) {
+            page_begin_health(page, "care", "The store works, but its offsite copy has failed");
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends a paragraph for each offsite copy. */
+static void add_offsite_copies(struct buf *out, const struct offsite_copies *copies)
+{
+    for (size_t i = 0; i < copies->count; i++) {
+        const struct offsite_copy *copy = &copies->list[i];
+        SCOPED_BUF text = {}, advice = {};
+
+        offsite_describe(&text, copy);
+        if (copy->overdue || copy->failing) {
+            offsite_advise(&advice, copy);
+            html(out, "<p id='offsite:$u' class='problem care'><b>Offsite copy: $t.</b><br>$s.</p>",
+                 copy->name, buf_text(&text), buf_text(&advice));
+        } else {
+            html(out, "<p id='offsite:$u'><b>Offsite copy:</b> $t.</p>", copy->name,
+                 buf_text(&text));
+        }
+    }
 }
 
 /* Appends a statement in place of the only placeholder of `markup`, and then its notes. */
@@ -115,7 +150,7 @@ static void add_heading(struct console_page *page, const struct store_status *st
     } else {
         if (status->offsite_unknown)
             page_begin_health(page, "busy", "The store works");
-        else if (!offsite_section_begin_warning(page, &status->offsite))
+        else if (!begin_offsite_warning(page, &status->offsite))
             page_begin_health(page, "good", "Your data is safe");
         html(out, "<p>Every object has $n available replicas$t. Reads and writes work.</p>",
              replicas, or_coded);
@@ -168,7 +203,7 @@ static void add_health(struct console_page *page, const struct store_status *sta
     if (status->offsite_unknown)
         html(out, "<p id=offsite-unknown><b>Offsite copies:</b> unknown, because a master could "
                   "not read its index in time.</p>");
-    offsite_section_add(out, &status->offsite);
+    add_offsite_copies(out, &status->offsite);
     report_describe_low_space(&text, status, volumes);
     add_if_any(out, "<p id=low-space class='problem care'><b>$s.</b></p>", &text);
     if (!has_outage_text && status->has_survives)

@@ -10,13 +10,14 @@
 #include "common/access/accounts/offsite_key.h"
 #include "common/access/accounts/restore_key.h"
 #include "common/access/secret.h"
+#include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_list.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/offsite/options.h"
-#include "tools/larder/offsite/restore/restore_account.h"
+#include "tools/larder/offsite/restore/restore_rules.h"
 #include "tools/larder/offsite/store_endpoint.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/commands.h"
@@ -52,13 +53,41 @@ bool token_command_set_ca(struct offsite_token *token, const char *masters, cons
     return true;
 }
 
+/* Appends the names of the policies or access keys in a list whose document depends on tags. */
+static void add_tag_readers(void *arg, const char *, const struct json *list)
+{
+    struct buf *names = arg;
+    for (size_t i = 0; i < json_count(list); i++) {
+        const struct json *item = json_item(list, i);
+        const char *name = json_text(json_member(item, "access_key"));
+        if (restore_policy_reads_tags(string_member(item, "document")))
+            buf_addf(names, "%s%s", names->len ? ", " : "",
+                     name ? name : string_member(item, "policy"));
+    }
+}
+
+/* Appends the names of the users' policies that depend on objects' tags, which only `admin` can
+ * see. Prints an error and returns false on failure. */
+static bool find_tag_readers(struct client *admin, struct buf *names)
+{
+    SCOPED_BUF why = {};
+    SCOPED_JSON *lists = accounts_call(admin, &(struct accounts_call){.retries = true}, &why);
+    if (!lists) {
+        output_error("could not check the users' policies: %s", buf_text(&why));
+        return false;
+    }
+
+    json_each(lists, add_tag_readers, names);
+    return true;
+}
+
 /* Each token gets a new access key, so that it can be revoked without the others. */
 static bool add_access_key(struct client *admin, const struct offsite_options *options,
                            struct offsite_token *token)
 {
     SCOPED_ACCOUNT_TEXT wanted = {}, stored = {};
     if (options->restore) {
-        if (!options->without_tags && !restore_find_tag_readers(admin, &token->tag_readers))
+        if (!options->without_tags && !find_tag_readers(admin, &token->tag_readers))
             return false;
         wanted.permissions = RESTORE_KEY_PERMISSIONS;
         buf_adds(&wanted.prefixes, RESTORE_KEY_PREFIXES);

@@ -6,16 +6,18 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <pwd.h>
+#include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/alloc.h"
 #include "tools/larder/server/disks/bucket_folders.h"
-#include "tools/larder/server/disks/lock_holder.h"
 #include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/disks/probe.h"
 #include "tools/larder/server/files.h"
@@ -139,11 +141,41 @@ static bool is_used_over_nfs(int dir_fd)
     return is_used;
 }
 
+/* A line of /proc/locks reads "1: FLOCK  ADVISORY  WRITE PID MAJOR:MINOR:INODE 0 EOF". */
+#define EXCLUSIVE_LOCK ": FLOCK  ADVISORY  WRITE "
+
+/* Returns the process that holds an exclusive flock() on `fd`, or 0 if the kernel does not show it,
+ * for example because it runs in another container. No system call reports the holder. */
+static pid_t find_lock_holder(int fd)
+{
+    struct stat info;
+    if (fstat(fd, &info))
+        return 0;
+
+    char file[64];
+    (void)snprintf(file, sizeof file, " %02x:%02x:%ju ", major(info.st_dev), minor(info.st_dev),
+                   (uintmax_t)info.st_ino);
+
+    FILE *locks = fopen("/proc/locks", "re");
+    if (!locks)
+        return 0;
+
+    char line[256];
+    long holder = 0;
+    while (!holder && fgets(line, sizeof line, locks)) {
+        const char *kind = strstr(line, EXCLUSIVE_LOCK);
+        if (kind && strstr(line, file))
+            holder = strtol(kind + strlen(EXCLUSIVE_LOCK), NULL, 10);
+    }
+    (void)fclose(locks);
+    return holder > 0 ? (pid_t)holder : 0;
+}
+
 /* Names the process that has locked the directory. A store outlives its terminal, so its user may
  * have no other way to find it. */
 static void report_other_server(int dir_fd, const char *path)
 {
-    pid_t holder = lock_holder_find(dir_fd);
+    pid_t holder = find_lock_holder(dir_fd);
     if (holder)
         output_error("another 'larder server' is using %s. Stop it first, with its service "
                      "manager or with 'kill %d'",
