@@ -48,7 +48,8 @@ unit-threads: unit-threads-build
 
 # The model calls the real ownership rule through this library. python3 cannot load it with sanitizers.
 JUDGE := build/model/judge.so
-$(JUDGE): tests/model/judge.c master/volumes/owners/ownership.c common/format/owner.c common/base/buf.c $(filter %.h,$(call sources,common)) master/volumes/owners/ownership.h
+$(JUDGE): tests/model/judge.c master/volumes/owners/ownership.c common/format/owner.c common/base/buf.c \
+		common/base/alloc.c $(filter %.h,$(call sources,common)) master/volumes/owners/ownership.h
 	@mkdir -p $(@D)
 	$(Q)$(COMPILER) $(ALL_CPPFLAGS) $(STANDARD) -O2 $(WARN) -fPIC -shared -o $@ $(filter %.c,$^)
 model: $(JUDGE)
