@@ -20,7 +20,6 @@
 #include "master/replicas/evidence.h"
 #include "master/replicas/place_replicas.h"
 #include "master/volumes/forms.h"
-#include "master/volumes/volumes.h"
 
 struct rebalance {
     struct edit edit;

@@ -8,7 +8,6 @@
 #include "volume/disk/subvolume.h"
 #include "volume/disk/subvolumes.h"
 #include "volume/objects/checksum_file.h"
-#include "volume/objects/checksums.h"
 
 enum status late_md5_read_digest(const struct store_op *op, const struct store_object *object,
                                  char digest[BLOCK_DIGEST_HEX + 1])

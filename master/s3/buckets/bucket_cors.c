@@ -4,7 +4,6 @@
 
 #include "common/format/xml.h"
 #include "master/buckets/cors_rules.h"
-#include "master/config.h"
 #include "master/context.h"
 #include "master/http/cors.h"
 #include "master/http/sandbox.h"

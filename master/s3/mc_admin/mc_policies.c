@@ -7,7 +7,6 @@
 #include "common/base/loop.h"
 #include "master/s3/mc_admin/mc_call.h"
 #include "master/s3/mc_admin/permissions.h"
-#include "master/s3/minio.h"
 #include "master/s3/s3.h"
 
 /*

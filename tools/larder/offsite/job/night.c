@@ -14,7 +14,6 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
-#include "tools/larder/offsite/copy/night_rules.h"
 #include "tools/larder/offsite/copy/state.h"
 #include "tools/larder/offsite/job/holds.h"
 #include "tools/larder/offsite/job/key_batch.h"

@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
-#include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
