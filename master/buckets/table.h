@@ -46,7 +46,7 @@ struct buckets *buckets_new(struct master *master) MUST_CHECK;
 void buckets_free(struct buckets *buckets);
 /* Reads one bucket's entries again, or all if `name` is NULL. This is the `buckets` callback of
  * struct index_options. */
-bool buckets_load(void *buckets, struct ldb *db, const char *name);
+bool buckets_load(void *arg, struct ldb *db, const char *name);
 
 /* Returns the position of the first entry whose name is not less than `name`. */
 size_t bucket_list_position(const struct bucket_list *list, const char *name, size_t len);

@@ -77,8 +77,10 @@ static bool find_socket(int netlink, const union endpoint *local, const union en
         struct nlmsghdr head;
         struct inet_diag_msg body; /* recv() drops the attributes that follow. */
     } response = {};
-    if (send(netlink, &request, sizeof request, 0) < 0 ||
-        recv(netlink, &response, sizeof response, 0) < 0)
+    if (send(netlink, &request, sizeof request, 0) < 0)
+        return false;
+    /* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection) */
+    if (recv(netlink, &response, sizeof response, 0) < 0)
         return false;
 
     /* If no such connection exists, the kernel describes any socket that listens on `local`. */

@@ -245,7 +245,7 @@ static bool write_entry(const struct record_cache *cache, union draft *draft, co
     else if (name_dirs(key, entry->dirs))
         return false;
 
-    char *at = mempcpy(entry->bytes, key->bytes, key->len);
+    char *at = mempcpy(draft->bytes + offsetof(struct entry, bytes), key->bytes, key->len);
     if (view->generation)
         at = mempcpy(at, &view->generation, sizeof view->generation);
     for (const char *hex = view->md5; *hex; hex += 2)

@@ -23,7 +23,7 @@ struct worker;
 
 /* Loads the map from the index's entry. This is the `shards` callback of struct index_options.
  * Returns false if the map could not be loaded. */
-bool shards_load_map(void *shards, const char *text, bool restored);
+bool shards_load_map(void *arg, const char *text, bool restored);
 
 /*
  * Returns false if the store has never had a second shard.
@@ -98,7 +98,7 @@ void shards_release(struct shards *shards);
 
 /* Copies the address of the shard's master, or of its leader if it has several. Returns false if
  * the shard is down or has no known address. */
-bool shards_address(struct shards *shards, unsigned shard, char address[SHARD_ADDRESS]) MUST_CHECK;
+bool shards_address(struct shards *shards, unsigned name, char address[SHARD_ADDRESS]) MUST_CHECK;
 
 /* shards_why() explains to a client why a shard is unavailable. A `shard` of 0 means this one. It
  * writes the message to `text` and returns `text`. */

@@ -224,22 +224,22 @@ bool volumes_unresponsive(struct volumes *, const char *location)
     return volume_at(location)->lost;
 }
 
-bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t most,
+bool volumes_lookup(struct volumes *volumes, const struct key *key, size_t wanted,
                     const char *const *locations, size_t count, struct buf *text,
-                    struct replica_status *copies, uint64_t *memo)
+                    struct replica_status *replicas, uint64_t *memo)
 {
     struct ranked *ranked;
-    size_t wanted = 0;
+    size_t found = 0;
     for (size_t i = 0; i < count; i++) {
         buf_adds(text, i ? "," : "");
-        copies[i] = (struct replica_status){.offset = text->len,
-                                            .state = volume_at(locations[i])->state,
-                                            .lagging = volume_at(locations[i])->hesitates};
+        replicas[i] = (struct replica_status){.offset = text->len,
+                                              .state = volume_at(locations[i])->state,
+                                              .lagging = volume_at(locations[i])->hesitates};
         volumes_add_address(volumes, locations[i], text);
-        copies[i].len = text->len - copies[i].offset;
+        replicas[i].len = text->len - replicas[i].offset;
     }
     *memo = 1;
-    bool same = volumes_wanted(volumes, key, most, &ranked, &wanted) == ST_OK && wanted == count;
+    bool same = volumes_wanted(volumes, key, wanted, &ranked, &found) == ST_OK && found == count;
     for (size_t i = 0; i < count && same; i++)
         same = strcmp(ranked[i].location, locations[i]) == 0;
     free(ranked);

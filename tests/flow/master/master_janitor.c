@@ -30,12 +30,12 @@ static struct {
 } repairs;
 
 void repair_key_start(struct worker *worker, struct loop *home, struct attempts *,
-                      const struct key *key, bool copies,
+                      const struct key *key, bool fix_replicas,
                       void (*done)(void *arg, enum repair_key_result end), void *arg)
 {
     ck_assert_ptr_eq(worker, &fake_worker);
     ck_assert_ptr_eq(home, fake_worker.loop);
-    repairs.repairs += copies;
+    repairs.repairs += fix_replicas;
     ck_assert_int_gt(strcmp(key->bytes, repairs.last), 0); /* Each key comes once, in order. */
     memcpy(repairs.last, key->bytes, key->len + 1);
     repairs.started++;

@@ -33,11 +33,11 @@ static const char *const on_a_and_c[] = {"a:1", "c:1"};
 static const struct config config = {.replicas = 2, .min_replicas = 2};
 static struct master master = {.config = &config};
 
-bool cluster_running_master(struct cluster *, size_t i, struct cluster_master *peer)
+bool cluster_running_master(struct cluster *, size_t i, struct cluster_master *master)
 {
     if (i >= (size_t)ROW_COUNT(masters))
         return false;
-    (void)snprintf(peer->address, sizeof peer->address, "%s", masters[i]);
+    (void)snprintf(master->address, sizeof master->address, "%s", masters[i]);
     return true;
 }
 

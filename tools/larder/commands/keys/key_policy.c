@@ -90,7 +90,8 @@ static bool show(const struct json *list, const char *name, bool json, struct bu
 static bool read_document(const char *path, struct buf *text, struct buf *why)
 {
     char bytes[POLICY_DOCUMENT_MAX + 1];
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    bool is_stdin = strcmp(path, "-") == 0;
+    FILE *file = is_stdin ? stdin : fopen(path, "re");
     size_t len = file ? fread(bytes, 1, sizeof bytes, file) : 0;
 
     const char *fault = NULL;
@@ -103,7 +104,7 @@ static bool read_document(const char *path, struct buf *text, struct buf *why)
     if (fault)
         buf_addf(why, "cannot read the policy in %s: %s", path, fault);
 
-    if (file && file != stdin)
+    if (file && !is_stdin)
         (void)fclose(file);
     return !fault;
 }

@@ -182,7 +182,7 @@ static enum batch_result read_headers(struct batch_job *job, const struct key *k
 static bool has_lines(const struct buf *text, const struct buf *lines)
 {
     for (const char *at = buf_text(lines), *end; (end = strchr(at + 1, '\n')); at = end)
-        if (!memmem(text->data, text->len, at, (size_t)(end + 1 - at)))
+        if (!memmem(buf_text(text), text->len, at, (size_t)(end + 1 - at)))
             return false;
     return true;
 }

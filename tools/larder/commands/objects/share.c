@@ -108,7 +108,7 @@ static const char *parse_lifetime(const char *text, unsigned long long *ms)
 {
     size_t len = strlen(text);
     bool is_duration = !quantity_parse(QUANTITY_DURATION, text, len, ms);
-    if (is_duration && (quantity_has_unit(text, len) || *ms >= 60 * 1000))
+    if (is_duration && (quantity_has_unit(text, len) || *ms / 1000 >= 60))
         return NULL;
 
     uint64_t now_ms = loop_wall_ms(), end_ms;
