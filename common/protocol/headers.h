@@ -26,6 +26,7 @@
 #define HEADER_CHECKPOINT       "Larder-Checkpoint"
 #define HEADER_DELETE_MARKER    "Larder-Delete-Marker"
 #define HEADER_IF_EPOCH         "Larder-If-Epoch"
+#define HEADER_KEEP_EXISTING    "Larder-Keep-Existing" /* This means "If-None-Match: *". */
 #define HEADER_MOVED            "Larder-Moved"
 #define HEADER_MOVED_REPLICAS   "Larder-Moved-Replicas"
 #define HEADER_NATIVE_PORT      "Larder-Native-Port"
