@@ -44,7 +44,8 @@ class LittleMemory(ServerTest):
                 break
 
         self.store.await_output("[master] exited with status 1; starting it again")
-        self.store.until("the master is back", lambda: self.store.request("GET", "/admin/ready").status == 200)
+        self.store.until("the master is back",
+                         lambda: self.store.request("GET", "/admin/ready").status == 200)
         self.assert_readable(self.store, self.stored)
 
     def test_oversized_requests_end_no_server(self):
