@@ -39,7 +39,7 @@ WATCHERS = {
     "close-reserve": [("test_bad_days.BadDaysTest",
                        "test_versions_and_locks_can_be_changed_in_a_full_store")],
     "prune-too-early": PRUNING,
-    "prune-revived-file": PRUNING,
+    "prune-revived-file": [("test_offsite_pruning.Pruning", "test_a_file_that_only_a_round_names_is_kept")],
     "prune-held-night": PRUNING,
 }
 

@@ -397,3 +397,10 @@ class Pruning(ServerTest):
         self.assertEqual(len(self.model.lists), 2)
         self.assertCountEqual(files_in(self.target), set(tags_of(self.model.states[self.model.lists[-1]])))
         self.restore_every_state()
+
+    def test_a_file_that_only_a_round_names_is_kept(self):
+        for key in self.earlier:
+            self.put(key)
+        self.set_keep(3)
+        self.continuous_rounds()
+        self.restore_every_state()
