@@ -31,7 +31,7 @@ static const char *const on_b[] = {"b:1", "b:2"};
 static const char *const on_a_and_c[] = {"a:1", "c:1"};
 
 static const struct config config = {.replicas = 2, .min_replicas = 2};
-static struct master master = {.config = &config};
+static struct master this_master = {.config = &config};
 
 bool cluster_running_master(struct cluster *, size_t i, struct cluster_master *master)
 {
@@ -47,7 +47,7 @@ static void setup(void)
     be_quiet();
     fake_now += 3600000; /* Any warning of an earlier test has ended. */
     volumes = volumes_new(1, 600000);
-    master.volumes = volumes;
+    this_master.volumes = volumes;
     for (size_t i = 0; i < (size_t)ROW_COUNT(names); i++) {
         struct volume_facts facts;
         ck_assert(!volumes_facts(volumes, names[i], &facts));
@@ -60,7 +60,7 @@ static void setup(void)
 static enum one_machine_verdict judge(struct one_machine_upload *upload,
                                       const char *const locations[2])
 {
-    return one_machine_judge(&master, upload, locations, 2);
+    return one_machine_judge(&this_master, upload, locations, 2);
 }
 
 TEST(an_upload_on_two_machines_is_published_at_once)
@@ -69,7 +69,7 @@ TEST(an_upload_on_two_machines_is_published_at_once)
 
     ck_assert_int_eq(judge(&upload, on_a_and_c), ONE_MACHINE_PUBLISH);
 
-    ck_assert(!one_machine_warns(&master, "b:3000"));
+    ck_assert(!one_machine_warns(&this_master, "b:3000"));
 }
 
 TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
@@ -78,8 +78,8 @@ TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
 
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
 
-    ck_assert(one_machine_warns(&master, "b:3000"));
-    ck_assert(!one_machine_warns(&master, "a:3000"));
+    ck_assert(one_machine_warns(&this_master, "b:3000"));
+    ck_assert(!one_machine_warns(&this_master, "a:3000"));
     one_machine_release();
 }
 
@@ -101,7 +101,7 @@ TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
     /* The warning ends some time after the last upload. */
     one_machine_release();
     fake_now += SENT_WARNING_MS + 5000;
-    ck_assert(!one_machine_warns(&master, "b:3000"));
+    ck_assert(!one_machine_warns(&this_master, "b:3000"));
 }
 
 /* The reply may have come from "b", whose own failing probe does not keep it from being wiped. */
@@ -114,14 +114,14 @@ TEST(a_reply_counts_only_for_the_machine_of_its_warning)
     /* The upload on "b" can neither use that reply nor take over the warning about "a". */
     ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_FAIL);
     ck_assert(!upload_on_b.keeps_warning);
-    ck_assert(one_machine_warns(&master, "b:3000"));
+    ck_assert(one_machine_warns(&this_master, "b:3000"));
     ck_assert_int_eq(judge(&upload_on_a, on_a), ONE_MACHINE_PUBLISH);
     one_machine_release();
 
     /* Once the first upload has ended, a new warning about "b" begins, without the old reply. */
     ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_WAIT);
-    ck_assert(one_machine_warns(&master, "a:3000"));
-    ck_assert(!one_machine_warns(&master, "b:3000"));
+    ck_assert(one_machine_warns(&this_master, "a:3000"));
+    ck_assert(!one_machine_warns(&this_master, "b:3000"));
     one_machine_note_reply(0);
     ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_WAIT);
     one_machine_release();
@@ -161,8 +161,8 @@ TEST(a_warning_without_a_reply_counts_after_38_seconds)
      * warned. */
     one_machine_release();
     fake_now += SENT_WARNING_MS - 1;
-    ck_assert(one_machine_warns(&master, "b:3000"));
-    ck_assert(!one_machine_warns(&master, "d:3000"));
+    ck_assert(one_machine_warns(&this_master, "b:3000"));
+    ck_assert(!one_machine_warns(&this_master, "d:3000"));
 }
 
 TEST(a_warned_master_reports_only_an_unbroken_failure)
