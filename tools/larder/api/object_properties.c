@@ -5,11 +5,11 @@
 #include <string.h>
 
 #include "common/base/json_writer.h"
-#include "common/format/objects/tags.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/buckets/settings.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/api/tagging_document.h"
 
 const char *object_properties_part(const struct xml *parent, const char *name)
 {
@@ -93,22 +93,12 @@ bool object_properties_set_tags(struct client *client, const struct key *key,
                                 const struct buf *tags, struct buf *why)
 {
     SCOPED_BUF document = {};
-    struct tag tag;
     if (!has_properties(key)) {
         buf_adds(why, ": only an object in a bucket can have tags");
         return false;
     }
 
-    buf_adds(&document, "<Tagging><TagSet>");
-    for (size_t at = 0; tags_next(buf_text(tags), tags->len, &at, &tag);) {
-        buf_adds(&document, "<Tag><Key>");
-        xml_add_text(&document, tag.key, strlen(tag.key));
-        buf_adds(&document, "</Key><Value>");
-        xml_add_text(&document, tag.value, strlen(tag.value));
-        buf_adds(&document, "</Value></Tag>");
-    }
-    buf_adds(&document, "</TagSet></Tagging>");
-
+    (void)tagging_document_add(&document, buf_text(tags), tags->len);
     return bucket_route_change(client, "PUT", key->bytes + 1, "tagging", &document, why);
 }
 

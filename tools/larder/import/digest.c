@@ -5,6 +5,7 @@
 
 #include "common/base/hashes/crc.h"
 #include "common/base/json.h"
+#include "common/base/json_writer.h"
 #include "common/format/xml.h"
 
 static uint64_t digest_text(uint64_t seed, const char *text)
@@ -43,4 +44,11 @@ uint64_t import_digest(const struct buf *document)
         sum = digest_xml(root);
     digest_json(&sum, "", json);
     return sum;
+}
+
+uint64_t import_digest_json(const struct json *value)
+{
+    SCOPED_BUF text = {};
+    json_add_value(&text, value);
+    return import_digest(&text);
 }

@@ -13,6 +13,7 @@
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
 #include "common/protocol/import_claim.h"
+#include "tools/larder/api/tagging_document.h"
 #include "tools/larder/import/description.h"
 #include "tools/larder/import/expiry.h"
 #include "tools/larder/import/job.h"
@@ -148,16 +149,7 @@ static void add_hold(struct buf *out, const struct description *original)
 static void add_tags(struct buf *out, const struct description *original)
 {
     const struct buf *tags = &original->values[OF_TAGS];
-    struct tag tag;
-    buf_adds(out, "<Tagging><TagSet>");
-    for (size_t at = 0; tags_next(buf_text(tags), tags->len, &at, &tag);) {
-        buf_adds(out, "<Tag><Key>");
-        xml_add_text(out, tag.key, strlen(tag.key));
-        buf_adds(out, "</Key><Value>");
-        xml_add_text(out, tag.value, strlen(tag.value));
-        buf_adds(out, "</Value></Tag>");
-    }
-    buf_adds(out, "</TagSet></Tagging>");
+    (void)tagging_document_add(out, buf_text(tags), tags->len);
 }
 
 static const struct {

@@ -395,19 +395,12 @@ static void put_statements(struct statement *all, size_t count, bool trusts_sour
     }
 }
 
-static uint64_t digest_statement(const struct json *statement)
-{
-    SCOPED_BUF text = {};
-    json_add_value(&text, statement);
-    return import_digest(&text);
-}
-
 static bool has_statement(const struct json *policy, const struct json *statement)
 {
-    uint64_t digest = digest_statement(statement);
+    uint64_t digest = import_digest_json(statement);
     const struct json *other;
     for (size_t i = 0; (other = policy_item(json_member(policy, "Statement"), i)); i++)
-        if (digest_statement(other) == digest)
+        if (import_digest_json(other) == digest)
             return true;
     return false;
 }

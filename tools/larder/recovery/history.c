@@ -324,22 +324,11 @@ static enum status place_version(struct recovery_history *history, const struct 
                  (struct history_entry){home, record, version->reread, false, version->is_known});
 }
 
-static void name_hidden(const struct key *home)
+static void print_problem(const struct key *home, const char *problem)
 {
     SCOPED_BUF name = {};
     history_full_name(&name, home);
-    output_error(
-        "%s: a file that is not served may be newer; see larder-recovery(7), 'Extra files'",
-        buf_text(&name));
-}
-
-static void name_abandoned(const struct key *home)
-{
-    SCOPED_BUF name = {};
-    history_full_name(&name, home);
-    output_error("%s: left out a version, because only disks that missed a takeover have it; see "
-                 "larder-recovery(7), 'A machine returns'",
-                 buf_text(&name));
+    output_error("%s: %s", buf_text(&name), problem);
 }
 
 /* Prints why a coded object cannot be read, and how to recover it. Once clients have written, a
@@ -381,9 +370,11 @@ enum status history_add(struct recovery_history *history, struct scan_group *gro
     record_init(&resolution->record); /* `version` owns the record now. */
 
     if (!st && resolution->may_hide_newer)
-        name_hidden(&group->key);
+        print_problem(&group->key, "a file that is not served may be newer; see "
+                                   "larder-recovery(7), 'Extra files'");
     if (!st && resolution->may_be_abandoned)
-        name_abandoned(&group->key);
+        print_problem(&group->key, "left out a version, because only disks that missed a takeover "
+                                   "have it; see larder-recovery(7), 'A machine returns'");
     if (!st && resolution->lacks_fragments) {
         history->unreadable_count++;
         if (history->unreadable_count <= UNREADABLE_SHOWN)

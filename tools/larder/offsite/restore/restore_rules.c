@@ -213,13 +213,6 @@ void restore_policy_without_tags(const char *policy, struct buf *out)
 
 /* --- Buckets that exist --- */
 
-static uint64_t digest_of(const struct json *statement)
-{
-    SCOPED_BUF text = {};
-    json_add_value(&text, statement);
-    return import_digest(&text);
-}
-
 /* Returns whether the policy has this Deny statement. The same Deny without its conditions counts
  * too, because it denies at least as much. */
 static bool has_deny(const struct json *policy, const struct json *deny)
@@ -229,9 +222,9 @@ static bool has_deny(const struct json *policy, const struct json *deny)
     json_each(deny, put_unless_condition, &unconditional);
     json_close_object(&unconditional);
 
-    uint64_t same = digest_of(deny), stricter = import_digest(&unconditional);
+    uint64_t same = import_digest_json(deny), stricter = import_digest(&unconditional);
     for (size_t i = 0; statement_at(policy, i); i++) {
-        uint64_t digest = digest_of(statement_at(policy, i));
+        uint64_t digest = import_digest_json(statement_at(policy, i));
         if (digest == same || digest == stricter)
             return true;
     }

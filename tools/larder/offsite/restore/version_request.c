@@ -16,6 +16,7 @@
 #include "common/http/http_head.h"
 #include "common/protocol/ciphertext.h"
 #include "common/protocol/import_claim.h"
+#include "tools/larder/api/tagging_document.h"
 
 enum {
     /* A request's head also has the key, the signature and the headers of the HTTP client. */
@@ -191,21 +192,6 @@ static bool add_acl(const struct building *building)
     return true;
 }
 
-static bool add_tagging_document(struct buf *out, const char *tags, size_t len)
-{
-    struct tag tag;
-    size_t at = 0;
-    buf_adds(out, "<Tagging><TagSet>");
-    while (tags_next(tags, len, &at, &tag)) {
-        buf_adds(out, "<Tag>");
-        add_element(out, "Key", tag.key);
-        add_element(out, "Value", tag.value);
-        buf_adds(out, "</Tag>");
-    }
-    buf_adds(out, "</TagSet></Tagging>");
-    return at >= len;
-}
-
 /* This comes last, because the tags go into a header only if they fit beside the others. */
 static bool add_tags(const struct building *building)
 {
@@ -221,7 +207,7 @@ static bool add_tags(const struct building *building)
     if (place != PLACE_NATIVE && size <= HEADERS_SIZE_MAX)
         buf_addf(&request->headers, "x-amz-tagging: %.*s\n", (int)len, tags);
     else if (place >= PLACE_CLOSED)
-        return add_tagging_document(&request->tagging, tags, len);
+        return tagging_document_add(&request->tagging, tags, len);
     else
         request->drops_tags = true;
     return true;

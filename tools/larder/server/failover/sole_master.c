@@ -41,7 +41,7 @@ static bool has_entry(struct ldb *db, const char *prefix)
     ldb_iter_seek(iter, prefix, strlen(prefix));
 
     const char *key = ldb_iter_valid(iter) ? ldb_iter_key(iter, &len) : "";
-    bool found = len >= strlen(prefix) && memcmp(key, prefix, strlen(prefix)) == 0;
+    bool found = text_begins_with(key, len, prefix);
     ldb_iter_free(iter);
     return found;
 }

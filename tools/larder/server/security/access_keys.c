@@ -20,7 +20,7 @@ enum {
     REPORT_MS = 10000   /* Shorter failures, such as during an election, are not reported. */
 };
 
-static bool is_imported(const struct machine *machine)
+bool access_keys_are_imported(const struct machine *machine)
 {
     return machine->members->settings[SETTING_CREDENTIALS][0];
 }
@@ -79,7 +79,8 @@ void access_keys_add_options(const struct machine *machine, struct child *child)
     if (!machine->members->secured)
         return;
 
-    child_add(child, "--credentials-role=%s", is_imported(machine) ? "import" : "mirror");
+    child_add(child, "--credentials-role=%s",
+              access_keys_are_imported(machine) ? "import" : "mirror");
     access_keys_find_previous_secret(machine, &previous);
     if (previous.len)
         child_add(child, "--previous-secret=%s", buf_text(&previous));
@@ -158,7 +159,8 @@ void access_keys_sync(struct machine *machine)
 {
     struct access_keys *keys = &machine->access_keys;
     struct mirror mirror = {.path = machine->paths.credentials,
-                            .source = is_imported(machine) ? SOURCE_IMPORT : SOURCE_MIRROR,
+                            .source =
+                                access_keys_are_imported(machine) ? SOURCE_IMPORT : SOURCE_MIRROR,
                             .post = post,
                             .arg = machine};
     if (!machine->members->secured || loop_now_ms() < keys->retry_ms)

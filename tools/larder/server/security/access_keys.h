@@ -27,6 +27,9 @@ struct access_keys {
     bool has_reported;           /* The present failure has been printed. */
 };
 
+/* Returns whether the machine's file is the operator's own, instead of the mirror. */
+bool access_keys_are_imported(const struct machine *machine) MUST_CHECK;
+
 /* If the cluster secret differs from `last`, that of the last start, this keeps the old one until
  * the access keys have been encrypted again. Call it before the token is written. */
 bool access_keys_keep_secret(const struct machine *machine, const struct buf *last) MUST_CHECK;

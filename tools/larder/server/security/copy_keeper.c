@@ -37,16 +37,11 @@ static bool has_secrets_dir(const struct machine *machine)
     return machine->members->secured && machine->secrets.path[0];
 }
 
-static bool has_own_credentials(const struct machine *machine)
-{
-    return machine->members->settings[SETTING_CREDENTIALS][0];
-}
-
 /* Returns the revision of the accounts that read_accounts() would get. */
 static uint64_t accounts_revision(const struct machine *machine)
 {
     const struct access_keys *keys = &machine->access_keys;
-    return has_own_credentials(machine) ? keys->latest_revision : keys->revision;
+    return access_keys_are_imported(machine) ? keys->latest_revision : keys->revision;
 }
 
 /* Reads the store's accounts, as far as the machine knows them. The operator's own credentials file
@@ -54,7 +49,7 @@ static uint64_t accounts_revision(const struct machine *machine)
 static bool read_accounts(struct machine *machine, struct buf *accounts)
 {
     SCOPED_BUF why = {};
-    if (has_own_credentials(machine))
+    if (access_keys_are_imported(machine))
         return access_keys_merge(machine, accounts, &why);
     if (!machine->access_keys.has_synced)
         return durable_read(AT_FDCWD, machine->paths.credentials, accounts) == ST_OK;
