@@ -347,23 +347,6 @@ static enum status volume_scrub(struct http_fetcher *fetcher, const char *volume
     return ST_PEER;
 }
 
-static struct json *volume_scrub_within(struct http_fetcher *fetcher, const char *volume,
-                                        unsigned ms)
-{
-    SCOPED_BUF url = {};
-    url_begin(&url, volume, ROUTE_SCRUB);
-    struct http_call_spec spec = request("GET", &url);
-    spec.timeout_ms = spec.name_timeout_ms = ms;
-
-    enum status st = http_fetch(fetcher, &spec);
-    if (st || http_fetch_status(fetcher) != 200)
-        return NULL;
-
-    size_t len;
-    const char *text = http_fetch_body(fetcher, &len);
-    return json_parse(text, len, NULL);
-}
-
 /* For this path, nginx returns 404 or a directory listing. */
 enum status volume_get_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
                               struct volume_health *health, char *why)
@@ -403,7 +386,18 @@ enum status volume_get_scrub(struct http_fetcher *fetcher, const char *volume,
 bool volume_get_scrub_within(struct http_fetcher *fetcher, const char *volume, unsigned ms,
                              struct scrub_report *report)
 {
-    SCOPED_JSON *json = volume_scrub_within(fetcher, volume, ms);
+    SCOPED_BUF url = {};
+    url_begin(&url, volume, ROUTE_SCRUB);
+    struct http_call_spec spec = request("GET", &url);
+    spec.timeout_ms = spec.name_timeout_ms = ms;
+
+    enum status st = http_fetch(fetcher, &spec);
+    if (st || http_fetch_status(fetcher) != 200)
+        return false;
+
+    size_t len;
+    const char *text = http_fetch_body(fetcher, &len);
+    SCOPED_JSON *json = json_parse(text, len, NULL);
     *report = scrub_report_read(json);
     return json != NULL;
 }

@@ -586,8 +586,7 @@ static void find_withheld(struct follower *follower, const struct extras *extras
 static void follow_others(struct follower *follower, const struct extras *extras)
 {
     if (follows_others(follower))
-        (void)!withheld_follow_others(&follower->withheld, extras, &follower->remotes,
-                                      &follower->prefix);
+        withheld_follow_others(&follower->withheld, extras, &follower->remotes, &follower->prefix);
     else if (follower->history.is_continued && !follower->listings_disagree)
         find_withheld(follower, extras);
 }

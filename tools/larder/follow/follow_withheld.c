@@ -75,7 +75,7 @@ static void on_changed_object(void *arg, const char *name)
         buf_addf(&others->names, "%s\n", name);
 }
 
-bool withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
+void withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
                             struct rclone_remotes *remotes, const struct buf *prefix)
 {
     struct others others = {withheld, extras, {}};
@@ -89,19 +89,13 @@ bool withheld_follow_others(const struct withheld *withheld, const struct extras
             buf_addf(&others.names, "%s\n", buf_text(&name));
     }
     extras_log_names(&others.names, prefix, "removing");
-    bool has_deleted = removed_add(remotes, &others.names, RCLONE_KEEP);
+    (void)!removed_add(remotes, &others.names, RCLONE_KEEP);
 
     /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);
-    bool has_copied = true;
-    if (extras->common_count) {
-        has_copied = rclone_list_differences(remotes, on_changed_object, &others);
-        if (has_copied)
-            has_copied = rclone_copy(remotes, &others.names, RCLONE_OVERWRITE);
-    }
-
+    if (extras->common_count && rclone_list_differences(remotes, on_changed_object, &others))
+        (void)!rclone_copy(remotes, &others.names, RCLONE_OVERWRITE);
     buf_free(&others.names);
-    return has_deleted && has_copied;
 }
 
 void withheld_forget(struct withheld *withheld)

@@ -36,8 +36,8 @@ void withheld_finish(struct withheld *withheld);
 bool withheld_has(const struct withheld *withheld, const char *name) MUST_CHECK;
 
 /* Moves the seen extras aside and copies the objects that differ, except for the withheld keys.
- * `prefix` is that of the source's keys. */
-bool withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
-                            struct rclone_remotes *remotes, const struct buf *prefix) MUST_CHECK;
+ * `prefix` is that of the source's keys. It does not tell the caller about a failure. */
+void withheld_follow_others(const struct withheld *withheld, const struct extras *extras,
+                            struct rclone_remotes *remotes, const struct buf *prefix);
 
 void withheld_forget(struct withheld *withheld);

@@ -205,18 +205,16 @@ void offsite_outcome_note_progress(uint64_t copied)
     }
 }
 
-void offsite_outcome_note_round(enum outcome_state state)
+void offsite_outcome_note_round(void)
 {
     if (attempt.once)
         return;
 
     SCOPED_LOCK(&attempt.lock);
-    set_state(state);
-    if (state == OUTCOME_COMPLETE) {
-        buf_clear(&attempt.results);
-        buf_clear(&attempt.messages);
-        attempt.rclone_lines = 0;
-    }
+    set_state(OUTCOME_COMPLETE);
+    buf_clear(&attempt.results);
+    buf_clear(&attempt.messages);
+    attempt.rclone_lines = 0;
 }
 
 void offsite_outcome_forget_messages(void)

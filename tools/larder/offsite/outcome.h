@@ -39,7 +39,7 @@ void offsite_outcome_fail(const char *message);
 /* Begins to collect what the process prints and logs. */
 void offsite_outcome_begin(bool once);
 void offsite_outcome_note_progress(uint64_t copied);
-void offsite_outcome_note_round(enum outcome_state state);
+void offsite_outcome_note_round(void);
 /* Drops the messages so far, because their cause has ended. The record changes with the next error
  * or round. */
 void offsite_outcome_forget_messages(void);

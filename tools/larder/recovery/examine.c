@@ -616,20 +616,19 @@ static bool has_changed(const struct examiner *examiner, const struct fetched *b
 }
 
 /* Adds a finding if the index has lost the label, and check_label() has not reported that. */
-static enum status check_indexed_label(const struct fetched *fetched, struct findings *findings)
+static void check_indexed_label(const struct fetched *fetched, struct findings *findings)
 {
     const struct info *info = findings->at_alternate ? &fetched->alternate : &fetched->home;
     if (!info->has_lost_label || findings->unreadable)
-        return ST_OK;
+        return;
     for (size_t i = 0; i < findings->count; i++)
         if (findings->list[i].problem == PROBLEM_LABEL)
-            return ST_OK;
+            return;
 
     struct comparison comparison = {.findings = findings};
     add_finding(&comparison, PROBLEM_LABEL, replica_at(""), findings->generation,
                 "the index has lost the object's label. If its files have their attributes again, "
                 "rebuild the index; see larder-encryption(7), 'Lost labels'");
-    return ST_OK;
 }
 
 /* Makes one attempt to examine a key. Returns ST_BUSY if a record changed during the attempt. */
@@ -658,7 +657,7 @@ static enum status examine_once(struct examiner *examiner, const struct key *key
         examine_compare(examiner->options.inventory, records_of(&after), &examiner->fresh,
                         findings);
     if (!st && record != &absent)
-        st = check_indexed_label(&after, findings);
+        check_indexed_label(&after, findings);
 
     info_free(&before.home);
     info_free(&before.alternate);

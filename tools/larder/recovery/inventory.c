@@ -871,10 +871,14 @@ enum status inventory_update_unswept(struct inventory *inventory, struct client 
 
 /* --- Accessors --- */
 
-const char *const *inventory_volumes(const struct inventory *inventory, size_t *count)
+const char *const *inventory_volumes(const struct inventory *inventory)
 {
-    *count = inventory->count;
     return inventory->names;
+}
+
+size_t inventory_count(const struct inventory *inventory)
+{
+    return inventory->count;
 }
 
 const struct inventory_volume *inventory_volume(const struct inventory *inventory, size_t volume)

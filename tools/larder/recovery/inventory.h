@@ -121,7 +121,8 @@ enum status inventory_update_unswept(struct inventory *inventory, struct client 
 
 /* Returns the names of all volumes. Excluded volumes are included, because placement depends on
  * them. */
-const char *const *inventory_volumes(const struct inventory *inventory, size_t *count);
+const char *const *inventory_volumes(const struct inventory *inventory);
+size_t inventory_count(const struct inventory *inventory); /* Counts those volumes. */
 /* Returns a volume by its position in inventory_volumes(). */
 const struct inventory_volume *inventory_volume(const struct inventory *inventory, size_t volume);
 

@@ -68,9 +68,7 @@ struct metadata {
  * because a copy of a disk may lack its hidden directory. */
 static bool has_had_master(const struct inventory *inventory, const struct scan *scan)
 {
-    size_t count;
-    (void)inventory_volumes(inventory, &count);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < inventory_count(inventory); i++)
         if (inventory_volume(inventory, i)->has_owner)
             return true;
     return scan_has_larder_names(scan);

@@ -77,8 +77,7 @@ static int64_t version_of(const struct json *list)
 static enum status lists_read(struct lists *lists, const struct inventory *inventory,
                               const char *store)
 {
-    size_t count;
-    (void)inventory_volumes(inventory, &count);
+    size_t count = inventory_count(inventory);
     *lists = (struct lists){.inventory = inventory,
                             .fetcher = response_fetcher_new(),
                             .by_volume = (struct json **)xcalloc(count + 1, sizeof(struct json *))};

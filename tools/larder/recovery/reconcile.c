@@ -672,10 +672,8 @@ static enum status report_unverified(const struct reconciler *reconciler)
 {
     const struct inventory *inventory = reconciler->options.inventory;
     enum status st = ST_OK;
-    size_t count;
-    (void)inventory_volumes(inventory, &count);
 
-    for (size_t i = 0; i < count && !st; i++) {
+    for (size_t i = 0; i < inventory_count(inventory) && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(inventory, i);
         bool was_trusted =
             volume->listed->unverified && !inventory_excludes(inventory, volume->name);

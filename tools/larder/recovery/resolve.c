@@ -85,7 +85,8 @@ struct resolver *resolver_new(const struct resolve_options *options)
 {
     struct resolver *resolver = xcalloc(1, sizeof *resolver);
     resolver->options = *options;
-    resolver->volumes = inventory_volumes(options->inventory, &resolver->volume_count);
+    resolver->volumes = inventory_volumes(options->inventory);
+    resolver->volume_count = inventory_count(options->inventory);
     resolver->trusted_have_all = unverified_trusted_have_all(options->inventory, options->replicas);
     resolver->ranked = xcalloc(resolver->volume_count + 1, sizeof *resolver->ranked);
     resolver->ranks = xcalloc(resolver->volume_count + 1, sizeof *resolver->ranks);

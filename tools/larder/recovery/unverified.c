@@ -25,8 +25,7 @@ static bool is_witness(const struct inventory *inventory, const struct inventory
 
 bool unverified_trusted_have_all(const struct inventory *inventory, unsigned replicas)
 {
-    size_t count, zones = 0, other_zones = 0;
-    (void)inventory_volumes(inventory, &count);
+    size_t count = inventory_count(inventory), zones = 0, other_zones = 0;
 
     /* Count each zone at its first volume. `other_zones` has those with more than witnesses. */
     for (size_t i = 0; i < count; i++) {

@@ -355,15 +355,13 @@ static bool are_addresses(const struct option_list *volumes)
 static bool volumes_agree(const struct rebalance *rebalance, struct client *client)
 {
     struct inventory *volumes;
-    size_t count;
     if (!rebalance->volumes.count)
         return true;
     if (inventory_fetch(&volumes, client, NULL))
         return false;
 
     bool agree = true;
-    (void)inventory_volumes(volumes, &count);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < inventory_count(volumes); i++) {
         const struct inventory_volume *volume = inventory_volume(volumes, i);
         if (volume->listed->now.state == VOLUME_DRAINING || is_listed(&rebalance->volumes, volume))
             continue;
@@ -420,12 +418,10 @@ static void print_summary(const struct rebalance *rebalance)
 static void report_down_volumes(struct client *client)
 {
     struct inventory *volumes;
-    size_t count;
     if (inventory_fetch(&volumes, client, NULL))
         return;
 
-    (void)inventory_volumes(volumes, &count);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < inventory_count(volumes); i++) {
         const struct inventory_volume *volume = inventory_volume(volumes, i);
         if (inventory_may_be_mistyped(volume))
             output_error(VOLUME_IS_DOWN ". " INVENTORY_IF_MISTYPED, volume->name, volume->name);

@@ -436,7 +436,7 @@ static bool is_given_up(const struct rebuild *rebuild, const char *name)
  * change the placement of objects. A volume that was given up stays given up. */
 static enum status write_volumes(struct rebuild *rebuild)
 {
-    size_t volumes, epoch_count;
+    size_t epoch_count;
     const struct epoch *epochs;
     const char *store = inventory_store(rebuild->inventory, &epochs, &epoch_count);
     const struct topology *topology = &rebuild->topology;
@@ -449,8 +449,7 @@ static enum status write_volumes(struct rebuild *rebuild)
         return newindex_add_volume_list(rebuild->index,
                                         json_member(topology->volume_list, "volumes"));
 
-    (void)inventory_volumes(rebuild->inventory, &volumes);
-    for (size_t i = 0; i < volumes && !st; i++) {
+    for (size_t i = 0; i < inventory_count(rebuild->inventory) && !st; i++) {
         const struct inventory_volume *volume = inventory_volume(rebuild->inventory, i);
         if (!is_given_up(rebuild, volume->name))
             st = newindex_add_volume(rebuild->index, rebuild->inventory, i);

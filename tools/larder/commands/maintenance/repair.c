@@ -441,11 +441,10 @@ static enum wait_result wait_for_volumes(struct repair_task *scrub, struct volum
 static enum wait_result scrub_volumes(struct repair_task *scrub)
 {
     struct inventory *volumes;
-    size_t count;
     if (inventory_fetch(&volumes, scrub->client, NULL))
         return WAIT_FAILED;
-    (void)inventory_volumes(volumes, &count);
 
+    size_t count = inventory_count(volumes);
     struct volume_scans scans = {.scrub = scrub,
                                  .fetcher = response_fetcher_new(),
                                  .list = xcalloc(count, sizeof *scans.list)};

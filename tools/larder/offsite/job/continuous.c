@@ -220,7 +220,7 @@ static bool handle_news(struct follower *follower, const struct watch_news *news
 
     if (!copy_job_note_complete(job, &news->time))
         return false;
-    offsite_outcome_note_round(OUTCOME_COMPLETE);
+    offsite_outcome_note_round();
     return true;
 }
 

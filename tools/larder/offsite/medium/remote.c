@@ -205,17 +205,15 @@ static bool run_listing(const struct remote *remote, struct rclone_call *call,
     return remote_read_lines(call, names, report_line, listing);
 }
 
-bool remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each, void *arg)
+void remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each, void *arg)
 {
     struct listing listing = {.folder = "", .each = each, .arg = arg};
     struct rclone_call call = {};
     remote_prepare_for_names(remote, &call, "lsf");
 
-    bool is_complete = run_listing(remote, &call, names, &listing);
-    if (!is_complete)
+    if (!run_listing(remote, &call, names, &listing))
         remote_fail(remote, &call, "look up the new files in", "");
     rclone_call_free(&call);
-    return is_complete;
 }
 
 static bool list_files(struct medium *medium, const char *folder, medium_listed *each, void *arg)

@@ -88,8 +88,7 @@ typedef bool remote_line_taker(void *arg, const char *line);
 bool remote_read_lines(struct rclone_call *call, const struct buf *names, remote_line_taker *each,
                        void *arg) MUST_CHECK;
 /* Reports those of the named files that TARGET has. `names` has a line for each. */
-bool remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each,
-                    void *arg) MUST_CHECK;
+void remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each, void *arg);
 /* Uploads the outgoing spool, and leaves its files there. */
 bool remote_send_spool(struct remote *remote) MUST_CHECK;
 /* Begins an upload of `size` bytes, for rclone_call_write(). */

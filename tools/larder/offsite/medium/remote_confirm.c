@@ -90,7 +90,7 @@ bool remote_confirm(struct medium *medium, struct sent_file **files, size_t coun
     struct lookup lookup = {files, count};
     qsort(files, count, sizeof(struct sent_file *), order_files);
     if (names.len)
-        (void)!remote_look_up(remote, &names, note_arrival, &lookup);
+        remote_look_up(remote, &names, note_arrival, &lookup);
 
     for (size_t i = 0; i < count; i++)
         remote->refused_size += files[i]->has_arrived ? 0 : files[i]->size + 1;
