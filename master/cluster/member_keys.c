@@ -35,7 +35,7 @@ static bool publish_position(struct publisher *publisher)
     struct cluster *cluster = publisher->cluster;
     char member[OPLOG_KEY_MAX];
     char position[OPLOG_KEY_MAX];
-    struct buf status = {};
+    SCOPED_BUF status = {};
     SCOPED_BUF value = {};
     int64_t lease = election_lease(cluster);
     if (!lease)
@@ -48,18 +48,15 @@ static bool publish_position(struct publisher *publisher)
     uint64_t synced = cluster->synced;
     roll_call_describe(cluster, synced, &status);
     if (lease == publisher->published_lease && buf_equal(&status, &publisher->published) &&
-        !cluster_etcd_is_full(cluster)) {
-        buf_free(&status);
+        !cluster_etcd_is_full(cluster))
         return true;
-    }
 
     position_write(&value, synced);
     const struct etcd_txn txn = {
         .puts = {{member, buf_text(&status), 0, lease}, {position, buf_text(&value), 0, 0}}};
     enum status st = etcd_txn(publisher->etcd, &txn, REQUEST_MS);
 
-    buf_free(&publisher->published);
-    publisher->published = status;
+    buf_assign(&publisher->published, &status);
     publisher->published_lease = st ? 0 : lease;
     publisher->read_revision = 0;
     return !st;

@@ -31,7 +31,7 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
 {
     const char *claim = oidc_options_claim(exchange->options);
     bool blames_token = result == EXCHANGE_INVALID || result == EXCHANGE_EXPIRED;
-    struct buf text = {};
+    SCOPED_BUF text = {};
 
     if (blames_token)
         buf_adds(&text, "The token is not valid: ");
@@ -49,8 +49,7 @@ static void fail(struct exchange *exchange, enum exchange_result result, const c
     }
 
     issuer_clean_text(&text);
-    buf_free(&exchange->why);
-    exchange->why = text;
+    buf_assign(&exchange->why, &text);
     exchange->done(exchange->arg, result);
 }
 

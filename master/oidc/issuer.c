@@ -83,7 +83,7 @@ static void run_refresh(void *arg)
 {
     struct issuer *issuer = ((struct issuer_wait *)arg)->issuer;
     struct discovery discovery;
-    struct buf problem = {};
+    SCOPED_BUF problem = {};
     if (issuer->tried_ms && clock_boot_ms() < issuer->tried_ms + PAUSE_MS)
         return;
 
@@ -99,8 +99,7 @@ static void run_refresh(void *arg)
 
     SCOPED_WRITE_LOCK(&issuer->lock);
     issuer->tried_ms = clock_boot_ms();
-    buf_free(&issuer->problem);
-    issuer->problem = problem;
+    buf_assign(&issuer->problem, &problem);
     if (keys) {
         json_free(issuer->keys);
         issuer->keys = keys;

@@ -123,7 +123,7 @@ static struct delivery *delivery_at(struct member_list *list, size_t volume);
 void member_list_update(struct member_list *list)
 {
     struct volumes *volumes = list->worker->master->volumes;
-    struct buf now = {}, given_up = {};
+    SCOPED_BUF now = {}, given_up = {};
 
     /* A master that may not know all volumes gets an empty list, which is never sent. */
     size_t count = has_all_volumes(list->worker->master) ? volumes_count(volumes) : 0;
@@ -148,16 +148,11 @@ void member_list_update(struct member_list *list)
         json_close_object(&now);
     }
 
-    if (buf_equal(&now, &list->volumes) && buf_equal(&given_up, &list->given_up)) {
-        buf_free(&now);
-        buf_free(&given_up);
+    if (buf_equal(&now, &list->volumes) && buf_equal(&given_up, &list->given_up))
         return;
-    }
 
-    buf_free(&list->volumes);
-    buf_free(&list->given_up);
-    list->volumes = now;
-    list->given_up = given_up;
+    buf_assign(&list->volumes, &now);
+    buf_assign(&list->given_up, &given_up);
 
     /* The version is the current time, but it rises even if the clock has gone backwards. */
     uint64_t wall_ms = loop_wall_ms();

@@ -39,7 +39,7 @@ void peers_free(struct peers *peers)
 
 void peers_set(struct peers *peers, const struct buf *list)
 {
-    struct buf addresses = {};
+    SCOPED_BUF addresses = {};
     SCOPED_JSON *json = json_parse(buf_text(list), list->len, NULL);
     const struct json *volumes = json_member(json, "volumes");
     for (size_t i = 0; i < json_count(volumes); i++) {
@@ -48,8 +48,7 @@ void peers_set(struct peers *peers, const struct buf *list)
     }
 
     SCOPED_LOCK(&peers->lock);
-    buf_free(&peers->addresses);
-    peers->addresses = addresses;
+    buf_assign(&peers->addresses, &addresses);
 }
 
 /* Returns true if `location` is the volume at `address`, or one of its subvolumes. */

@@ -131,11 +131,10 @@ enum status meta_votes_count(const struct meta_votes *votes, const struct record
 
 static void set_property(struct meta *meta, struct buf *text, const char *name, const char *value)
 {
-    struct buf lines = {};
+    SCOPED_BUF lines = {};
     properties_omit(&lines, meta->headers);
     properties_replace(&lines, meta->headers, name, value);
-    buf_free(text);
-    *text = lines;
+    buf_assign(text, &lines);
     meta->headers = buf_text(text);
 }
 

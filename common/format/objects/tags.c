@@ -90,7 +90,7 @@ static void append(struct buf *tags, const char *key, const char *value)
 const char *tags_add(struct buf *tags, const char *key, const char *value, size_t limit)
 {
     const char *why = tag_refusal(key, value);
-    struct buf merged = {};
+    SCOPED_BUF merged = {};
     struct tag tag;
     size_t count = 0;
     bool added = false;
@@ -112,13 +112,10 @@ const char *tags_add(struct buf *tags, const char *key, const char *value, size_
     if (!added)
         append(&merged, key, value);
 
-    if (why) {
-        buf_free(&merged);
+    if (why)
         return why;
-    }
 
-    buf_free(tags);
-    *tags = merged;
+    buf_assign(tags, &merged);
     return NULL;
 }
 

@@ -85,7 +85,7 @@ static bool undoes_change(const struct put *put)
 enum status put_set_headers(struct put *put, const char *headers)
 {
     const struct edit *edit = &put->edit;
-    struct buf lines = {};
+    SCOPED_BUF lines = {};
     bool has_tags = put->op.tags && *put->op.tags;
     if (!put->mode.lock_fingerprint && !has_tags) {
         put->op.headers = headers;
@@ -99,15 +99,12 @@ enum status put_set_headers(struct put *put, const char *headers)
             bucket_settings_of(edit->worker->master, edit->key.bytes, edit->key.len), &lines,
             clock_retention_start_ms(edit->worker->master));
     bool large_tags = stored_headers_add(&lines, PROPERTY_TAGS, put->op.tags) != ST_OK;
-    if (st) {
-        buf_free(&lines);
+    if (st)
         return st;
-    }
 
     put->large_tags = large_tags;
-    buf_free(&put->headers);
-    put->headers = lines;
-    put->op.headers = lines.data;
+    buf_assign(&put->headers, &lines);
+    put->op.headers = buf_text(&put->headers);
     return ST_OK;
 }
 
