@@ -221,7 +221,6 @@ static void restore_headers(struct store_object *object, const char *text)
 
     if (!object->headers[0])
         (void)snprintf(object->headers, sizeof object->headers, "%s", buf_text(&kept));
-    object->attributes.has_headers = object->headers[0];
 }
 
 /* Fills in the lookup from a master's response, and sets `found` if that is valid. The response has

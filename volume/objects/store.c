@@ -178,7 +178,6 @@ static enum status read_headers(const struct source *file, const struct compact_
 
     if (!store_is_header_value(type))
         type[0] = '\0';
-    attributes->has_headers = !st && headers[0];
     return st;
 }
 

@@ -49,9 +49,8 @@ struct store_attributes {
     bool has_size;                /* True if `size` is known. */
     uint64_t size;                /* The size that the file should have. */
     uint64_t created;             /* Unix time in milliseconds, or 0 if unknown. */
-    bool no_epoch;    /* True if the object was written without an epoch (volume/disk/owner.h). */
-    bool unlinked;    /* True if UNLINK has marked the object. */
-    bool has_headers; /* True if the object has stored headers other than the Content-Type. */
+    bool no_epoch; /* True if the object was written without an epoch (volume/disk/owner.h). */
+    bool unlinked; /* True if UNLINK has marked the object. */
     /* True if the MD5 or size attribute exists but is invalid. That counts as corruption, whereas a
      * missing attribute does not. */
     bool malformed;

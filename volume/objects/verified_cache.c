@@ -137,7 +137,6 @@ bool verified_cache_attributes(struct verified_cache *cache, const struct verifi
         memcpy(attributes->type, entry->text, type);
         memcpy(object->headers, entry->text + type, strlen(entry->text + type) + 1);
 
-        attributes->has_headers = object->headers[0] != '\0';
         attributes->size = file->size;
         attributes->has_size = true;
         attributes->created = 0;

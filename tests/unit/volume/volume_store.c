@@ -264,7 +264,7 @@ static void put_with_checksum(const char *type, bool is_packed)
     ck_assert_str_eq(value.attributes.md5, "5d41402abc4b2a76b9719d911017c592");
     ck_assert_str_eq(value.attributes.type, type ? type : "");
     ck_assert_str_eq(value.headers, end.headers);
-    ck_assert(value.attributes.has_headers && value.attributes.size == 5);
+    ck_assert_uint_eq(value.attributes.size, 5);
     ck_assert(value.attributes.no_epoch && value.attributes.created > 1000000000000);
     ck_assert((getxattr(disk_path("x"), "user.larder.fields", NULL, 0) < 0) == is_packed);
     ck_assert((getxattr(disk_path("x"), "user.larder.type", NULL, 0) < 0) == is_packed);

@@ -160,7 +160,6 @@ TEST(attributes_are_cached_with_their_file)
     ck_assert_str_eq(got.headers, object.headers);
     ck_assert(got.attributes.has_size);
     ck_assert_uint_eq(got.attributes.size, FILE_SIZE);
-    ck_assert(got.attributes.has_headers);
     ck_assert(!got.attributes.unlinked);
     ck_assert(!got.attributes.malformed);
 
