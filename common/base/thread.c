@@ -17,15 +17,13 @@ bool thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg)
     return started;
 }
 
-bool thread_condition_init(pthread_cond_t *condition)
+void thread_condition_init(pthread_cond_t *condition)
 {
     pthread_condattr_t attributes;
-    if (pthread_condattr_init(&attributes))
-        return false;
+    (void)pthread_condattr_init(&attributes);
     (void)pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
-    bool ok = pthread_cond_init(condition, &attributes) == 0;
+    (void)pthread_cond_init(condition, &attributes);
     (void)pthread_condattr_destroy(&attributes);
-    return ok;
 }
 
 bool thread_wait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *until)
@@ -46,8 +44,7 @@ struct timespec thread_deadline(unsigned ms)
 bool thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg)
 {
     thread->lock = (pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER;
-    if (!thread_condition_init(&thread->changed))
-        return false;
+    thread_condition_init(&thread->changed);
     if (thread_start(&thread->id, run, arg))
         return true;
     thread_release(thread);

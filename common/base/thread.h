@@ -11,8 +11,8 @@
 /* Starts run(arg) on a new thread with all signals blocked. Returns false on failure. */
 bool thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg) MUST_CHECK;
 
-/* Initializes a condition variable for thread_wait(). Returns false on failure. */
-bool thread_condition_init(pthread_cond_t *condition) MUST_CHECK;
+/* Initializes a condition variable for thread_wait(). The C library cannot fail to do that. */
+void thread_condition_init(pthread_cond_t *condition);
 /* Waits until the condition variable is signaled. Returns false if the deadline `until` has
  * passed. */
 bool thread_wait(pthread_cond_t *condition, pthread_mutex_t *lock, const struct timespec *until);

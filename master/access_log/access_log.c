@@ -301,8 +301,9 @@ bool access_log_start(const struct config *config)
     (void)snprintf(directory.path, sizeof directory.path, "%s", config->access_log_dir);
     directory.fd = -1;
 
-    if (!thread_condition_init(&queue.work) || !thread_condition_init(&queue.idle) ||
-        !thread_start(&thread, write_lines, NULL)) {
+    thread_condition_init(&queue.work);
+    thread_condition_init(&queue.idle);
+    if (!thread_start(&thread, write_lines, NULL)) {
         log_event(LOG_ERROR, "access-log", "event=start-failed error=\"cannot create a thread\"");
         return false;
     }

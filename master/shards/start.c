@@ -30,15 +30,11 @@ enum { CONTACT_MS = 10000, RESPONSE_MS = 2000, RETRY_US = 100000 };
 
 struct shards *shards_new(struct master *master)
 {
-    pthread_rwlockattr_t attr;
     struct shards *shards = xcalloc(1, sizeof *shards);
     shards->master = master;
 
-    (void)pthread_rwlockattr_init(&attr);
     /* Prefer writers, so that a stream of readers cannot block the index's commit thread. */
-    (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    (void)pthread_rwlock_init(&shards->lock, &attr);
-    (void)pthread_rwlockattr_destroy(&attr);
+    shards->lock = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
     (void)pthread_mutex_init(&shards->queue_lock, NULL);
     return shards;
 }

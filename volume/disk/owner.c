@@ -55,11 +55,7 @@ static atomic_uint_least64_t tick_ms; /* loop_now_ms() of the last owners_tick()
 /* The lock prefers writers, so that a stream of changes cannot starve a claim. */
 void disk_owner_init(struct disk_owner *owner)
 {
-    pthread_rwlockattr_t attr;
-    (void)pthread_rwlockattr_init(&attr);
-    (void)pthread_rwlockattr_setkind_np(&attr, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
-    (void)pthread_rwlock_init(&owner->changes, &attr);
-    (void)pthread_rwlockattr_destroy(&attr);
+    owner->changes = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
     (void)pthread_mutex_init(&owner->lock, NULL);
 }
 

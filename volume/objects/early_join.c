@@ -4,7 +4,6 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
@@ -242,14 +241,10 @@ static void *run(void *arg)
 
 struct early_joins *early_joins_new(struct backfills *backfills)
 {
-    pthread_condattr_t monotonic;
     struct early_joins *joins = xcalloc(1, sizeof *joins);
     joins->backfills = backfills;
     (void)pthread_mutex_init(&joins->lock, NULL);
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&joins->changed, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    thread_condition_init(&joins->changed);
     return joins;
 }
 

@@ -1141,23 +1141,18 @@ struct scrub *scrub_new(const struct scrub_options *options)
     scrub->options = *options;
     scrub->report = (struct report_damage){
         .fetcher = http_fetcher_new(), .masters = options->masters, .base = options->base};
-    if (!scrub->report.fetcher)
-        goto no_lock;
-    if (pthread_mutex_init(&scrub->lock, NULL))
-        goto no_lock;
-    if (!thread_condition_init(&scrub->changed))
-        goto no_condition;
+    (void)pthread_mutex_init(&scrub->lock, NULL);
+    thread_condition_init(&scrub->changed);
 
-    scrub->has_reporter = thread_start(&scrub->reporter, run_reporter, scrub);
+    if (scrub->report.fetcher)
+        scrub->has_reporter = thread_start(&scrub->reporter, run_reporter, scrub);
     if (scrub->has_reporter) {
         scrub_update_disks(scrub);
         return scrub;
     }
 
     (void)pthread_cond_destroy(&scrub->changed);
-no_condition:
     (void)pthread_mutex_destroy(&scrub->lock);
-no_lock:
     http_fetcher_free(scrub->report.fetcher);
     free(scrub);
     free(options->base);

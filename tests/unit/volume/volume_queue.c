@@ -221,7 +221,7 @@ static void *run_loop(void *arg)
 
 static void setup(void)
 {
-    ck_assert(thread_condition_init(&changed));
+    thread_condition_init(&changed);
     memset(disks, 0, sizeof disks);
     memset(jobs, 0, sizeof jobs);
     memset(ended_of, 0, sizeof ended_of);
