@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/text.h"
 #include "common/format/objects/key.h"
 
 enum { FORMAT = 1, AT_LAST = 1, AT_PART = 2, AT_LENGTH = 4, AT_ID = 8, AT_SALT = 24 };
@@ -52,18 +53,11 @@ static void put_number(unsigned char *at, size_t len, uint64_t number)
         at[--len] = (unsigned char)number;
 }
 
-static uint32_t get_number(const unsigned char *at, size_t len)
-{
-    uint32_t number = 0;
-    while (len--)
-        number = number << 8 | *at++;
-    return number;
-}
-
 bool frame_read_head(struct frame_head *head, const unsigned char *frame)
 {
-    *head = (struct frame_head){frame[AT_LAST], get_number(frame + AT_PART, 2),
-                                get_number(frame + AT_LENGTH, 4), frame + AT_ID};
+    uint32_t part = (uint32_t)big_endian_decode(frame + AT_PART, 2);
+    uint32_t length = (uint32_t)big_endian_decode(frame + AT_LENGTH, 4);
+    *head = (struct frame_head){frame[AT_LAST], part, length, frame + AT_ID};
     return frame[0] == FORMAT && frame[AT_LAST] <= 1 &&
            (head->is_last ? head->length <= FRAME_TEXT : head->length == FRAME_TEXT);
 }

@@ -162,8 +162,7 @@ bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key)
         /* If the next page would start before `key`, let it start at `key` instead. */
         if (index_cursor_reads(cursor) &&
             is_before(buf_text(&cursor->next), cursor->next.len, key)) {
-            buf_clear(&cursor->next);
-            buf_add(&cursor->next, key->data, key->len);
+            buf_assign(&cursor->next, key);
             if (skips)
                 cursor->entries = ENTRIES_AFTER_SEEK;
         }

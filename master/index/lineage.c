@@ -13,12 +13,9 @@
 
 struct entry_mark lineage_mark(const struct entry *entry)
 {
-    struct entry_mark mark = {.first = entry->first};
     char sum[BLOCK_DIGEST_SUM];
     block_digest_hash64(entry->ops, entry->ops_len, entry->term, sum);
-    for (size_t i = 0; i < sizeof sum; i++)
-        mark.hash = mark.hash << 8 | (unsigned char)sum[i];
-    return mark;
+    return (struct entry_mark){.first = entry->first, .hash = big_endian_decode(sum, sizeof sum)};
 }
 
 void lineage_put_entry(struct index *index, const struct entry *entry)

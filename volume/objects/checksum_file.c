@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/base/files/durable.h"
 #include "common/base/log.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/subvolumes.h"
@@ -39,18 +40,6 @@ static void file_path(const struct store_op *op, char path[FILE_PATH])
 
 /* --- Writing --- */
 
-static bool write_all(int fd, const struct buf *output)
-{
-    for (size_t done = 0; done < output->len;) {
-        ssize_t n = write(fd, output->data + done, output->len - done);
-        if (n > 0)
-            done += (size_t)n;
-        else if (n == 0 || errno != EINTR)
-            return false;
-    }
-    return true;
-}
-
 /* Opens the draft's temporary file for appending, and creates it at the first call. */
 static int open_draft(struct checksum_draft *draft, struct subvolume *sub, int root)
 {
@@ -71,7 +60,7 @@ static bool append(struct checksum_draft *draft, struct subvolume *sub, int root
     if (fd < 0)
         return false;
 
-    bool written = write_all(fd, output);
+    bool written = durable_write_all(fd, output->data, output->len) == ST_OK;
     if (written && sync)
         written = subvolume_disk(sub)->sync(fd) == 0;
     bool closed = close(fd) == 0;
