@@ -51,6 +51,12 @@ void *grow_list(void *list, size_t count, size_t *capacity, size_t size)
     return xreallocarray(list, *capacity, size);
 }
 
+int compare_uint64(const void *a, const void *b)
+{
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
+}
+
 /* Huge pages are turned off, because writing a single byte would commit a whole huge page. */
 void *pages_map(size_t len)
 {

@@ -1,6 +1,6 @@
 /*
- * These are the building blocks of in-memory tables: a hash function, growable arrays and large
- * allocations.
+ * These are the building blocks of in-memory tables: a hash function, growable arrays, a
+ * comparator and large allocations.
  */
 #pragma once
 
@@ -19,6 +19,9 @@ uint64_t hash_bytes(uint64_t seed, const char *bytes, size_t len);
  * necessary, it doubles *capacity and reallocates the list. A new list is NULL with a capacity of
  * 0. Returns the list, which may have moved. */
 void *grow_list(void *list, size_t count, size_t *capacity, size_t size) MUST_CHECK;
+
+/* Compares two items of type uint64_t, for qsort() and bsearch(). */
+int compare_uint64(const void *a, const void *b);
 
 /* Maps `len` bytes of zeroed, page-aligned memory for a table that fills gradually. A page uses no
  * physical memory until it is written. Returns NULL on failure. */

@@ -10,12 +10,6 @@
 #include "common/base/table.h"
 #include "master/index/index_state.h"
 
-static int by_number(const void *a, const void *b)
-{
-    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
-    return (left > right) - (left < right);
-}
-
 /* The work alone does not show the key's current version, so this also notes overwritten files.
  * index_is_inherited_intent() tells them apart. */
 static bool note_garbage(void *arg, const char *key, size_t len, const struct record *work)
@@ -39,7 +33,7 @@ enum status index_note_inherited(struct index *index)
     enum status st = index_scan_work(index, &(struct buf){}, note_garbage, hashes);
 
     if (hashes->len)
-        qsort(hashes->data, hashes->len / sizeof(uint64_t), sizeof(uint64_t), by_number);
+        qsort(hashes->data, hashes->len / sizeof(uint64_t), sizeof(uint64_t), compare_uint64);
 
     /* Nothing is removed on behalf of work that cannot be read. */
     return st == ST_CORRUPT ? ST_OK : st;
@@ -53,5 +47,6 @@ bool index_is_inherited_intent(const struct index *index, const struct key *key,
         return false;
 
     uint64_t hash = hash_bytes(file->generation, key->bytes, key->len);
-    return bsearch(&hash, hashes->data, hashes->len / sizeof hash, sizeof hash, by_number) != NULL;
+    return bsearch(&hash, hashes->data, hashes->len / sizeof hash, sizeof hash, compare_uint64) !=
+           NULL;
 }

@@ -8,6 +8,7 @@
 
 #include "common/access/accounts/account_marks.h"
 #include "common/base/alloc.h"
+#include "common/base/table.h"
 #include "common/base/text.h"
 
 enum { DROPPED_BITS = 24 };
@@ -63,12 +64,6 @@ uint64_t revision_line_number(const char *text)
     return revision;
 }
 
-static int by_number(const void *a, const void *b)
-{
-    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
-    return (left > right) - (left < right);
-}
-
 void revision_line_parse(struct revision_line *revision_line, const char *text)
 {
     const char *at = find_revision_line(text, &revision_line->revision);
@@ -78,7 +73,8 @@ void revision_line_parse(struct revision_line *revision_line, const char *text)
 
     while (*at++ == ' ' && decimal_next(&at, &revision_line->digests[revision_line->count]))
         revision_line->count++;
-    qsort(revision_line->digests, revision_line->count, sizeof *revision_line->digests, by_number);
+    qsort(revision_line->digests, revision_line->count, sizeof *revision_line->digests,
+          compare_uint64);
 }
 
 void revision_line_free(struct revision_line *revision_line)
@@ -92,7 +88,7 @@ bool revision_line_has(const struct revision_line *revision_line, const char *li
 {
     uint64_t digest = account_line_digest(line, part) >> DROPPED_BITS;
     return bsearch(&digest, revision_line->digests, revision_line->count, sizeof digest,
-                   by_number) != NULL;
+                   compare_uint64) != NULL;
 }
 
 bool revision_line_add(struct buf *out, uint64_t revision, const struct account_table *table)

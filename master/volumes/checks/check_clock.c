@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
+#include "common/base/table.h"
 #include "common/http/client/http_client.h"
 #include "common/http/conditions.h"
 #include "master/index/clock.h"
@@ -15,12 +16,6 @@ void check_note_date(struct check *check, const struct http_call *call, enum sta
     time_t when;
     bool known = date && date_parse(date, &when) && when > 0;
     check->date_ms = known ? (uint64_t)when * 1000 : 0;
-}
-
-static int compare_times(const void *a, const void *b)
-{
-    uint64_t x = *(const uint64_t *)a, y = *(const uint64_t *)b;
-    return (x > y) - (x < y);
 }
 
 /* Reports the median of the volumes' times, so that a minority of wrong clocks has no effect. Of
@@ -38,7 +33,7 @@ void check_report_dates(const struct health_check *health)
     }
 
     if (count) {
-        qsort(times, count, sizeof *times, compare_times);
+        qsort(times, count, sizeof *times, compare_uint64);
         clock_set_volumes(master, times[(count - 1) / 2]);
     }
     free(times);
