@@ -50,8 +50,7 @@
 
 #define CODE(name) ((struct health_label){.code = (name)})
 
-static void add_finding(struct health *health, struct health_label label, enum health_effect effect,
-                        const char *advice, const char *format, va_list args) PRINTF_LIKE(5, 0);
+PRINTF_LIKE(5, 0)
 static void add_finding(struct health *health, struct health_label label, enum health_effect effect,
                         const char *advice, const char *format, va_list args)
 {
@@ -473,8 +472,7 @@ enum { NAMES_MAX = 4, STALLED = VOLUME_FOREIGN + 1, GIVEN_UP, ROOT_DOWN, STATES 
 /* A buffer for part of a message. append() truncates text that does not fit. */
 typedef char phrase[HEALTH_TEXT / 2];
 
-static void append(phrase text, const char *format, ...) PRINTF_LIKE(2, 3);
-static void append(phrase text, const char *format, ...)
+PRINTF_LIKE(2, 3) static void append(phrase text, const char *format, ...)
 {
     size_t len = strlen(text);
     va_list args;
