@@ -30,6 +30,15 @@ static inline const char *text_after_prefix(const char *text, const char *prefix
     return text && !strncmp(text, prefix, strlen(prefix)) ? text + strlen(prefix) : NULL;
 }
 
+/* Returns whether one of the `count` strings in `list` equals `text`. */
+static inline bool text_is_listed(char *const *list, size_t count, const char *text)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(list[i], text) == 0)
+            return true;
+    return false;
+}
+
 /* Returns the value of a hex digit, or -1 if `c` is not one. It does not depend on the locale. */
 static inline int hex_value(char c)
 {

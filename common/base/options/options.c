@@ -764,8 +764,5 @@ char *options_drop_if_empty(char **option)
 
 bool options_list_has(const struct option_list *list, const char *item)
 {
-    for (size_t i = 0; i < list->count; i++)
-        if (!strcmp(list->items[i], item))
-            return true;
-    return false;
+    return text_is_listed(list->items, list->count, item);
 }

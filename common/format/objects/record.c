@@ -13,6 +13,7 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/format/objects/version.h"
 
 /*
@@ -79,14 +80,6 @@ static void add_string(char ***list, size_t *count, const char *text)
 {
     *list = xreallocarray(*list, *count + 1, sizeof **list);
     (*list)[(*count)++] = xstrdup(text);
-}
-
-static bool has_string(char *const *list, size_t count, const char *text)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(list[i], text) == 0)
-            return true;
-    return false;
 }
 
 /* Removes `text` if it is present, and preserves the order of the other items. Returns the
@@ -286,7 +279,7 @@ bool record_has_due(const struct record *rec, uint64_t now)
 
 static void add_once(char ***list, size_t *count, const char *text)
 {
-    if (!has_string(*list, *count, text))
+    if (!text_is_listed(*list, *count, text))
         add_string(list, count, text);
 }
 
@@ -299,7 +292,7 @@ void record_add_holder(struct record *rec, const char *location)
 
 void record_add_maybe(struct record *rec, const char *location)
 {
-    if (!has_string(rec->holders, rec->holder_count, location))
+    if (!text_is_listed(rec->holders, rec->holder_count, location))
         add_once(&rec->maybes, &rec->maybe_count, location);
 }
 

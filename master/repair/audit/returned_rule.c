@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/base/text.h"
 #include "master/replicas/surplus.h"
 
 /* A file of the current version agrees even if the record does not list it, because the object may
@@ -22,16 +23,8 @@ enum returned_verdict returned_judge_file(const struct record *rec,
     return found->is_unlinked && rec->state == KEY_LIVE ? RETURNED_NOT_UNLINKED : RETURNED_AGREES;
 }
 
-static bool is_listed(char *const *locations, size_t count, const char *location)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(locations[i], location) == 0)
-            return true;
-    return false;
-}
-
 bool returned_knows_tombstone(const struct record *rec, const char *location)
 {
-    return is_listed(rec->holders, rec->holder_count, location) ||
-           is_listed(rec->maybes, rec->maybe_count, location);
+    return text_is_listed(rec->holders, rec->holder_count, location) ||
+           text_is_listed(rec->maybes, rec->maybe_count, location);
 }
