@@ -43,6 +43,13 @@ class NetworkTest(ClusterTest):
 
         self.expect(raw(console.port, head), 413)
 
+    def test_a_form_is_limited_to_10000_fields(self):
+        console = self.enterContext(Console(self.cluster))
+        form = b"a=&" * 10_001
+        head = b"POST /keys HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % len(form)
+
+        self.assertIn(b"too many fields", self.expect(raw(console.port, head + form), 413).body)
+
     def test_unfinished_requests_take_limited_memory(self):
         console = self.enterContext(Console(self.cluster, "--login"))
         without_last_byte = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)

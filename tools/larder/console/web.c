@@ -20,13 +20,14 @@
 #include "common/base/options/options.h"
 #include "common/base/pool.h"
 #include "common/format/network/address.h"
+#include "common/format/network/query.h"
 #include "common/http/server/own_users.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/console/callback.h"
 #include "tools/larder/http/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, STOP_POLL_MS = 100 };
+enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, STOP_POLL_MS = 100, FIELDS_MAX = 10000 };
 
 struct exchange {
     /* This must be first, because the handler's calls cast it to the exchange. */
@@ -304,6 +305,17 @@ static bool copy_request(struct web_request *request, struct connection *connect
     return connection_add_peer(connection, &request->peer);
 }
 
+/* A page may repeat a form's fields, and each of them then takes far more space than in the form.
+ */
+static bool has_too_many_fields(const struct buf *form)
+{
+    struct parameter field;
+    size_t count = 0;
+    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);)
+        count++;
+    return count > FIELDS_MAX;
+}
+
 static void begin_exchange(struct web *web, struct connection *connection)
 {
     if (web->exchanges >= EXCHANGES_MAX) {
@@ -326,6 +338,9 @@ static void begin_exchange(struct web *web, struct connection *connection)
 
     if (!copy_request(&exchange->request, connection)) {
         refuse(connection, 503, "The console cannot find the browser's address.\n");
+        exchange_free(exchange);
+    } else if (has_too_many_fields(&exchange->request.form)) {
+        refuse(connection, 413, "The form has too many fields. Select fewer items.\n");
         exchange_free(exchange);
     } else {
         pool_continue(web->pool, &exchange->job);
