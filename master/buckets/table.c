@@ -46,6 +46,30 @@ void buckets_change_incomplete(struct index_change *change, bool incomplete)
     entry_add_op(&change->ops, INDEX_BUCKET, "", 0, incomplete ? "" : NULL, 0);
 }
 
+/* Each document also counts for the memory of an entry, so that tiny documents are limited too. A
+ * deleted bucket has no document, and so counts for nothing. */
+static size_t settings_size(const struct bucket_settings *settings)
+{
+    size_t size = 0;
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (settings->text[i])
+            size += sizeof *settings + strlen(settings->text[i]);
+    return size;
+}
+
+bool buckets_have_space(const struct buckets *buckets, const struct bucket_settings *before,
+                        const struct bucket_settings *after)
+{
+    if (settings_size(after) <= settings_size(before))
+        return true;
+
+    const struct bucket_list *list = buckets->list;
+    size_t total = settings_size(after) - settings_size(before);
+    for (size_t i = 0; i < list->count; i++)
+        total += settings_size(list->entries[i]);
+    return total <= BUCKETS_BYTES_MAX;
+}
+
 /* --- Lists --- */
 
 static void list_free(struct bucket_list *list)

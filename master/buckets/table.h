@@ -18,6 +18,8 @@ struct ldb;
 
 /* The digest of an empty table. */
 enum { BUCKETS_NO_COPIES = 1 };
+/* The size beyond which clients cannot add settings. A larger table is still loaded. */
+enum { BUCKETS_BYTES_MAX = 128 * 1024 * 1024 };
 
 /* One immutable state of the table. */
 struct bucket_list {
@@ -54,6 +56,11 @@ size_t bucket_list_position(const struct bucket_list *list, const char *name, si
  * rules of bucket_settings_of() apply. */
 const struct bucket_settings *buckets_find(const struct buckets *buckets, const char *name,
                                            size_t len);
+
+/* Returns whether a bucket's settings may be replaced, given the limit on the size of the table.
+ * Settings that do not grow always may. It must run on an event loop. */
+bool buckets_have_space(const struct buckets *buckets, const struct bucket_settings *before,
+                        const struct bucket_settings *after);
 
 /* Adds an operation that sets the copy of a bucket's settings. */
 void buckets_change_copy(struct index_change *change, const char *bucket, uint64_t generation,

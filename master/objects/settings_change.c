@@ -159,6 +159,14 @@ static enum status validate(struct changing *changing, const struct bucket_setti
         const struct setting_kind *kind = setting_kind(i);
         valid = !kind || !kind->check || kind->check(before, after, error);
     }
+
+    bool is_exempt = deletes || changing->change.text[SETTING_ACCOUNTS];
+    if (valid && !is_exempt &&
+        !buckets_have_space(changing->worker->master->buckets, before, after))
+        valid = setting_refuse(error, "MaxMessageLengthExceeded",
+                               "The settings of all buckets together may not exceed %d MiB. Delete "
+                               "buckets, policies or rules that you no longer need",
+                               BUCKETS_BYTES_MAX / 1024 / 1024);
     bucket_settings_release(after);
     return valid ? ST_OK : ST_BAD_REQUEST;
 }
