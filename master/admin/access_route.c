@@ -12,6 +12,7 @@
 #include "common/base/json.h"
 #include "common/base/pool.h"
 #include "common/base/table.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/http_request.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
@@ -217,6 +218,12 @@ static enum status prepare(struct inquiry *inquiry, struct master *master, const
 {
     static const struct bucket_settings none;
     struct access_question *question = &inquiry->question;
+
+    /* The parsed question and the report, which has a row per named bucket, dwarf the body. */
+    enum { MEMORY_PER_BYTE = 100 };
+    if (!http_memory_reserve(inquiry->req, body->len * MEMORY_PER_BYTE))
+        return ST_BUSY;
+
     inquiry->memory.json = json_parse(buf_text(body), body->len, NULL);
     struct wire wire = wire_reader(inquiry->memory.json, &inquiry->memory);
     wire_access_question(&wire, question);

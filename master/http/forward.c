@@ -16,6 +16,7 @@
 #include "common/format/network/address.h"
 #include "common/format/network/scheme.h"
 #include "common/http/client/http_client.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/http_request.h"
 #include "master/cluster/cluster.h"
 #include "master/context.h"
@@ -92,7 +93,8 @@ static bool response_received(void *arg, const char *data, size_t len)
     if (forward->endpoint->receiving)
         forward->endpoint->receiving(forward, len);
     buf_add(&forward->response, data, len);
-    return forward->response.len < RESPONSE_MAX;
+    return forward->response.len < RESPONSE_MAX &&
+           http_memory_reserve(forward->req, forward->response.len);
 }
 
 static void fail_at_destination(struct forward *forward, enum status st, const char *what,

@@ -10,6 +10,7 @@
 #include "common/format/network/query.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/http_server.h"
 #include "master/http/key_era.h"
 
@@ -153,19 +154,25 @@ struct body {
     struct worker *worker;
     struct http_request *req;
     size_t limit;
-    bool too_long;
+    enum status refusal;
     struct buf text;
     input_reader *read;
     int context;
 };
 
-/* A body that is too long is discarded but still read to its end, so that the client can receive
- * the response. */
+/* A body that is refused is discarded but still read to its end, so that the client can receive the
+ * response. */
 static size_t body_data(void *arg, const char *data, size_t len)
 {
     struct body *body = arg;
-    body->too_long = body->too_long || len > body->limit - body->text.len;
-    if (!body->too_long)
+    if (body->refusal)
+        return len;
+
+    if (len > body->limit - body->text.len)
+        body->refusal = ST_TOO_LARGE;
+    else if (!http_memory_reserve(body->req, body->text.len + len))
+        body->refusal = ST_BUSY;
+    else
         buf_add(&body->text, data, len);
     return len;
 }
@@ -173,8 +180,8 @@ static size_t body_data(void *arg, const char *data, size_t len)
 static void body_ended(void *arg, enum status st)
 {
     struct body *body = arg;
-    if (!st && body->too_long)
-        st = ST_TOO_LARGE;
+    if (!st)
+        st = body->refusal;
     if (!st && key_era_has_ended(body->worker, body->req))
         st = ST_LAGGING;
 

@@ -46,8 +46,8 @@ enum status input_prefix(const struct http_request *req, struct buf *out) MUST_C
 
 /*
  * input_body() reads a body of up to `limit` bytes and passes it to `read`, together with
- * `context`. The status is ST_OK, ST_TOO_LARGE, or the error that interrupted the body. `text` is
- * valid only during that call.
+ * `context`. The status is ST_OK, ST_TOO_LARGE, ST_BUSY (http_memory.h), or the error that
+ * interrupted the body. `text` is valid only during that call.
  *
  * If the request has no body, input_body() responds with 411 and the message `expected`, and does
  * not call `read`.

@@ -11,6 +11,7 @@
 #include "common/base/alloc.h"
 #include "common/base/hashes/md5.h"
 #include "common/format/xml.h"
+#include "common/http/server/http_memory.h"
 #include "master/s3/checksums.h"
 #include "master/s3/s3.h"
 
@@ -94,12 +95,14 @@ static size_t body_received(void *arg, const char *data, size_t len)
 
     doc->bytes += len;
 
-    /* Refuse a body that is too large or malformed without waiting for its end. body_ended() frees
-     * `doc`, and its response frees the payload (payload.h), so neither callback is called
-     * again. */
+    /* Refuse a body without waiting for its end. body_ended() frees `doc`, and its response frees
+     * the payload (payload.h), so neither callback is called again. The response counts towards the
+     * memory, because DeleteObjects adds its errors while it parses. */
     if (doc->bytes > doc->bytes_max || !xml_stream_add_eager(doc->stream, data, len, false)) {
         doc->malformed = true;
         body_ended(doc, ST_OK);
+    } else if (!http_memory_reserve(doc->s3->req, doc->bytes + doc->s3->xml.len)) {
+        body_ended(doc, ST_BUSY);
     }
     return len;
 }

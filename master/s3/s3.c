@@ -13,6 +13,7 @@
 #include "common/base/idle.h"
 #include "common/format/iso_time.h"
 #include "common/format/xml.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/http_trace.h"
 #include "master/context.h"
 #include "master/http/client_address.h"
@@ -256,6 +257,11 @@ void s3_respond(struct s3 *s3, int status)
 {
     enum { BEFORE = sizeof S3_DECLARATION - 1 };
     struct buf *xml = &s3->xml;
+    if (status == 200 && !http_memory_admit_response(s3->req, xml->len)) {
+        s3_fail(s3, ST_BUSY, NULL);
+        return;
+    }
+
     s3->finished = true;
     if (s3->sending && status == 200)
         return; /* blank_sent() calls this function again. */

@@ -32,6 +32,7 @@
 #include "common/format/network/scheme.h"
 #include "common/format/objects/key.h"
 #include "common/http/http_local.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/own_users.h"
 #include "common/protocol/headers.h"
 
@@ -160,6 +161,7 @@ void http_conn_free(struct http_conn *conn)
     conn->embedding.done = NULL;
     close_socket(conn);
     TAILQ_REMOVE(&conn->server->conns, conn, entry);
+    http_memory_release(&conn->request);
     buf_free(&conn->embedding.response);
     buf_free(&conn->backlog);
     buf_free(&conn->request.bytes);
@@ -511,6 +513,7 @@ static bool finish(struct http_conn *conn)
     if (!http_output_empty(&conn->out) || req->body == HTTP_BODY_READING)
         return false;
 
+    http_memory_release(&conn->request);
     if (!req->closes && !conn->server->draining && !http_conn_is_embedded(conn)) {
         http_conn_enter(conn, HTTP_PHASE_HEAD);
         return true;

@@ -83,6 +83,7 @@ struct http_request {
     bool hides_client;             /* A trusted proxy has sent a malformed address. */
     bool is_valid;                 /* The head has been parsed without an error. */
     struct http_trace trace;
+    size_t reserved; /* The bytes of shared memory that it has; see http_memory.h. */
 
     enum http_body body;
     uint64_t left;           /* The unread bytes of a body of known length. */

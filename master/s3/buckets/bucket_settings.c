@@ -16,6 +16,7 @@
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
 #include "common/format/xml.h"
+#include "common/http/server/http_memory.h"
 #include "master/context.h"
 #include "master/s3/buckets/buckets.h"
 #include "master/s3/buckets/guarded_change.h"
@@ -195,8 +196,13 @@ static bool check_size(const struct reading *reading, uint64_t bytes)
 static size_t body_received(void *arg, const char *data, size_t len)
 {
     struct reading *reading = arg;
-    if (check_size(reading, reading->body.len + len))
+    if (!check_size(reading, reading->body.len + len))
+        return len;
+
+    if (http_memory_reserve(reading->s3->req, reading->body.len + len))
         buf_add(&reading->body, data, len);
+    else
+        s3_fail(reading->s3, ST_BUSY, NULL);
     return len;
 }
 

@@ -1,5 +1,5 @@
 """A server that gets no more memory exits with one line, and the supervisor starts it again. No client can
-cause that exit by announcing or sending a large request."""
+cause that exit by announcing or sending a large request, and neither can many clients together."""
 import contextlib
 import os
 import pathlib
@@ -83,3 +83,39 @@ class LittleMemory(ServerTest):
         with contextlib.closing(connection), contextlib.suppress(OSError):
             for _ in range(256):
                 connection.send(b" " * MIB)
+
+    def test_many_stalled_requests_end_no_server(self):
+        # XML needs five bytes for each ampersand, so a listing of these keys takes 5 MB.
+        s3 = self.store.s3()
+        with s3.begin("PUT", "/long") as connection:
+            self.expect(connection.answer(), 200)
+            for number in range(1000):
+                connection.send(s3.request_head("PUT", f"/long/{number}" + "&" * 1000, b""))
+                self.expect(connection.answer(), 200)
+
+        servers = self.store.parts()
+        for pid in servers.values():
+            limit_memory(pid, spare=640 * MIB)
+
+        keys = b"<Delete>" + (b"<Object><Key>" + b"k" * 2000 + b"</Key></Object>") * 1000
+        unfinished = {"Content-Length": len(keys) + 1, "x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
+
+        def send_unfinished_body():
+            return s3.begin("POST", "/photos", None, unfinished, delete="").send(keys)
+
+        def leave_listing_unread():
+            connection = s3.begin("GET", "/long")
+            connection.sock.recv(1)
+            return connection
+
+        for stall, count in (send_unfinished_body, 400), (leave_listing_unread, 90):
+            with self.subTest(stall.__name__), contextlib.ExitStack() as connections:
+                for _ in range(count):
+                    connections.enter_context(stall())
+                self.soon(lambda: s3.get("/long"), 503)
+                self.assertEqual(s3.get("/photos").status, 200)
+                self.assert_readable(self.store, self.stored)
+            self.soon(lambda: s3.get("/long"), 200)
+
+        self.assertNotIn(LAST_WORDS, self.store.output())
+        self.assertEqual(self.store.parts(), servers)

@@ -107,6 +107,7 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 
+# Before you add a memory limit, see 'Memory and time' in larder-sizing(7).
 resources:
   requests: {cpu: 100m, memory: 512Mi}
 
