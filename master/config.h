@@ -2,7 +2,6 @@
 #pragma once
 
 #include "common/access/oidc_options.h"
-#include "common/base/attr.h"
 #include "common/base/options/options.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/network/address.h"
@@ -95,14 +94,15 @@ struct config {
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the
  * first argument that is not an option. Call config_free() whatever the result. */
-enum options_result config_read(struct config *config, int argc, char **argv, int *rest) MUST_CHECK;
+[[nodiscard]] enum options_result config_read(struct config *config, int argc, char **argv,
+                                              int *rest);
 
 /* Formats the options that must be the same on all shards of a store, as command-line arguments. */
 void config_settings(const struct config *config, char *text, size_t size);
 /* Applies `settings`, the output of config_settings() on another shard, to the options that were
  * not given explicitly. Call it at most once, before the event loops exist. Prints an error and
  * returns false if a setting is invalid. */
-bool config_adopt(struct config *config, const char *settings) MUST_CHECK;
+[[nodiscard]] bool config_adopt(struct config *config, const char *settings);
 
 /* Formats the HOST:PORT at which others can reach this master, which is listening on `port`. */
 void config_address(const struct config *config, unsigned port, char *address, size_t size);

@@ -3,7 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -12,7 +11,7 @@ struct server;
 
 /* Opens the index, starts the event loops and threads, and listens for clients. Logs the reason for
  * any failure. */
-enum status server_start(struct server **to, struct config *config) MUST_CHECK;
+[[nodiscard]] enum status server_start(struct server **to, struct config *config);
 uint16_t server_port(const struct server *server);
 /* Blocks until /admin/ready would return 200, or until the timeout expires. */
 void server_wait_ready(struct server *server, unsigned timeout_ms);

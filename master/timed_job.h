@@ -6,8 +6,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct worker;
 
 struct timed_job {
@@ -18,10 +16,10 @@ struct timed_job {
 };
 
 /* Returns a zeroed job of `size` bytes whose first tick is in `ms`. */
-void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job),
-                    uint64_t ms) MUST_CHECK;
+[[nodiscard]] void *timed_job_new(size_t size, struct worker *worker, void (*tick)(void *job),
+                                  uint64_t ms);
 /* timed_job_stop() prevents further ticks, and timed_job_idle() returns true once the work in
  * progress has ended. Call both on the job's event loop, and free the job after the loop ends. */
 void timed_job_stop(void *arg);
-bool timed_job_idle(const void *arg) MUST_CHECK;
+[[nodiscard]] bool timed_job_idle(const void *arg);
 void timed_job_free(void *arg);

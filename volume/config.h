@@ -7,7 +7,6 @@
 #include <limits.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/options/options.h"
 #include "common/format/placement/zoning.h"
 #include "common/format/wake_hours.h"
@@ -52,9 +51,9 @@ struct config {
 /* Parses and validates the options. After OPTIONS_OK, the caller frees `config` with config_free().
  * After any other result, the help text or an error has been printed, and there is nothing to free.
  * Neither function is thread-safe. */
-enum options_result config_parse(struct config *config, int argc, char **argv) MUST_CHECK;
+[[nodiscard]] enum options_result config_parse(struct config *config, int argc, char **argv);
 void config_free(struct config *config);
 
 /* Returns the address that is registered with the masters: --base if it was given, otherwise the
  * listening address with `port`. The caller frees the string. */
-char *config_base(const struct config *config, uint16_t port) MUST_CHECK;
+[[nodiscard]] char *config_base(const struct config *config, uint16_t port);

@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct config;
@@ -15,8 +14,8 @@ struct server;
 
 /* Opens the directory, starts listening and starts all threads. `config` and `disk` must outlive
  * the server. After a failure, the reason has been printed to standard error. */
-enum status server_start(struct server **server, const struct config *config,
-                         const struct disk *disk) MUST_CHECK;
+[[nodiscard]] enum status server_start(struct server **server, const struct config *config,
+                                       const struct disk *disk);
 
 /* Lets the masters send their clients elsewhere, and keeps serving. Blocks for up to a second. */
 void server_announce_stop(struct server *server);
@@ -25,7 +24,7 @@ void server_announce_stop(struct server *server);
  * event loops. Returns true if everything has finished, and server_free() may then be called.
  * Otherwise, threads may be stuck in disk I/O, and the process should exit without freeing
  * anything. */
-bool server_stop(struct server *server, unsigned timeout_ms) MUST_CHECK;
+[[nodiscard]] bool server_stop(struct server *server, unsigned timeout_ms);
 void server_free(struct server *server);
 
 uint16_t server_port(const struct server *server);

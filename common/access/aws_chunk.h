@@ -10,8 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /* The state of the decoder. It must be zero at the start of a body. */
 struct aws_chunk {
     /* The number of data bytes that come next. The caller consumes them and decrements this. */
@@ -32,6 +30,6 @@ enum aws_chunk_event {
 };
 
 /* Processes one byte of framing. Call it only while `left` is 0. */
-enum aws_chunk_event aws_chunk_next(struct aws_chunk *chunk, char byte) MUST_CHECK;
+[[nodiscard]] enum aws_chunk_event aws_chunk_next(struct aws_chunk *chunk, char byte);
 /* Returns whether the body may end at this point. */
-bool aws_chunk_complete(const struct aws_chunk *chunk) MUST_CHECK;
+[[nodiscard]] bool aws_chunk_complete(const struct aws_chunk *chunk);

@@ -15,8 +15,8 @@ struct buf;
  * Returns ST_BAD_REQUEST for an invalid escape, for more than 100 parameters or names, or if the
  * signed headers make the text too long.
  */
-enum status canonical_v4(struct buf *out, const struct http_head *head, const char *names,
-                         const char *body_hash, bool as_sent) MUST_CHECK;
+[[nodiscard]] enum status canonical_v4(struct buf *out, const struct http_head *head,
+                                       const char *names, const char *body_hash, bool as_sent);
 
 enum v2_form {
     V2_AS_SENT,
@@ -29,11 +29,12 @@ enum v2_form {
 /* Appends the StringToSign of a version 2 signature. `host_bucket` is the bucket in the host name,
  * or NULL. Returns ST_BAD_REQUEST for an invalid escape, or if the query is ambiguous or has more
  * than 100 parameters. */
-enum status canonical_v2(struct buf *out, const struct http_head *head, const char *date,
-                         const char *host_bucket, enum v2_form form) MUST_CHECK;
+[[nodiscard]] enum status canonical_v2(struct buf *out, const struct http_head *head,
+                                       const char *date, const char *host_bucket,
+                                       enum v2_form form);
 
 /* Returns whether a version 2 signature covers the query parameter with this name. */
-bool canonical_v2_covers(const char *parameter) MUST_CHECK;
+[[nodiscard]] bool canonical_v2_covers(const char *parameter);
 
 /* Returns whether `name` is in the ';'-separated list `names`, ignoring case. */
-bool canonical_list_has(const char *names, const char *name) MUST_CHECK;
+[[nodiscard]] bool canonical_list_has(const char *names, const char *name);

@@ -52,8 +52,8 @@ bool checksum_is_crc(enum checksum_algorithm algorithm);
 
 /* Parses "BASE64" or "BASE64-PARTS". Returns false, and changes nothing, if the text is
  * malformed. */
-bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algorithm,
-                    const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool checksum_parse(struct checksum_value *value, enum checksum_algorithm algorithm,
+                                  const char *text, size_t len);
 /* Formats a checksum as "BASE64" or "BASE64-PARTS", and returns `text`. */
 const char *checksum_format(const struct checksum_value *value, char text[CHECKSUM_TEXT]);
 /* Returns whether two checksums are equal. Clients may omit the number of parts, so it is compared
@@ -70,8 +70,8 @@ struct checksum_request {
 /* Parses the checksum headers. Returns ST_CHECKSUM for a malformed checksum or for more than one,
  * and ST_BAD_REQUEST for an unknown algorithm, type or trailer. `*why` is then set to a static
  * message for the client. */
-enum status checksum_read_request(struct checksum_request *request, const struct http_head *head,
-                                  const char **why) MUST_CHECK;
+[[nodiscard]] enum status checksum_read_request(struct checksum_request *request,
+                                                const struct http_head *head, const char **why);
 
 /* A checksum that is being computed. A zeroed struct ignores its input. */
 struct checksum {
@@ -83,8 +83,8 @@ struct checksum {
 
 /* Start and finish a computation. The only error is ST_INTERNAL, if OpenSSL lacks the algorithm.
  * Call checksum_free() afterwards, even after an error. */
-enum status checksum_begin(struct checksum *sum, enum checksum_algorithm algorithm) MUST_CHECK;
-enum status checksum_end(struct checksum *sum, struct checksum_value *result) MUST_CHECK;
+[[nodiscard]] enum status checksum_begin(struct checksum *sum, enum checksum_algorithm algorithm);
+[[nodiscard]] enum status checksum_end(struct checksum *sum, struct checksum_value *result);
 void checksum_add(struct checksum *sum, const void *data, size_t len);
 /* Adds a part of `size` bytes, given only its checksum. `part` must have the same algorithm as
  * `sum`. */

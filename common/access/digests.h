@@ -7,7 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct digests;
@@ -23,14 +22,14 @@ struct http_head;
 /* Parses the digest headers. Sets `*out` to NULL if the request has none. On ST_BAD_REQUEST or
  * ST_CHECKSUM, sets `*why` to a static message for the client. Returns ST_INTERNAL if OpenSSL lacks
  * an algorithm. */
-enum status digests_new(struct digests **out, const struct http_head *head,
-                        const char **why) MUST_CHECK;
+[[nodiscard]] enum status digests_new(struct digests **out, const struct http_head *head,
+                                      const char **why);
 /* These three functions accept NULL. digests_check() returns ST_CHECKSUM if the bytes that were
  * added do not match. */
 void digests_add(struct digests *digests, const void *data, size_t len);
-enum status digests_check(struct digests *digests) MUST_CHECK;
+[[nodiscard]] enum status digests_check(struct digests *digests);
 void digests_free(struct digests *digests);
 
 /* Verifies the digest headers of a request that has no body. Returns the same errors as
  * digests_new(). */
-enum status digests_check_empty(const struct http_head *head, const char **why) MUST_CHECK;
+[[nodiscard]] enum status digests_check_empty(const struct http_head *head, const char **why);

@@ -14,5 +14,5 @@ enum { OIDC_EXTRA_MAX = 8 };
 
 /* Checks the items, and links their options to `options->next`. It reads no file. Returns false,
  * and appends the reason to `why`, if an item is invalid. Call oidc_extra_free() in both cases. */
-bool oidc_extra_parse(struct oidc_options *options, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool oidc_extra_parse(struct oidc_options *options, struct buf *why);
 void oidc_extra_free(struct oidc_options *options);

@@ -82,30 +82,30 @@ struct oidc_options {
 /* Normalizes the options in place, so that an empty text becomes NULL and `issuer` loses
  * OIDC_DISCOVERY. Returns false, and appends the reason to `why`, if they are invalid. It reads no
  * file, and may be called again on its result. */
-bool oidc_options_check(struct oidc_options *options, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool oidc_options_check(struct oidc_options *options, struct buf *why);
 /* Checks the files, including those of extra issuers. It fails in the same way. This function
  * blocks. */
-bool oidc_options_check_files(const struct oidc_options *options, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool oidc_options_check_files(const struct oidc_options *options, struct buf *why);
 /* Appends the client secret, or nothing for a public client. This function blocks. */
-bool oidc_options_read_secret(const struct oidc_options *options, struct buf *secret,
-                              struct buf *why) MUST_CHECK;
+[[nodiscard]] bool oidc_options_read_secret(const struct oidc_options *options, struct buf *secret,
+                                            struct buf *why);
 
 /* Returns whether the text is an HTTP or HTTPS URL without a user name or a fragment, and is safe
  * in a header or a log. */
-bool oidc_is_url(const char *text) MUST_CHECK;
-bool oidc_is_https_url(const char *text) MUST_CHECK;
+[[nodiscard]] bool oidc_is_url(const char *text);
+[[nodiscard]] bool oidc_is_https_url(const char *text);
 /* Returns the path of a valid URL, or "". */
 const char *oidc_url_path(const char *url);
 /* Returns whether a URL of the issuer is valid, and has HTTPS unless the options allow HTTP. */
-bool oidc_options_allow_url(const struct oidc_options *options, const char *url) MUST_CHECK;
+[[nodiscard]] bool oidc_options_allow_url(const struct oidc_options *options, const char *url);
 /* Returns whether a token's `iss` names the issuer whose discovery document has `announced`. */
-bool oidc_options_name_issuer(const struct oidc_options *options, const char *announced,
-                              const char *iss) MUST_CHECK;
+[[nodiscard]] bool oidc_options_name_issuer(const struct oidc_options *options,
+                                            const char *announced, const char *iss);
 
 /* Returns the length of an issuer's URL without a final slash. */
 size_t oidc_issuer_length(const char *url);
 /* Compares two issuers' URLs, and ignores a final slash. */
-bool oidc_is_same_issuer(const char *a, const char *b) MUST_CHECK;
+[[nodiscard]] bool oidc_is_same_issuer(const char *a, const char *b);
 /* Puts the scheme of a valid URL into lower case, and removes OIDC_DISCOVERY. */
 void oidc_normalize_issuer(char *url);
 

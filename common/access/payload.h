@@ -25,9 +25,9 @@ struct signer;
  *
  * `*why` is set to a static message for the client, or to NULL if the status needs no explanation.
  */
-enum status payload_new(struct payload **out, struct http_request *req,
-                        const struct http_head *head, const struct signer *signer, bool checksums,
-                        const char **why) MUST_CHECK;
+[[nodiscard]] enum status payload_new(struct payload **out, struct http_request *req,
+                                      const struct http_head *head, const struct signer *signer,
+                                      bool checksums, const char **why);
 /* Makes the payload read from `origin` instead of the request. `origin` must outlive the
  * reading. */
 void payload_read_from(struct payload *p, struct http_source *origin);
@@ -38,7 +38,7 @@ void payload_refuse_if_late(struct payload *p, const char *(*why_late)(void *arg
  * receives more than that many bytes. */
 struct http_source *payload_source(struct payload *p);
 /* Returns whether reading has started. */
-bool payload_has_started(const struct payload *p) MUST_CHECK;
+[[nodiscard]] bool payload_has_started(const struct payload *p);
 /* Returns the checksum of the body. The pointer can be used until the payload is freed. If the
  * client sent the checksum in a header, it is available immediately, before it has been verified.
  * Otherwise, its `base64` member is empty until the body has ended. */

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/text.h"

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -20,5 +19,5 @@ struct post_verdict {
 /* `fields` has the format of multipart.h, and includes "bucket". Returns ST_BAD_REQUEST if the
  * policy is malformed, or ST_DENIED if it has expired or does not allow the fields. The policy's
  * signature is not checked here. */
-enum status post_policy_check(const char *policy, const struct buf *fields, uint64_t now_ms,
-                              struct post_verdict *verdict) MUST_CHECK;
+[[nodiscard]] enum status post_policy_check(const char *policy, const struct buf *fields,
+                                            uint64_t now_ms, struct post_verdict *verdict);

@@ -9,7 +9,7 @@
 
 /* Returns whether the parameter stands for a header or belongs to a signature. Such a parameter is
  * not one of the S3 operation's own parameters. */
-bool query_headers_covers(const struct parameter *parameter) MUST_CHECK;
+[[nodiscard]] bool query_headers_covers(const struct parameter *parameter);
 
 /*
  * Sets `*merged` to a copy of `head` that also has the headers from the query, or to NULL if the
@@ -18,4 +18,5 @@ bool query_headers_covers(const struct parameter *parameter) MUST_CHECK;
  * Returns ST_BAD_REQUEST if a name or a value is not valid in a header, or if an x-amz- name has
  * two different values. Returns ST_METADATA_TOO_LARGE if there are too many headers.
  */
-enum status query_headers_merge(const struct http_head *head, struct http_head **merged) MUST_CHECK;
+[[nodiscard]] enum status query_headers_merge(const struct http_head *head,
+                                              struct http_head **merged);

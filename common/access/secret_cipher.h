@@ -7,14 +7,12 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct cluster_secret;
 
 /* Appends the encrypted form of `text`. Returns false if there is no secret, or if OpenSSL fails.
  */
-bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text) MUST_CHECK;
+[[nodiscard]] bool secret_encrypt(struct buf *out, const char *purpose, const struct buf *text);
 
 enum decrypted {
     DECRYPT_FAILED, /* The text was changed or encrypted with another secret. */
@@ -23,12 +21,12 @@ enum decrypted {
 };
 
 /* Replaces the content of `out` with the original text, or with nothing after a failure. */
-enum decrypted secret_decrypt(struct buf *out, const char *purpose, const char *encrypted,
-                              size_t len) MUST_CHECK;
+[[nodiscard]] enum decrypted secret_decrypt(struct buf *out, const char *purpose,
+                                            const char *encrypted, size_t len);
 
 /* These work like the functions above, with `secret` instead of the secret of the process. */
-bool secret_encrypt_with(const struct cluster_secret *secret, struct buf *out, const char *purpose,
-                         const struct buf *text) MUST_CHECK;
-enum decrypted secret_decrypt_with(const struct cluster_secret *secret, struct buf *out,
-                                   const char *purpose, const char *encrypted,
-                                   size_t len) MUST_CHECK;
+[[nodiscard]] bool secret_encrypt_with(const struct cluster_secret *secret, struct buf *out,
+                                       const char *purpose, const struct buf *text);
+[[nodiscard]] enum decrypted secret_decrypt_with(const struct cluster_secret *secret,
+                                                 struct buf *out, const char *purpose,
+                                                 const char *encrypted, size_t len);

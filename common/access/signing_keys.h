@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/hashes/crypto.h"
 
 struct signing_key_id {
@@ -17,12 +16,13 @@ struct signing_key_id {
 
 /* These two functions return false if OpenSSL fails. `scope` has the form
  * DAY/REGION/SERVICE/aws4_request. */
-bool signing_key_identify(const char *secret, const char *scope,
-                          struct signing_key_id *id) MUST_CHECK;
-bool signing_key_derive(const char *secret, const char *scope,
-                        unsigned char key[SHA256_SIZE]) MUST_CHECK;
+[[nodiscard]] bool signing_key_identify(const char *secret, const char *scope,
+                                        struct signing_key_id *id);
+[[nodiscard]] bool signing_key_derive(const char *secret, const char *scope,
+                                      unsigned char key[SHA256_SIZE]);
 
 /* Copies a key from the cache. Returns false if it is not there. */
-bool signing_keys_find(const struct signing_key_id *id, unsigned char key[SHA256_SIZE]) MUST_CHECK;
+[[nodiscard]] bool signing_keys_find(const struct signing_key_id *id,
+                                     unsigned char key[SHA256_SIZE]);
 /* Caches a key, which may evict another one. */
 void signing_keys_add(const struct signing_key_id *id, const unsigned char key[SHA256_SIZE]);

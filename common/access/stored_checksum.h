@@ -34,8 +34,8 @@ struct stored_checksum {
 struct stored_checksum stored_checksum_of(const char *lines);
 /* Reads the checksum of the next part. Returns false if there are no more, or if they were not
  * stored. */
-bool stored_checksum_next_part(struct stored_checksum *saved,
-                               struct checksum_value *part) MUST_CHECK;
+[[nodiscard]] bool stored_checksum_next_part(struct stored_checksum *saved,
+                                             struct checksum_value *part);
 /* Returns whether a stored header with this name holds a checksum, in either format. */
 bool stored_checksum_is_line(const char *name);
 
@@ -47,5 +47,6 @@ void stored_checksum_add(struct buf *lines, const struct checksum_value *value, 
  * size limit. */
 void stored_checksum_add_to_index(struct buf *lines, const struct checksum_value *value);
 /* Appends the line for an upload marker, if `algorithm` is set. */
-enum status stored_checksum_add_choice(struct buf *lines, enum checksum_algorithm algorithm,
-                                       enum checksum_type type) MUST_CHECK;
+[[nodiscard]] enum status stored_checksum_add_choice(struct buf *lines,
+                                                     enum checksum_algorithm algorithm,
+                                                     enum checksum_type type);

@@ -43,13 +43,13 @@ void web_session_setup(const struct oidc_options *given);
 enum { POLICY_ALIAS_SIZE = sizeof "policy-0123456789abcdef" };
 const char *web_session_policy_name(const char *name, char alias[POLICY_ALIAS_SIZE]);
 /* Returns whether the options let a claim name this policy. */
-bool web_session_may_claim(const char *policy) MUST_CHECK;
+[[nodiscard]] bool web_session_may_claim(const char *policy);
 /* Returns whether any issuer's options give this policy to a subject or a role. */
-bool web_session_grants_to_subject(const char *policy) MUST_CHECK;
+[[nodiscard]] bool web_session_grants_to_subject(const char *policy);
 /* Returns whether a stored entry replaces a built-in policy that a claim or a subject could get.
  * Such an entry must not be removed, because the built-in policy may allow much more. It is false
  * without an issuer. */
-bool web_session_relies_on(const struct account_table *table, const char *entry) MUST_CHECK;
+[[nodiscard]] bool web_session_relies_on(const struct account_table *table, const char *entry);
 
 /* Returns a policy that the issuer's options give the subject or its role, but that does not exist,
  * or NULL. That subject gets no policy at all, because the missing one may have been meant to deny
@@ -58,7 +58,7 @@ const char *web_session_missing_policy(struct credentials *credentials,
                                        const struct oidc_options *issuer, const char *subject,
                                        const char *audience);
 /* Returns whether a token that was accepted for this audience gets --oidc-role-policies. */
-bool web_session_has_role(const struct oidc_options *issuer, const char *audience) MUST_CHECK;
+[[nodiscard]] bool web_session_has_role(const struct oidc_options *issuer, const char *audience);
 
 struct web_description {
     enum web_kind kind;
@@ -71,9 +71,9 @@ struct web_description {
 void web_session_describe(struct buf *out, const struct web_description *description);
 /* Returns the account of a description. Returns NULL if the description is malformed, if its
  * audience is no longer accepted, or if there is no issuer or no sign-in secret. */
-struct account *web_session_open(struct credentials *credentials,
-                                 const char *description) MUST_CHECK;
+[[nodiscard]] struct account *web_session_open(struct credentials *credentials,
+                                               const char *description);
 
-bool web_session_has_secret(struct credentials *credentials) MUST_CHECK;
+[[nodiscard]] bool web_session_has_secret(struct credentials *credentials);
 /* Gives the table a new sign-in secret. Returns false if no random bytes are available. */
-bool web_session_replace_secret(struct account_table *table) MUST_CHECK;
+[[nodiscard]] bool web_session_replace_secret(struct account_table *table);

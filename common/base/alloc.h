@@ -22,7 +22,7 @@ ALLOCATES void *xcalloc(size_t count, size_t size);
 ALLOCATES char *xstrdup(const char *text);
 ALLOCATES char *xstrndup(const char *text, size_t len);
 ALLOCATES char *xasprintf(const char *format, ...) PRINTF_LIKE(1, 2);
-[[gnu::returns_nonnull]] void *xreallocarray(void *list, size_t count, size_t size) MUST_CHECK;
+[[nodiscard, gnu::returns_nonnull]] void *xreallocarray(void *list, size_t count, size_t size);
 
 /* Returns the result of a library's function that returns NULL only if memory runs out, as in
  * `allocated(event_new(...))`. */

@@ -1,8 +1,5 @@
-/* This file gives readable names to the compiler attributes that larder uses. */
+/* This file gives a readable name to a compiler attribute. */
 #pragma once
-
-/* Makes the compiler warn if a caller ignores the function's result. */
-#define MUST_CHECK __attribute__((warn_unused_result))
 
 /* Makes the compiler check the arguments as for printf(). `f` is the position of the format, and
  * `a` is that of the first argument to be formatted. */

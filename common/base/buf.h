@@ -36,7 +36,7 @@ void buf_reserve(struct buf *b, size_t more);
 
 /* Appends `len` uninitialized bytes and returns a pointer to them. The caller must fill them before
  * it appends anything else. */
-char *buf_extend(struct buf *b, size_t len) MUST_CHECK;
+[[nodiscard]] char *buf_extend(struct buf *b, size_t len);
 
 /* Empties the buffer, but keeps the memory. */
 void buf_clear(struct buf *b);
@@ -50,7 +50,7 @@ void buf_truncate(struct buf *b, size_t len);
 const char *buf_text(const struct buf *b);
 
 /* Returns whether two buffers have the same content. */
-bool buf_equal(const struct buf *a, const struct buf *b) MUST_CHECK;
+[[nodiscard]] bool buf_equal(const struct buf *a, const struct buf *b);
 
 /* Frees the memory and leaves an empty buffer, which can be used again. */
 void buf_free(struct buf *b);

@@ -4,8 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* Returns the CRC-32 of two pieces in a row. */
@@ -15,7 +13,7 @@ uint32_t compression_crc32_combine(uint32_t first, uint32_t second, uint64_t sec
 
 struct inflater;
 
-struct inflater *inflater_new(void) MUST_CHECK;
+[[nodiscard]] struct inflater *inflater_new(void);
 void inflater_free(struct inflater *inflater); /* Accepts NULL. */
 
 /* The caller sets the input. The totals count the bytes of the current stream. */
@@ -29,8 +27,8 @@ enum inflater_result { INFLATER_CONTINUES, INFLATER_ENDED, INFLATER_FAILED };
 
 /* Writes up to `max` bytes, and advances the input. After INFLATER_ENDED, the next call begins a
  * new stream. */
-enum inflater_result inflater_run(struct inflater *inflater, struct inflation *inflation, char *to,
-                                  size_t max) MUST_CHECK;
+[[nodiscard]] enum inflater_result inflater_run(struct inflater *inflater,
+                                                struct inflation *inflation, char *to, size_t max);
 
 /* --- Gzip files --- */
 
@@ -38,12 +36,12 @@ struct gzip;
 
 /* These use a duplicate of the descriptor, which shares its position. The first appends a member to
  * the file. They return NULL on failure, with errno set. */
-struct gzip *gzip_open_writer(int file) MUST_CHECK;
-struct gzip *gzip_open_reader(int file) MUST_CHECK;
+[[nodiscard]] struct gzip *gzip_open_writer(int file);
+[[nodiscard]] struct gzip *gzip_open_reader(int file);
 /* Returns false if a writer's last bytes could not be written. Accepts NULL. */
 bool gzip_close(struct gzip *gzip);
 
-bool gzip_write(struct gzip *gzip, const void *data, size_t len) MUST_CHECK;
+[[nodiscard]] bool gzip_write(struct gzip *gzip, const void *data, size_t len);
 
 enum gzip_result {
     GZIP_LINE,
@@ -55,5 +53,5 @@ enum gzip_result {
 };
 
 /* Replaces `line` with the next line, including its newline. */
-enum gzip_result gzip_read_line(struct gzip *gzip, struct buf *line, size_t max) MUST_CHECK;
-bool gzip_rewind(struct gzip *gzip) MUST_CHECK;
+[[nodiscard]] enum gzip_result gzip_read_line(struct gzip *gzip, struct buf *line, size_t max);
+[[nodiscard]] bool gzip_rewind(struct gzip *gzip);

@@ -5,8 +5,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -22,12 +20,12 @@ void json_add_string(struct buf *out, const void *bytes, size_t len);
  * Free the result with json_free(). The values that the accessors below return belong to the
  * result, and must not be freed.
  */
-struct json *json_parse(const char *text, size_t len, char *error) MUST_CHECK;
+[[nodiscard]] struct json *json_parse(const char *text, size_t len, char *error);
 /* Parses a directory listing, whose file names need not be UTF-8. nginx writes the bytes of such a
  * name unchanged, and json_add_string() writes them as \udcXX, but jansson rejects both. If the
  * text does not parse, it is therefore parsed again with '?' in place of every non-ASCII byte and
  * every escaped surrogate. `error` describes the first attempt. */
-struct json *json_parse_names(const char *text, size_t len, char *error) MUST_CHECK;
+[[nodiscard]] struct json *json_parse_names(const char *text, size_t len, char *error);
 void json_free(struct json *json);
 static inline void json_free_at(struct json **json)
 {
@@ -51,10 +49,11 @@ const char *json_text(const struct json *value); /* Returns a string value as UT
 int64_t json_int(const struct json *value, int64_t fallback);
 double json_double(const struct json *value); /* Returns any number, or otherwise -1. */
 /* Returns whether the value is this string, or an array that contains it. */
-bool json_has_text(const struct json *value, const char *text) MUST_CHECK;
+[[nodiscard]] bool json_has_text(const struct json *value, const char *text);
 bool json_bool(const struct json *value, bool fallback);
 /* Copies a string member, or "" if it is missing. Returns false if it does not fit. */
-bool json_copy_text(const struct json *object, const char *name, char *to, size_t size) MUST_CHECK;
+[[nodiscard]] bool json_copy_text(const struct json *object, const char *name, char *to,
+                                  size_t size);
 /* Returns the first item of an array whose string_member() `name` equals `value`, or NULL. */
 struct json *json_find(const struct json *array, const char *name, const char *value);
 /* Calls fn for each member of an object. */
@@ -63,7 +62,7 @@ void json_each(const struct json *object,
 
 /* Returns a numeric member of a JSON object. Returns 0 if the member is negative, or if it is
  * missing, as it may be in the response of an older server. */
-static inline MUST_CHECK uint64_t json_unsigned(const struct json *json, const char *name)
+[[nodiscard]] static inline uint64_t json_unsigned(const struct json *json, const char *name)
 {
     int64_t n = json_int(json_member(json, name), 0);
     return n > 0 ? (uint64_t)n : 0;

@@ -27,6 +27,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/base/attr.h"
 #include "common/base/control_characters.h"
 #include "common/base/log_notice.h"
 #include "common/base/log_observer.h"

@@ -18,7 +18,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct event_base;
@@ -27,7 +26,7 @@ struct loop_timer;
 struct loop_watch;
 
 /* Creates a loop. Returns NULL if there are too few descriptors. */
-struct loop *loop_new(void) MUST_CHECK;
+[[nodiscard]] struct loop *loop_new(void);
 
 /* Frees a loop that is not running, after its timers and watches have been freed. Pending messages
  * are first delivered on the calling thread, but any messages that their callbacks post are lost.
@@ -93,7 +92,8 @@ void loop_later_clear(struct loop *loop, struct loop_later *later);
 
 /* Creates a timer that is not yet set. `fn` runs on the loop's thread, and may set the timer again
  * or free it. */
-struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg), void *arg) MUST_CHECK;
+[[nodiscard]] struct loop_timer *loop_timer_new(struct loop *loop, void (*fn)(void *arg),
+                                                void *arg);
 /* Sets the timer to fire once after `ms` milliseconds, replacing any earlier setting. With 0, it
  * fires in the next iteration. libevent measures the delay from the start of the current iteration,
  * so slow work earlier in the iteration makes the timer fire that much sooner. */
@@ -110,9 +110,10 @@ void loop_timer_free(struct loop_timer *timer);
  *
  * The watch does not own `fd`, and must be freed before `fd` is closed. It may be freed by `fn`.
  */
-struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable, bool writable,
-                                  void (*fn)(void *arg, bool readable, bool writable),
-                                  void *arg) MUST_CHECK;
+[[nodiscard]] struct loop_watch *loop_watch_new(struct loop *loop, int fd, bool readable,
+                                                bool writable,
+                                                void (*fn)(void *arg, bool readable, bool writable),
+                                                void *arg);
 /* Stops and frees the watch. Accepts NULL. */
 void loop_watch_free(struct loop_watch *watch);
 

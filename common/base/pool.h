@@ -6,7 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 
 struct pool;
@@ -25,7 +24,7 @@ struct pool_job {
 /* Creates a pool of up to `threads` threads (at least 1), which are started on demand and have all
  * signals blocked. At most `max_queued` jobs may wait, in addition to the running ones. Returns
  * NULL if the first thread cannot be started. */
-struct pool *pool_new(unsigned threads, size_t max_queued) MUST_CHECK;
+[[nodiscard]] struct pool *pool_new(unsigned threads, size_t max_queued);
 
 /* Waits for all jobs to run, and frees the pool. No job may be submitted meanwhile. The `done`
  * callbacks are posted but may not have run yet, so free the pool before the loops. Accepts
@@ -34,7 +33,7 @@ void pool_free(struct pool *pool);
 
 /* Queues a job, from any thread. Returns false if the queue is full, in which case the caller still
  * owns the job and should report ST_BUSY. */
-bool pool_submit(struct pool *pool, struct pool_job *job) MUST_CHECK;
+[[nodiscard]] bool pool_submit(struct pool *pool, struct pool_job *job);
 
 /* Queues a job even if the queue is full, from any thread. Use it for the next step of work that
  * was already admitted, so that such work can always finish. The code that admits the work must

@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 enum { QUANTITY_TEXT = 24 };
 
 enum quantity {
@@ -27,16 +25,16 @@ extern const char quantity_ambiguous[], quantity_too_large[], quantity_months[];
 /* Parses all `len` bytes of the text, and rounds the result up to a whole millisecond or byte.
  * Returns NULL on success. Otherwise, returns a phrase such as "is too large", which the caller can
  * print after the quoted text. */
-const char *quantity_parse(enum quantity kind, const char *text, size_t len,
-                           unsigned long long *to) MUST_CHECK;
+[[nodiscard]] const char *quantity_parse(enum quantity kind, const char *text, size_t len,
+                                         unsigned long long *to);
 
 /* Returns the bytes that a QUANTITY_SPACE stands for on a disk of `total` bytes. */
 unsigned long long quantity_space_of(unsigned long long space, unsigned long long total);
 /* Returns whether a quantity is written with a unit. */
-bool quantity_has_unit(const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool quantity_has_unit(const char *text, size_t len);
 /* Returns whether a setting's value is a bare number that is probably not meant as seconds or
  * bytes. That is so if its default, with which `standard` begins, has a larger unit, and the number
  * is plausible in that unit. */
-bool quantity_lacks_unit(const char *text, const char *standard) MUST_CHECK;
+[[nodiscard]] bool quantity_lacks_unit(const char *text, const char *standard);
 /* Writes a duration, rounded down to its largest unit up to days, such as "49d". Returns `text`. */
 const char *quantity_duration_text(unsigned long long ms, char text[QUANTITY_TEXT]);

@@ -6,8 +6,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 #define RELEASE_PREVIOUS "1.8.0"
 /* Ends each message that refuses an earlier release. */
 #define RELEASE_UPGRADE_STEP                                                                       \
@@ -24,10 +22,10 @@ enum release {
 };
 
 /* Classifies a version such as "1.7.0", which may be NULL. */
-enum release release_of_version(const char *version) MUST_CHECK;
+[[nodiscard]] enum release release_of_version(const char *version);
 /* Classifies the value of a response's Server header, which may be NULL. */
-enum release release_of_server(const char *server) MUST_CHECK;
+[[nodiscard]] enum release release_of_server(const char *server);
 
 /* Returns true if `a` is a greater obstacle to a feature of this release than `b`. A server that is
  * known to be old is a greater obstacle than one whose release is unknown. */
-bool release_is_worse(enum release a, enum release b) MUST_CHECK;
+[[nodiscard]] bool release_is_worse(enum release a, enum release b);

@@ -9,13 +9,11 @@
 #include <signal.h>
 #include <sys/types.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* Asks the server to reload, and waits for the result. Returns false, and appends the reason, if
  * the server has refused a file or has not confirmed the reload. */
-bool reload_request(pid_t server, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool reload_request(pid_t server, struct buf *why);
 
 /* Sends the result to the sender of a SIGHUP, if it is waiting for one. `failures` is empty after a
  * successful reload. This function does not block. */

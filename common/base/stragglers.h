@@ -11,8 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /* The history of the commits. It starts as zero. All times are those of loop_now_ms(). */
 struct stragglers {
     uint64_t commit_ms;         /* How long the last commit took. */
@@ -24,5 +22,5 @@ void stragglers_note_commit(struct stragglers *history, size_t changes, uint64_t
                             uint64_t now_ms);
 
 /* Returns how many microseconds to wait before taking a group, which has `changes` so far. */
-unsigned stragglers_wait_us(const struct stragglers *history, size_t changes,
-                            uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] unsigned stragglers_wait_us(const struct stragglers *history, size_t changes,
+                                          uint64_t now_ms);

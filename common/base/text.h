@@ -9,8 +9,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* These compare `len` bytes, which need not end with a NUL, with a string. */
@@ -52,7 +50,7 @@ static inline int hex_value(char c)
 /* Parses exactly `len` decimal digits. Unlike strtoull(), it accepts no sign and no white space.
  * Returns false, and leaves *number unchanged, if `len` is 0, if a byte is not a digit, or if the
  * number does not fit in 64 bits. */
-static inline MUST_CHECK bool decimal_parse_bytes(const char *text, size_t len, uint64_t *number)
+[[nodiscard]] static inline bool decimal_parse_bytes(const char *text, size_t len, uint64_t *number)
 {
     uint64_t value = 0;
     if (len == 0)
@@ -67,14 +65,14 @@ static inline MUST_CHECK bool decimal_parse_bytes(const char *text, size_t len, 
 }
 
 /* Parses a string that consists only of decimal digits. `text` may be NULL, which is an error. */
-static inline MUST_CHECK bool decimal_parse(const char *text, uint64_t *number)
+[[nodiscard]] static inline bool decimal_parse(const char *text, uint64_t *number)
 {
     return text && decimal_parse_bytes(text, strlen(text), number);
 }
 
 /* Parses the decimal digits at the start of the string *text. On success, advances *text past
  * them. */
-static inline MUST_CHECK bool decimal_next(const char **text, uint64_t *number)
+[[nodiscard]] static inline bool decimal_next(const char **text, uint64_t *number)
 {
     size_t len = strspn(*text, "0123456789");
     if (!decimal_parse_bytes(*text, len, number))
@@ -105,7 +103,7 @@ static inline void hex_encode(char *to, const unsigned char *bytes, size_t len)
 
 /* Decodes 2 * `len` hex digits, in either case, into `len` bytes. Returns false if a character is
  * not a hex digit. */
-static inline MUST_CHECK bool hex_decode(unsigned char *to, const char *text, size_t len)
+[[nodiscard]] static inline bool hex_decode(unsigned char *to, const char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++) {
         int high = hex_value(text[2 * i]), low = hex_value(text[2 * i + 1]);
@@ -117,7 +115,7 @@ static inline MUST_CHECK bool hex_decode(unsigned char *to, const char *text, si
 }
 
 /* Copies `len` characters, and adds a NUL. Returns whether all are lower-case hex digits. */
-static inline MUST_CHECK bool hex_copy(char *to, const char *from, size_t len)
+[[nodiscard]] static inline bool hex_copy(char *to, const char *from, size_t len)
 {
     memcpy(to, from, len);
     to[len] = '\0';
@@ -133,37 +131,37 @@ void base64_add(struct buf *out, const void *bytes, size_t len);
 /* Decodes base64, and returns the number of bytes. Only the canonical form, as base64_encode()
  * writes it, is accepted. Returns -1 if the text is invalid or empty, or if the result would be
  * longer than `max`. */
-long base64_decode(char *to, size_t max, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] long base64_decode(char *to, size_t max, const char *text, size_t len);
 
 /* Appends the text to `out` as UTF-8 without a byte order mark. The text is taken to be UTF-16 if
  * it has a UTF-16 byte order mark, or if exactly one of its first two bytes is zero, as in an ASCII
  * character in UTF-16. Text in any other encoding is copied unchanged. Returns false if the C
  * library cannot load its module for UTF-16. */
-bool text_decode(struct buf *out, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool text_decode(struct buf *out, const char *text, size_t len);
 enum text_encoding { TEXT_BYTES, TEXT_UTF16_LE, TEXT_UTF16_BE };
 /* Returns the encoding that text_decode() assumes, and sets *mark_len to the length of the byte
  * order mark, or to 0. */
 enum text_encoding text_encoding_of(const char *text, size_t len, size_t *mark_len);
 /* Returns the length of the UTF-8 character at `bytes`, or 0 if it is invalid. `len` must not be
  * 0. */
-size_t text_utf8(const void *bytes, size_t len) MUST_CHECK;
-bool text_is_utf8(const char *text) MUST_CHECK;
-bool text_is_printable_ascii(const char *text) MUST_CHECK;
-size_t text_characters(const char *text) MUST_CHECK; /* Counts the characters in UTF-8. */
+[[nodiscard]] size_t text_utf8(const void *bytes, size_t len);
+[[nodiscard]] bool text_is_utf8(const char *text);
+[[nodiscard]] bool text_is_printable_ascii(const char *text);
+[[nodiscard]] size_t text_characters(const char *text); /* Counts the characters in UTF-8. */
 /* Returns the length in bytes of the white space character at `at`, or 0 if there is none. No-break
  * spaces and other typographic spaces in UTF-8 count as white space. */
-size_t text_space(const char *at) MUST_CHECK;
+[[nodiscard]] size_t text_space(const char *at);
 /* Returns the next word, terminated in place, and advances *at. Returns "" at the end of the
  * line. */
 char *text_next_word(char **at);
 /* Removes leading and trailing white space in place, and returns a pointer into `text`. */
-char *text_trim(char *text) MUST_CHECK;
+[[nodiscard]] char *text_trim(char *text);
 
 /* Appends the text in single quotes, so that a shell reads it unchanged. */
 void text_quote_for_shell(struct buf *out, const char *text);
 
 /* Returns the position of `word` in a list such as "full|none", ignoring case, or -1 if the word is
  * not in the list. */
-int text_choice(const char *choices, const char *word, size_t len) MUST_CHECK;
+[[nodiscard]] int text_choice(const char *choices, const char *word, size_t len);
 /* Returns whether text_choice() finds `word`, which may be NULL. */
-bool text_is_one_of(const char *choices, const char *word) MUST_CHECK;
+[[nodiscard]] bool text_is_one_of(const char *choices, const char *word);

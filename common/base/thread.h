@@ -6,10 +6,8 @@
 
 #include <pthread.h>
 
-#include "common/base/attr.h"
-
 /* Starts run(arg) on a new thread with all signals blocked. Returns false on failure. */
-bool thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg) MUST_CHECK;
+[[nodiscard]] bool thread_start(pthread_t *thread, void *(*run)(void *arg), void *arg);
 
 /* Initializes a condition variable for thread_wait(). The C library cannot fail to do that. */
 void thread_condition_init(pthread_cond_t *condition);
@@ -33,7 +31,7 @@ struct thread {
 
 /* Starts run(arg) on a zeroed `thread`. Returns false on failure, in which case there is nothing to
  * stop or release. */
-bool thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg) MUST_CHECK;
+[[nodiscard]] bool thread_spawn(struct thread *thread, void *(*run)(void *arg), void *arg);
 /* Asks the thread to stop, and waits until it has exited. It is safe to call this twice. */
 void thread_stop(struct thread *thread);
 /* Returns whether the thread has been asked to stop. */

@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/text.h"
 #include "common/format/format_marks.h"

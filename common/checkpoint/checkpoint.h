@@ -41,7 +41,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
@@ -78,18 +77,18 @@ struct checkpoint_position {
  */
 
 /* Writes the start of a checkpoint, and initializes *point. */
-enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *head,
-                             struct checkpoint_position *point) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_begin(struct buf *out, const struct checkpoint_header *head,
+                                           struct checkpoint_position *point);
 /* Appends an entry to `entries`, the payload of the next block. Keys must be in ascending order
  * throughout the checkpoint, and must be 1 to 65535 bytes long. The entry must fit in
  * CHECKPOINT_BLOCK_MAX bytes. */
 void checkpoint_add(struct buf *entries, const void *key, size_t key_len, const void *value,
                     size_t value_len);
 /* Writes a block of `count` entries that checkpoint_add() has collected. `count` must not be 0. */
-enum status checkpoint_block(struct buf *out, const struct buf *entries, uint64_t count,
-                             struct checkpoint_position *point) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_block(struct buf *out, const struct buf *entries,
+                                           uint64_t count, struct checkpoint_position *point);
 /* Writes the end block, which holds the total numbers of entries and bytes. */
-enum status checkpoint_end(struct buf *out, struct checkpoint_position *point) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_end(struct buf *out, struct checkpoint_position *point);
 
 /*
  * --- Reading ---
@@ -112,16 +111,16 @@ struct checkpoint_sink {
 };
 
 /* Creates a reader, which `sink` must outlive. */
-struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink,
-                                                void *arg) MUST_CHECK;
+[[nodiscard]] struct checkpoint_reader *checkpoint_reader_new(const struct checkpoint_sink *sink,
+                                                              void *arg);
 void checkpoint_reader_free(struct checkpoint_reader *reader);
 
 /* Processes the next bytes of the stream. Returns ST_CORRUPT if they are not a valid checkpoint, or
  * ST_NOT_IMPLEMENTED if the format version is not supported; checkpoint_reader_error() has the
  * details. May also return an error from the sink. After a failure, every further call
  * returns the same error. */
-enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void *data,
-                                   size_t len) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_reader_feed(struct checkpoint_reader *reader, const void *data,
+                                                 size_t len);
 
 /* Discards the bytes after the last complete block. Call this before resuming an interrupted
  * download. */

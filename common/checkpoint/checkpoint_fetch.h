@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -45,4 +44,4 @@ struct checkpoint_fetch {
  * On failure, a message is appended to `why`, which may be NULL. If the sink failed, the caller
  * must supply the message instead. Nothing is logged.
  */
-enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_fetch(const struct checkpoint_fetch *fetch, struct buf *why);

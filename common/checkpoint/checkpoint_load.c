@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/json_writer.h"
@@ -180,7 +181,7 @@ void checkpoint_load_free(struct checkpoint_load *load)
     ldb_batch_free(load->batch);
     if (load->db) { /* Otherwise the load has finished, or never started. */
         ldb_close(load->db);
-        (void)!ldb_destroy(load->path);
+        (void)ldb_destroy(load->path);
     }
     free(load->write_error);
     free(load->path);
@@ -392,7 +393,7 @@ enum status checkpoint_load_swap(const char *dir, struct buf *why)
     enum status st = put_in_place(plain_dir, fresh, old, why);
     /* If this fails, the next start of the master removes the old index. */
     if (!st && path_exists(old))
-        (void)!ldb_destroy(old);
+        (void)ldb_destroy(old);
 
     free(plain_dir);
     free(fresh);

@@ -11,7 +11,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/checkpoint/checkpoint.h"
 
@@ -29,8 +28,8 @@ enum checkpoint_load_kind {
 
 /* Creates DIR.checkpoint-new, after removing the remains of an interrupted load. DIR itself is not
  * touched, and may be in use. */
-enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
-                                  enum checkpoint_load_kind kind, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_load_begin(struct checkpoint_load **out, const char *dir,
+                                                enum checkpoint_load_kind kind, struct buf *why);
 /* A sink for a checkpoint reader. Its argument is the load. */
 extern const struct checkpoint_sink checkpoint_load_sink;
 /* Stores a message in `why` for the error `st` that the sink returned, unless `why` already has
@@ -38,20 +37,20 @@ extern const struct checkpoint_sink checkpoint_load_sink;
 enum status checkpoint_load_explain(const struct checkpoint_load *load, enum status st,
                                     struct buf *why);
 /* Discards all entries so far, so that another checkpoint can be loaded. */
-enum status checkpoint_load_restart(struct checkpoint_load *load) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_load_restart(struct checkpoint_load *load);
 /* Syncs and verifies the new index, after the last entry. DIR.checkpoint-new is then ready for the
  * swap, and the load can only be freed. Returns ST_CORRUPT if the data that is read back differs
  * from what was written. */
-enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_load_finish(struct checkpoint_load *load, struct buf *why);
 /* Frees the load. If it was not finished, removes DIR.checkpoint-new. */
 void checkpoint_load_free(struct checkpoint_load *load);
 
 /* Durably replaces DIR with the finished DIR.checkpoint-new, and removes the old index. DIR must
  * not be open. */
-enum status checkpoint_load_swap(const char *dir, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_load_swap(const char *dir, struct buf *why);
 /* Completes or rolls back an interrupted swap, and removes leftover directories. A master calls
  * this before it opens DIR. Returns ST_OK if there is nothing to do. */
-enum status checkpoint_load_clean(const char *dir, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_load_clean(const char *dir, struct buf *why);
 
 /*
  * Downloads a checkpoint and loads it with CHECKPOINT_LOAD_COPY, for a master that joins a cluster.
@@ -63,6 +62,6 @@ enum status checkpoint_load_clean(const char *dir, struct buf *why) MUST_CHECK;
  * checkpoint's header, and the master must apply the changes after head->sequence. The errors are
  * those of checkpoint_fetch(), ST_NO_SPACE and ST_IO.
  */
-enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
-                                  bool (*stopped)(void *arg), void *arg,
-                                  struct checkpoint_header *head, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status checkpoint_load_fetch(const char *const *masters, const char *dir,
+                                                bool (*stopped)(void *arg), void *arg,
+                                                struct checkpoint_header *head, struct buf *why);

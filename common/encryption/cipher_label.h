@@ -31,38 +31,39 @@ struct cipher_label {
     const char *layout; /* This points into the parsed text. */
 };
 
-bool meta_is_encrypted(const struct meta *meta) MUST_CHECK;
+[[nodiscard]] bool meta_is_encrypted(const struct meta *meta);
 /* Returns the size that clients see, whether or not the object is encrypted. */
 uint64_t meta_client_size(const struct meta *meta);
 
 /* Makes a label of the kind CIPHER_SINGLE or CIPHER_UPLOAD. If `id` is NULL, the ID is random. */
-bool cipher_label_make(struct cipher_label *label, const struct client_key *key,
-                       const struct key *name, const unsigned char *id, bool is_upload) MUST_CHECK;
+[[nodiscard]] bool cipher_label_make(struct cipher_label *label, const struct client_key *key,
+                                     const struct key *name, const unsigned char *id,
+                                     bool is_upload);
 /* Appends the line of such a label. */
 void cipher_label_add(struct buf *lines, const struct cipher_label *label);
 /* Appends the label of the object that an upload's segments form to `lines`, and any INDEXED_LABEL
  * to `index_lines`. */
-bool cipher_label_join(struct buf *lines, struct buf *index_lines,
-                       const struct cipher_label *upload, const struct segment *segments,
-                       size_t count) MUST_CHECK;
+[[nodiscard]] bool cipher_label_join(struct buf *lines, struct buf *index_lines,
+                                     const struct cipher_label *upload,
+                                     const struct segment *segments, size_t count);
 
 /* Parses a label's value, which ends at a newline or a NUL. */
-bool cipher_label_parse(struct cipher_label *label, const char *text) MUST_CHECK;
+[[nodiscard]] bool cipher_label_parse(struct cipher_label *label, const char *text);
 /* Parses the label of an object, and prefers INDEXED_LABEL. */
-bool cipher_label_read(struct cipher_label *label, const struct meta *meta) MUST_CHECK;
+[[nodiscard]] bool cipher_label_read(struct cipher_label *label, const struct meta *meta);
 
-bool cipher_label_has_name(const struct cipher_label *label, const struct key *name) MUST_CHECK;
+[[nodiscard]] bool cipher_label_has_name(const struct cipher_label *label, const struct key *name);
 /* Puts the cursor on the first segment. Returns false unless the label describes an object of this
  * stored size. Trust the cursor only after cipher_label_verify(). */
-bool cipher_label_segments(const struct cipher_label *label, uint64_t stored,
-                           struct segment_cursor *cursor) MUST_CHECK;
+[[nodiscard]] bool cipher_label_segments(const struct cipher_label *label, uint64_t stored,
+                                         struct segment_cursor *cursor);
 
 enum cipher_verdict { CIPHER_VALID, CIPHER_OTHER_KEY, CIPHER_OTHER_NAME, CIPHER_ALTERED };
-enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
-                                        const struct client_key *key,
-                                        const struct key *name) MUST_CHECK;
+[[nodiscard]] enum cipher_verdict cipher_label_verify(const struct cipher_label *label,
+                                                      const struct client_key *key,
+                                                      const struct key *name);
 
 /* Masks or unmasks a part's checksum in place. One label must mask only one value of an
  * algorithm. */
-bool cipher_label_mask(const struct cipher_label *label, const struct client_key *key,
-                       const char *algorithm, char *base64) MUST_CHECK;
+[[nodiscard]] bool cipher_label_mask(const struct cipher_label *label, const struct client_key *key,
+                                     const char *algorithm, char *base64);

@@ -4,8 +4,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 enum { CLIENT_KEY_SIZE = 32, OBJECT_ID_SIZE = 16 };
 
 struct client_key {
@@ -24,5 +22,5 @@ struct derivation {
 };
 
 /* Derives `len` bytes with HKDF-SHA256. */
-bool client_key_derive(const unsigned char secret[CLIENT_KEY_SIZE], const struct derivation *how,
-                       unsigned char *out, size_t len) MUST_CHECK;
+[[nodiscard]] bool client_key_derive(const unsigned char secret[CLIENT_KEY_SIZE],
+                                     const struct derivation *how, unsigned char *out, size_t len);

@@ -23,24 +23,24 @@ struct frame_head {
 };
 
 /* Parses the first FRAME_HEAD bytes of a frame. Only frames_open() verifies them. */
-bool frame_read_head(struct frame_head *head, const unsigned char *frame) MUST_CHECK;
+[[nodiscard]] bool frame_read_head(struct frame_head *head, const unsigned char *frame);
 /* Guesses from the first FRAME_HEAD bytes whether a file of this size is an encrypted object. */
-bool frames_are_likely(const unsigned char *start, int64_t size) MUST_CHECK;
+[[nodiscard]] bool frames_are_likely(const unsigned char *start, int64_t size);
 
 /* `name` is the object's name for clients. */
-struct frames *frames_new(const struct client_key *key, const struct key *name,
-                          const unsigned char id[OBJECT_ID_SIZE]) MUST_CHECK;
+[[nodiscard]] struct frames *frames_new(const struct client_key *key, const struct key *name,
+                                        const unsigned char id[OBJECT_ID_SIZE]);
 void frames_free(struct frames *frames);
 
 /* Encrypts the `len` bytes at `frame + FRAME_HEAD` in place, and adds the head and the tag. */
-bool frames_seal(struct frames *frames, unsigned char *frame, size_t len, unsigned part,
-                 bool is_last) MUST_CHECK;
+[[nodiscard]] bool frames_seal(struct frames *frames, unsigned char *frame, size_t len,
+                               unsigned part, bool is_last);
 
 /* Makes frames_open() accept only the frames that the layout predicts, beginning with the span's
  * first. Without this call, it accepts any parts in rising order, so it cannot notice a missing
  * part. */
 void frames_expect(struct frames *frames, const struct frame_span *span);
 /* Verifies the next frame, and decrypts it in place. After a failure, its text must not be used. */
-bool frames_open(struct frames *frames, unsigned char *frame) MUST_CHECK;
+[[nodiscard]] bool frames_open(struct frames *frames, unsigned char *frame);
 /* Returns whether the object may end with the frame that was opened last. */
-bool frames_may_end(const struct frames *frames) MUST_CHECK;
+[[nodiscard]] bool frames_may_end(const struct frames *frames);

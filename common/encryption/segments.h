@@ -49,10 +49,10 @@ struct segment_cursor {
 struct segment_cursor segments_single(uint64_t plain);
 /* Checks a layout, which ends at a newline or a NUL, against the object's stored size. Puts the
  * cursor on the first segment. */
-bool segments_read_layout(struct segment_cursor *cursor, const char *layout,
-                          uint64_t stored) MUST_CHECK;
+[[nodiscard]] bool segments_read_layout(struct segment_cursor *cursor, const char *layout,
+                                        uint64_t stored);
 /* Returns false after the last segment. */
-bool segments_next(struct segment_cursor *cursor) MUST_CHECK;
+[[nodiscard]] bool segments_next(struct segment_cursor *cursor);
 
 /* The frames that must be read for a range of the plain text. */
 struct frame_span {

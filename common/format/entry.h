@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -31,10 +30,10 @@ struct entry {
 };
 
 /* Appends the encoded entry to `out`. Returns ST_OK, ST_TOO_LARGE or ST_INTERNAL. */
-enum status entry_encode(struct buf *out, const struct entry *entry) MUST_CHECK;
+[[nodiscard]] enum status entry_encode(struct buf *out, const struct entry *entry);
 /* Decodes an entry, whose `ops` then points into `bytes`. Returns ST_CORRUPT if the entry or any of
  * its operations is invalid, so the operations need no further checks when they are applied. */
-enum status entry_decode(struct entry *entry, const char *bytes, size_t len) MUST_CHECK;
+[[nodiscard]] enum status entry_decode(struct entry *entry, const char *bytes, size_t len);
 /* Returns the sequence number of the entry's last change. */
 uint64_t entry_last(const struct entry *entry);
 /* An entry that skips more sequence numbers than `count` can hold has one operation, which sets

@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct etcd_kv {
@@ -45,8 +44,8 @@ struct etcd_response {
 /* Parses `text` into *response, which the caller must free with etcd_response_free() even after a
  * failure. Returns ST_PEER if the text is not a response from etcd. An error that etcd reports is
  * returned as ST_OK with `code` set. */
-enum status etcd_response_parse(struct etcd_response *response, const char *text,
-                                size_t len) MUST_CHECK;
+[[nodiscard]] enum status etcd_response_parse(struct etcd_response *response, const char *text,
+                                              size_t len);
 /* Frees the contents of the response and leaves it empty, so that freeing it again is safe. */
 void etcd_response_free(struct etcd_response *response);
 

@@ -3,12 +3,10 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 enum { ISO_TIME_TEXT = 32 };
 
 /* Parses a time between 1970 and 9999 into Unix milliseconds. The fraction of a second is optional,
  * and the zone is "Z" or an offset such as "+01:00". A time without a zone is in UTC. */
-bool iso_time_parse(const char *text, uint64_t *ms) MUST_CHECK;
+[[nodiscard]] bool iso_time_parse(const char *text, uint64_t *ms);
 /* Writes a time in UTC with milliseconds, and returns `text`. */
 const char *iso_time_text(uint64_t ms, char text[ISO_TIME_TEXT]);

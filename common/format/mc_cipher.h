@@ -18,17 +18,17 @@ struct mc_key {
 };
 
 /* Takes the suite and the salt from a message. Returns false if it has no valid header. */
-bool mc_key_read(struct mc_key *key, const struct buf *message) MUST_CHECK;
+[[nodiscard]] bool mc_key_read(struct mc_key *key, const struct buf *message);
 /* Chooses a random salt, and a suite that every client can read. */
-bool mc_key_choose(struct mc_key *key) MUST_CHECK;
+[[nodiscard]] bool mc_key_choose(struct mc_key *key);
 /* Derives key->bytes from the password. Argon2id needs 64 MiB and about 0.1 s, so never call this
  * on an event loop. */
-bool mc_key_derive(struct mc_key *key, const char *password) MUST_CHECK;
+[[nodiscard]] bool mc_key_derive(struct mc_key *key, const char *password);
 
 /* These functions append to `out`, which must not be used after a failure. Each message gets a
  * random nonce, so a response can reuse the encryption key of its request. */
-bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *out) MUST_CHECK;
-bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool mc_encrypt(const struct mc_key *key, const struct buf *text, struct buf *out);
+[[nodiscard]] bool mc_decrypt(const struct mc_key *key, const struct buf *message, struct buf *out);
 
 /* Decrypts a response of inspect-data as it arrives. The response starts with the byte 1 and the
  * encryption key, and its nonce is zero. The caller sets the first two members, and zeroes the
@@ -42,5 +42,5 @@ struct mc_download {
 };
 
 /* These functions return false if the response is corrupt or truncated, or if `write` fails. */
-bool mc_download_add(struct mc_download *download, const char *data, size_t len) MUST_CHECK;
-bool mc_download_end(struct mc_download *download) MUST_CHECK;
+[[nodiscard]] bool mc_download_add(struct mc_download *download, const char *data, size_t len);
+[[nodiscard]] bool mc_download_end(struct mc_download *download);

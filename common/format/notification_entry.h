@@ -14,8 +14,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* No string is NULL. */
@@ -33,7 +31,7 @@ struct notification_entry {
 /* Appends the stored form. It leaves out the headers that the JSON does not have. */
 void notification_entry_encode(struct buf *out, const struct notification_entry *entry);
 /* Decodes the stored form in place, so `entry` points into `text`. */
-bool notification_entry_decode(struct notification_entry *entry, char *text) MUST_CHECK;
+[[nodiscard]] bool notification_entry_decode(struct notification_entry *entry, char *text);
 /* Appends the body of the POST. `number` is the entry's number in its queue. */
 void notification_entry_json(struct buf *out, const struct notification_entry *entry,
                              uint64_t number);

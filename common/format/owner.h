@@ -21,7 +21,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/format/placement/placement.h"
 
@@ -46,8 +45,8 @@ struct owner {
 
 /* These functions parse an epoch and an owner line. Trailing spaces and line endings are allowed.
  * If the text is malformed, they zero *to and return false. */
-bool owner_parse_epoch(struct epoch *to, const char *text) MUST_CHECK;
-bool owner_parse(struct owner *to, const char *text) MUST_CHECK;
+[[nodiscard]] bool owner_parse_epoch(struct epoch *to, const char *text);
+[[nodiscard]] bool owner_parse(struct owner *to, const char *text);
 void owner_write_epoch(const struct epoch *epoch, struct buf *out);
 void owner_write(const struct owner *owner, struct buf *out);
 
@@ -94,7 +93,7 @@ unsigned owner_shard_of_file(const char *name);
 
 /* Parses a shard list. The result points into `text`. If the text is malformed, this zeroes *to
  * and returns false. */
-bool owner_parse_list(struct owner_list *to, const char *text) MUST_CHECK;
+[[nodiscard]] bool owner_parse_list(struct owner_list *to, const char *text);
 void owner_write_list(const struct owner_list *list, struct buf *out);
 /* Returns the shard's entry, or NULL if the shard is not in the list. */
 const struct owner_shard *owner_find_shard(const struct owner_list *list, unsigned shard);

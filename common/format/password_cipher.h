@@ -7,11 +7,10 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* Each result has a new random salt and nonce. */
-bool password_encrypt(const char *password, const struct buf *text, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool password_encrypt(const char *password, const struct buf *text, struct buf *out);
 /* Returns false if the password is wrong, or if the message is corrupt. */
-bool password_decrypt(const char *password, const struct buf *message, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool password_decrypt(const char *password, const struct buf *message,
+                                    struct buf *out);

@@ -3,8 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /*
  * Parses one of these forms into Unix milliseconds, which are never 0:
  *
@@ -18,11 +16,11 @@
  * A time without a zone is in local time. Returns NULL, or a phrase such as "is in the future" that
  * the caller can print after the quoted text.
  */
-const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms) MUST_CHECK;
+[[nodiscard]] const char *past_time_parse(const char *text, uint64_t now_ms, uint64_t *ms);
 
 enum default_zone { IN_LOCAL_TIME, IN_UTC };
 
 /* Parses the same forms for a time after `now_ms`. A duration is "2h", "+2h" or "in 2 hours", and a
  * whole second means its start. `zone` applies to a time that names none. */
-const char *future_time_parse(const char *text, uint64_t now_ms, enum default_zone zone,
-                              uint64_t *ms) MUST_CHECK;
+[[nodiscard]] const char *future_time_parse(const char *text, uint64_t now_ms,
+                                            enum default_zone zone, uint64_t *ms);

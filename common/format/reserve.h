@@ -5,9 +5,8 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/name.h"
 
 /* Returns true for delete markers, sidecars and the settings of buckets. */
-bool reserve_is_open_to(const struct key *key, enum naming naming) MUST_CHECK;
+[[nodiscard]] bool reserve_is_open_to(const struct key *key, enum naming naming);

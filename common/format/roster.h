@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/format/placement/placement.h"
 
@@ -76,7 +75,7 @@ enum roster_option {
 };
 extern const char *const roster_option_names[SHARED_SETTINGS];
 
-static inline MUST_CHECK bool roster_option_is_secret(enum roster_option option)
+[[nodiscard]] static inline bool roster_option_is_secret(enum roster_option option)
 {
     return option >= ROSTER_OPTIONS && option < ROSTER_VALUES;
 }
@@ -134,11 +133,11 @@ struct roster {
 };
 
 /* These three return NULL if the roster is invalid. They accept NULL. */
-struct roster *roster_read(const struct json *json) MUST_CHECK;
-struct roster *roster_parse(const char *text, size_t len) MUST_CHECK;
-struct roster *roster_copy(const struct roster *roster) MUST_CHECK;
+[[nodiscard]] struct roster *roster_read(const struct json *json);
+[[nodiscard]] struct roster *roster_parse(const char *text, size_t len);
+[[nodiscard]] struct roster *roster_copy(const struct roster *roster);
 /* Copies the ID of a store, a machine or a directory. Returns false if `value` is not an ID. */
-bool roster_read_id(const struct json *value, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+[[nodiscard]] bool roster_read_id(const struct json *value, char id[IDENTITY_SIZE + 1]);
 /* Adds the roster to the open JSON object as the member `name`. If that is NULL, begins a text. */
 void roster_format(const struct roster *roster, const char *name, struct buf *out);
 /* These read and write the members of an edit, in an open JSON object. An edit that is missing or
@@ -148,10 +147,10 @@ void roster_format_edit(const struct roster_edit *edit, struct buf *out);
 void roster_free(struct roster *roster); /* Accepts NULL. */
 
 /* Returns true if `a` supersedes `b`. NULL is older than any roster. */
-bool roster_is_newer(const struct roster *a, const struct roster *b) MUST_CHECK;
+[[nodiscard]] bool roster_is_newer(const struct roster *a, const struct roster *b);
 const char *roster_mode_name(enum roster_mode mode);
 /* Returns true if the masters use etcd. */
-bool roster_is_clustered(const struct roster *roster) MUST_CHECK;
+[[nodiscard]] bool roster_is_clustered(const struct roster *roster);
 
 /* Returns the machine with this ID, or NULL. */
 struct roster_machine *roster_find(const struct roster *roster, const char *id);
@@ -165,22 +164,23 @@ void roster_set_option(struct roster *roster, enum roster_option option, const c
  * release can be compared. */
 void roster_digest_settings(const struct roster *roster, char digest[ROSTER_DIGEST_SIZE]);
 
-bool roster_has_seat(const struct roster *roster, const char *id) MUST_CHECK;
+[[nodiscard]] bool roster_has_seat(const struct roster *roster, const char *id);
 /* Returns true if the machine could be given a seat. */
-bool roster_can_seat(const struct roster_machine *machine) MUST_CHECK;
+[[nodiscard]] bool roster_can_seat(const struct roster_machine *machine);
 /* Returns true if `machine` takes the place of `predecessor` in a cluster, once the predecessor's
  * volumes have been given up. It ignores `no_master`, which their shared address sets until
  * then. */
-bool roster_can_succeed(const struct roster *roster, const struct roster_machine *machine,
-                        const struct roster_machine *predecessor) MUST_CHECK;
+[[nodiscard]] bool roster_can_succeed(const struct roster *roster,
+                                      const struct roster_machine *machine,
+                                      const struct roster_machine *predecessor);
 /* Returns true if the machine should be running a master that serves clients. */
-bool roster_runs_master(const struct roster *roster,
-                        const struct roster_machine *machine) MUST_CHECK;
-bool roster_has_volume(const struct roster_machine *machine, const char *name) MUST_CHECK;
+[[nodiscard]] bool roster_runs_master(const struct roster *roster,
+                                      const struct roster_machine *machine);
+[[nodiscard]] bool roster_has_volume(const struct roster_machine *machine, const char *name);
 /* Writes the address that the machine's first volume has, unless its port has changed since it was
  * named. Returns false if the machine has none. */
-bool roster_guess_volume(const struct roster_machine *machine,
-                         char address[VOLUME_NAME_MAX + 1]) MUST_CHECK;
+[[nodiscard]] bool roster_guess_volume(const struct roster_machine *machine,
+                                       char address[VOLUME_NAME_MAX + 1]);
 
 /* etcd uses the two ports below that of the master. */
 enum etcd_port { ETCD_PEER_PORT = 1, ETCD_CLIENT_PORT = 2 };

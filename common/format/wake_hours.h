@@ -7,8 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /* The arguments of this format are the text, and the reason from wake_hours_parse(). */
 #define WAKE_HOURS_ERROR                                                                           \
     "--wake-hours: '%s' is not valid: %s. Give one range in local time, such as 2-6 or "           \
@@ -27,7 +25,7 @@ struct wake_hours {
 
 /* Parses the option, which is off if `text` is NULL or empty. Returns NULL, or the reason why the
  * text is invalid. */
-const char *wake_hours_parse(const char *text, struct wake_hours *hours) MUST_CHECK;
+[[nodiscard]] const char *wake_hours_parse(const char *text, struct wake_hours *hours);
 
 /* Converts hours in this machine's time zone to UTC, with the offset that applies at `unix_ms`. */
 struct wake_hours wake_hours_to_utc(struct wake_hours local, uint64_t unix_ms);

@@ -35,7 +35,7 @@ struct watch_id {
 };
 
 /* Returns false if the text is not a valid ID. */
-bool watch_id_parse(struct watch_id *id, const char *text) MUST_CHECK;
+[[nodiscard]] bool watch_id_parse(struct watch_id *id, const char *text);
 void watch_id_write(const struct watch_id *id, struct buf *out);
 /* Returns the position of the given shard, or NULL if the ID has none. */
 const struct watch_position *watch_id_find(const struct watch_id *id, unsigned shard);

@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 enum {
@@ -30,18 +28,19 @@ struct webhook_targets {
 
 /* Copies a target's name in lower case. Returns false unless it has 1 to WEBHOOK_NAME_MAX letters,
  * digits, '_', '-' and '.'. */
-bool webhook_name_parse(char name[WEBHOOK_NAME_MAX + 1], const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool webhook_name_parse(char name[WEBHOOK_NAME_MAX + 1], const char *text,
+                                      size_t len);
 
 /* Returns NULL if no target has this name. */
 const struct webhook_target *webhook_targets_find(const struct webhook_targets *targets,
                                                   const char *name);
 /* Adds a target. Returns NULL, or a constant string that says why the target is refused. */
-const char *webhook_targets_add(struct webhook_targets *targets, const char *name, const char *url,
-                                const char *token) MUST_CHECK;
+[[nodiscard]] const char *webhook_targets_add(struct webhook_targets *targets, const char *name,
+                                              const char *url, const char *token);
 
 /* These two replace the content of `targets`. On failure, they append the cause to `why`. The
  * second reads a file, and blocks. */
-bool webhook_targets_parse(struct webhook_targets *targets, const char *text, size_t len,
-                           struct buf *why) MUST_CHECK;
-bool webhook_targets_read(struct webhook_targets *targets, const char *path,
-                          struct buf *why) MUST_CHECK;
+[[nodiscard]] bool webhook_targets_parse(struct webhook_targets *targets, const char *text,
+                                         size_t len, struct buf *why);
+[[nodiscard]] bool webhook_targets_read(struct webhook_targets *targets, const char *path,
+                                        struct buf *why);

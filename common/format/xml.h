@@ -10,7 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -30,7 +29,7 @@ struct xml {
 
 /* Parses a document. Returns ST_BAD_REQUEST if it is malformed or exceeds a limit. `*root` is then
  * NULL. */
-enum status xml_parse(struct xml **root, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] enum status xml_parse(struct xml **root, const char *text, size_t len);
 void xml_free(struct xml *root); /* Accepts NULL. */
 static inline void xml_free_at(struct xml **root)
 {
@@ -48,7 +47,7 @@ const char *xml_text(const struct xml *parent, const char *name);
 /* Returns the decimal number in that child, or 0 if there is none. */
 uint64_t xml_number(const struct xml *parent, const char *name);
 /* Returns whether the first child with this name exists, and has this text. */
-bool xml_has_text(const struct xml *parent, const char *name, const char *text) MUST_CHECK;
+[[nodiscard]] bool xml_has_text(const struct xml *parent, const char *name, const char *text);
 /* Returns the number of children with this name. */
 size_t xml_count(const struct xml *parent, const char *name);
 /*
@@ -59,7 +58,7 @@ size_t xml_count(const struct xml *parent, const char *name);
  *
  * An example is "ID? Status Prefix* Filter/? Rule/+".
  */
-bool xml_has_shape(const struct xml *parent, const char *shape) MUST_CHECK;
+[[nodiscard]] bool xml_has_shape(const struct xml *parent, const char *shape);
 
 /* Returns the next sibling that has the same name as `element`, or NULL. */
 const struct xml *xml_next(const struct xml *element);
@@ -85,9 +84,9 @@ struct xml_events {
 struct xml_stream;
 
 /* Creates a stream. `events` must outlive the stream. */
-struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg) MUST_CHECK;
+[[nodiscard]] struct xml_stream *xml_stream_new(const struct xml_events *events, void *arg);
 /* Parses the next bytes, which end the document if `last` is set. Returns false if the document is
  * malformed, exceeds a limit or was rejected. */
-bool xml_stream_add_eager(struct xml_stream *stream, const char *data, size_t len,
-                          bool last) MUST_CHECK;
+[[nodiscard]] bool xml_stream_add_eager(struct xml_stream *stream, const char *data, size_t len,
+                                        bool last);
 void xml_stream_free(struct xml_stream *stream); /* Accepts NULL. */

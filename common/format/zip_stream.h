@@ -8,19 +8,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 enum { ZIP_NAME_MAX = 8192, ZIP_START_MAX = 256 * 1024 };
 
 /* Gets an entry's name, and its first ZIP_START_MAX bytes. Returns false to stop. */
 typedef bool zip_visitor(void *arg, const char *name, const char *start, size_t len);
 
-struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg) MUST_CHECK;
+[[nodiscard]] struct zip_stream *zip_stream_new(zip_visitor *visit, void *arg);
 void zip_stream_free(struct zip_stream *zip); /* Accepts NULL. */
 /* Returns false if the archive is invalid or the visitor has stopped. Add nothing after that. */
-bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len) MUST_CHECK;
+[[nodiscard]] bool zip_stream_add(struct zip_stream *zip, const char *data, size_t len);
 /* Returns whether the central directory has begun, which follows the last entry. */
-bool zip_stream_is_complete(const struct zip_stream *zip) MUST_CHECK;
+[[nodiscard]] bool zip_stream_is_complete(const struct zip_stream *zip);
 
 /* Computes ZIP's checksum, which S3 calls CRC32. It works like the functions of
  * common/base/hashes/crc.h. */

@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/name.h"
 
@@ -30,9 +29,9 @@ struct gatherer_sink {
 
 /* Creates a gatherer for the object with this key, generation and naming. It copies all
  * arguments. */
-struct gatherer *gatherer_new(const struct gather_host *host, const struct gather_plan *plan,
-                              const struct key *key, uint64_t generation,
-                              enum naming naming) MUST_CHECK;
+[[nodiscard]] struct gatherer *gatherer_new(const struct gather_host *host,
+                                            const struct gather_plan *plan, const struct key *key,
+                                            uint64_t generation, enum naming naming);
 void gatherer_free(struct gatherer *gatherer); /* Cancels all requests. Accepts NULL. */
 
 /* Starts to read a range, and abandons any earlier read. */

@@ -7,7 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/format/erasure/fragment.h"
 
 /* The weights with which one fragment is computed from K others. */
@@ -18,8 +17,8 @@ struct parity {
 
 /* Prepares to compute fragment `wanted` from the K fragments with the given numbers. Returns false
  * if a number is repeated. */
-bool parity_prepare(struct parity *parity, struct code code, const unsigned *numbers,
-                    unsigned wanted) MUST_CHECK;
+[[nodiscard]] bool parity_prepare(struct parity *parity, struct code code, const unsigned *numbers,
+                                  unsigned wanted);
 
 /* Computes `len` bytes from the bytes at the same offset of the inputs, which are in the order of
  * `numbers`. A short data fragment must be padded with zeros. */

@@ -11,12 +11,10 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct gather_plan;
 struct slow_sources;
 
-struct slow_sources *slow_sources_new(void) MUST_CHECK;
+[[nodiscard]] struct slow_sources *slow_sources_new(void);
 void slow_sources_free(struct slow_sources *slow); /* Accepts NULL. */
 
 /* Records a wait for bytes from the source at `address`, which has ended at `now_ms`. */
@@ -27,5 +25,5 @@ void slow_sources_note_response(struct slow_sources *slow, const char *address,
                                 uint64_t longest_ms);
 
 /* Returns the plan's slow sources as a bit mask, in which bit N stands for source N. */
-unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *plan,
-                           uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] unsigned slow_sources_find(struct slow_sources *slow, const struct gather_plan *plan,
+                                         uint64_t now_ms);

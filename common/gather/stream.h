@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/erasure/gather_plan.h"
 #include "common/format/objects/name.h"
@@ -54,8 +53,8 @@ enum stream_state {
 
 /* Requests the bytes from `offset` up to `end`, from the source with this position in the plan. A
  * short data fragment is padded with zeros. Returns NULL if the file's path cannot be computed. */
-struct stream *stream_open(struct stream_context *context, size_t source, uint64_t offset,
-                           uint64_t end, bool held) MUST_CHECK;
+[[nodiscard]] struct stream *stream_open(struct stream_context *context, size_t source,
+                                         uint64_t offset, uint64_t end, bool held);
 void stream_close(struct stream *stream); /* Accepts NULL. */
 
 enum stream_state stream_state(const struct stream *stream);

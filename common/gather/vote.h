@@ -16,7 +16,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct gather_plan;
@@ -37,5 +36,5 @@ struct vote_inputs {
 
 /* Writes inputs->len bytes of the plan's file to `out`. Call it for all of the file, in order.
  * Returns ST_UNAVAILABLE if neither this attempt nor a later one can succeed. */
-enum status vote_count(struct vote *vote, const struct gather_plan *plan,
-                       const struct vote_inputs *inputs, unsigned char *out) MUST_CHECK;
+[[nodiscard]] enum status vote_count(struct vote *vote, const struct gather_plan *plan,
+                                     const struct vote_inputs *inputs, unsigned char *out);

@@ -7,8 +7,6 @@
 #include <stdint.h>
 #include <time.h>
 
-#include "common/base/attr.h"
-
 /* The relevant headers of a request. A member is NULL if its header was not sent. The strings
  * belong to the request. */
 struct conditions {
@@ -27,12 +25,13 @@ struct conditions conditions_of(const struct http_head *head);
  * malformed If-Range, which counts as a mismatch. In both cases, the client may get the whole
  * object instead of a range or a 304.
  */
-int conditions_status(const struct conditions *conditions, const char *etag, time_t modified,
-                      uint64_t size, uint64_t *offset, uint64_t *length) MUST_CHECK;
+[[nodiscard]] int conditions_status(const struct conditions *conditions, const char *etag,
+                                    time_t modified, uint64_t size, uint64_t *offset,
+                                    uint64_t *length);
 
 /* Returns whether a list of entity tags contains `etag` or "*". Weak tags match only if `weak` is
  * set. */
-bool conditions_match(const char *list, const char *etag, bool weak) MUST_CHECK;
+[[nodiscard]] bool conditions_match(const char *list, const char *etag, bool weak);
 
 enum { DATE_SIZE = 40 };
 /* Formats a time like "Wed, 21 Oct 2015 07:28:00 GMT" (IMF-fixdate). A time that cannot be
@@ -40,4 +39,4 @@ enum { DATE_SIZE = 40 };
 void date_format(time_t when, char text[DATE_SIZE]);
 /* Parses any of the three date formats that a server must accept (RFC 9110, 5.6.7), and returns
  * false for other text. It does not check that the day of the week fits the date. */
-bool date_parse(const char *text, time_t *when) MUST_CHECK;
+[[nodiscard]] bool date_parse(const char *text, time_t *when);

@@ -7,8 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct http_response;
 
@@ -32,18 +30,19 @@ enum http_batch_result { HTTP_BATCH_FRAME, HTTP_BATCH_INCOMPLETE, HTTP_BATCH_MAL
 void http_batch_begin_frame(struct buf *out, unsigned number, size_t len);
 
 /* Reads the frame at `*offset`. If it is complete, `*offset` is moved past it. */
-enum http_batch_result http_batch_read_frame(const char *input, size_t len, size_t *offset,
-                                             struct http_batch_frame *frame) MUST_CHECK;
+[[nodiscard]] enum http_batch_result http_batch_read_frame(const char *input, size_t len,
+                                                           size_t *offset,
+                                                           struct http_batch_frame *frame);
 
 /* Splits the whole body of a batch request and returns the number of frames. Returns 0 unless the
  * body consists of complete frames that are numbered consecutively from 0. */
-unsigned http_batch_split(const char *body, size_t len,
-                          struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX]) MUST_CHECK;
+[[nodiscard]] unsigned http_batch_split(const char *body, size_t len,
+                                        struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX]);
 
 /* Reads the status and headers in a frame into an empty `response`, and narrows the frame to the
  * body. Returns false if the frame is not exactly one response. */
-bool http_batch_read_response(struct http_batch_frame *frame,
-                              struct http_response *response) MUST_CHECK;
+[[nodiscard]] bool http_batch_read_response(struct http_batch_frame *frame,
+                                            struct http_response *response);
 /* Does the same, but does not compare the rest of the frame with the Content-Length. */
-bool http_batch_read_headers(struct http_batch_frame *frame,
-                             struct http_response *response) MUST_CHECK;
+[[nodiscard]] bool http_batch_read_headers(struct http_batch_frame *frame,
+                                           struct http_response *response);

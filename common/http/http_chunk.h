@@ -8,8 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /* The state of the decoder. The caller stores it between calls, and may read only `has_digest`. */
 struct http_chunk {
     int state;       /* One of the states in http_chunk.c. */
@@ -41,9 +39,9 @@ void http_chunk_init(struct http_chunk *chunk);
  * After HTTP_CHUNK_END, the remaining bytes belong to the next request. After HTTP_CHUNK_BAD, every
  * further call returns HTTP_CHUNK_BAD.
  */
-enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *bytes, size_t len,
-                                       size_t *used, const char **data,
-                                       size_t *data_len) MUST_CHECK;
+[[nodiscard]] enum http_chunk_result http_chunk_next(struct http_chunk *chunk, const char *bytes,
+                                                     size_t len, size_t *used, const char **data,
+                                                     size_t *data_len);
 /* Records that the caller has consumed `len` bytes of data. `len` must not exceed the *data_len
  * from the last call of http_chunk_next(). */
 void http_chunk_consume(struct http_chunk *chunk, size_t len);

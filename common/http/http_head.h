@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 enum {
@@ -66,12 +65,12 @@ struct http_head {
  * *scanned saves the position of the search between calls, and must start at 0. `scanned` may be
  * NULL.
  */
-size_t http_head_find(const char *bytes, size_t len, size_t *scanned,
-                      enum status *refusal) MUST_CHECK;
+[[nodiscard]] size_t http_head_find(const char *bytes, size_t len, size_t *scanned,
+                                    enum status *refusal);
 
 /* Parses a complete head, whose length comes from http_head_find(), and writes NULs into `bytes`.
  * If it returns an error, the server must respond with that error and close the connection. */
-enum status http_head_parse(struct http_head *head, char *bytes, size_t len) MUST_CHECK;
+[[nodiscard]] enum status http_head_parse(struct http_head *head, char *bytes, size_t len);
 
 /* Returns the value of the first header with that name in any letter case, or NULL. A valid head
  * has at most one Host, one Content-Length and one Transfer-Encoding. */

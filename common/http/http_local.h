@@ -15,8 +15,6 @@
 
 #include <sys/un.h>
 
-#include "common/base/attr.h"
-
 /* The address that handlers and logs see. No TCP client has this port. */
 #define HTTP_LOCAL_PEER "127.0.0.1:0"
 
@@ -29,20 +27,20 @@ void http_local_use_directory(const char *path);
 /* Returns a non-blocking listening socket for event loop `number` of the server at `address`, or -1
  * with errno set. Start with number 0, which removes the sockets of an earlier process. The caller
  * must already have the TCP port, which proves that the earlier process no longer listens. */
-int http_local_listen(const char *address, unsigned number) MUST_CHECK;
+[[nodiscard]] int http_local_listen(const char *address, unsigned number);
 /* Removes the file of a listening socket. */
 void http_local_unlink(int listener);
 
 /* --- Clients --- */
 
 /* Returns whether the server at `address` has sockets, and stores the first one in `first`. */
-bool http_local_find(struct sockaddr_un *first, const char *address) MUST_CHECK;
+[[nodiscard]] bool http_local_find(struct sockaddr_un *first, const char *address);
 /* Stores a random one of the server's sockets in `chosen`, so that its event loops get equal shares
  * of the connections. Returns false if there is none that can be trusted. */
-bool http_local_choose(struct sockaddr_un *chosen, const char *address) MUST_CHECK;
+[[nodiscard]] bool http_local_choose(struct sockaddr_un *chosen, const char *address);
 
 /* --- Both --- */
 
 /* Prepares a new connection. Returns false if the peer is another user, or has already closed the
  * connection. Nothing may then be read or sent. */
-bool http_local_approve(int socket) MUST_CHECK;
+[[nodiscard]] bool http_local_approve(int socket);

@@ -11,7 +11,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 enum {
@@ -41,29 +40,29 @@ struct multipart {
     struct buf tail; /* What follows the delimiter after the file. */
 };
 
-bool multipart_is_form(const char *content_type) MUST_CHECK; /* Accepts NULL. */
+[[nodiscard]] bool multipart_is_form(const char *content_type); /* Accepts NULL. */
 /* Initializes `form`. Returns false if the Content-Type has no valid boundary. */
-bool multipart_begin(struct multipart *form, const char *content_type) MUST_CHECK;
+[[nodiscard]] bool multipart_begin(struct multipart *form, const char *content_type);
 void multipart_free(struct multipart *form);
 
 /* Parses `body`, which is all of the body that has arrived so far. Returns MULTIPART_MORE until the
  * file begins, and then MULTIPART_OK with its offset in *file_at. */
-enum multipart_result multipart_read_fields(struct multipart *form, const char *body, size_t len,
-                                            size_t *file_at) MUST_CHECK;
+[[nodiscard]] enum multipart_result multipart_read_fields(struct multipart *form, const char *body,
+                                                          size_t len, size_t *file_at);
 
 /* Finds the next piece of the file in `len` > 0 bytes of input. Returns the number of input bytes
  * that were swallowed. If that is 0, the piece is not empty, and otherwise there is none. */
-size_t multipart_next(struct multipart *form, const char *data, size_t len, const char **piece,
-                      size_t *piece_len) MUST_CHECK;
+[[nodiscard]] size_t multipart_next(struct multipart *form, const char *data, size_t len,
+                                    const char **piece, size_t *piece_len);
 /* Consumes `len` bytes of the piece, and returns how many bytes of input that uses up. */
-size_t multipart_take(struct multipart *form, size_t len) MUST_CHECK;
+[[nodiscard]] size_t multipart_take(struct multipart *form, size_t len);
 /* Returns true if so much follows the file that multipart_end() is bound to fail. */
-bool multipart_overflows(const struct multipart *form) MUST_CHECK;
+[[nodiscard]] bool multipart_overflows(const struct multipart *form);
 /* Checks the end of the body. Fields after the file are ignored, as in S3. */
-enum multipart_result multipart_end(struct multipart *form) MUST_CHECK;
+[[nodiscard]] enum multipart_result multipart_end(struct multipart *form);
 
 /* Iterates over a list in the format of `fields`. Start with *at = 0. */
-bool multipart_next_field(const struct buf *fields, size_t *at, const char **name,
-                          const char **value) MUST_CHECK;
+[[nodiscard]] bool multipart_next_field(const struct buf *fields, size_t *at, const char **name,
+                                        const char **value);
 /* Returns the value of the first field with this name in any letter case, or NULL. */
 const char *multipart_field(const struct buf *fields, const char *name);

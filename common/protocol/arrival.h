@@ -25,9 +25,9 @@ struct arrival {
 void arrival_write(struct buf *url, const struct arrival *arrival);
 
 /* Returns true if `files` is not empty, and has only numbers that `code` has. */
-bool arrival_is_valid(const struct arrival *arrival) MUST_CHECK;
+[[nodiscard]] bool arrival_is_valid(const struct arrival *arrival);
 
 /* Returns true if the files are known to hold the record's version, and not an earlier object with
  * the same key. `meta` is NULL if the index has no metadata for that version. */
-bool arrival_matches(const struct arrival *arrival, const struct record *rec,
-                     const struct meta *meta) MUST_CHECK;
+[[nodiscard]] bool arrival_matches(const struct arrival *arrival, const struct record *rec,
+                                   const struct meta *meta);

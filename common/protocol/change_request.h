@@ -15,5 +15,5 @@ struct change_request_rules {
 /* Parses the body into `memory`, which the caller frees, and begins to read it. */
 struct wire change_request_open(const struct buf *body, struct wire_memory *memory);
 /* Returns NULL, or what is wrong with the request. Call it after the request has been read. */
-const char *change_request_check(const struct change_request_rules *rules,
-                                 const struct wire_memory *memory) MUST_CHECK;
+[[nodiscard]] const char *change_request_check(const struct change_request_rules *rules,
+                                               const struct wire_memory *memory);

@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -39,7 +37,7 @@ enum feature {
 
 /* The ID of a deposit consists of this many lower-case hex digits. */
 enum { DEPOSIT_ID = 32 };
-bool deposit_id_is_valid(const char *id) MUST_CHECK;
+[[nodiscard]] bool deposit_id_is_valid(const char *id);
 
 /* The range of HEADER_COPY_TIMEOUT. A request without that header gets the minimum. The maximum is
  * that of --voltimeout. */
@@ -50,4 +48,4 @@ enum { SLOW_SYNC_MS = 2000 }; /* A disk whose syncs take this long is reported a
 /* Adds the member "features", a combination of enum feature, to an open JSON object. */
 void features_describe(struct buf *out, unsigned features);
 /* Returns the features in a health report. Unknown names are ignored. */
-unsigned features_read(const struct json *report) MUST_CHECK;
+[[nodiscard]] unsigned features_read(const struct json *report);

@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/protocol/wire.h"
 
 /* With this parameter, a POST to ROUTE_ACCOUNTS has a struct group_change. */
@@ -54,5 +53,5 @@ struct group_change {
 
 void group_change_write(struct buf *out, const struct group_change *change);
 /* Returns NULL, or what is wrong with the body. The caller frees `memory` in both cases. */
-const char *group_change_parse(struct group_change *change, const struct buf *body,
-                               struct wire_memory *memory) MUST_CHECK;
+[[nodiscard]] const char *group_change_parse(struct group_change *change, const struct buf *body,
+                                             struct wire_memory *memory);

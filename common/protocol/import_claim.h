@@ -18,7 +18,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/objects/meta.h"
 
 #define IMPORT_NO_STAMP "-"
@@ -35,7 +34,7 @@ struct import_claim {
 
 /* Returns the number of parts that an ETag without quotes names, or 0 if it is not the ETag of a
  * multipart upload. */
-uint64_t import_claim_count_parts(const char *etag) MUST_CHECK;
+[[nodiscard]] uint64_t import_claim_count_parts(const char *etag);
 
 /* Appends the claim to an ETag. `part_ends` has the offset at which each of its parts ends. Appends
  * nothing if the runs would be too long for a header. */
@@ -43,4 +42,4 @@ void import_claim_add_parts(struct buf *out, const char *etag, const uint64_t *p
 
 /* Parses the whole value of IMPORT_HEADER, which may lack a claim. Returns false if the claim is
  * malformed, or if its parts do not make up `size` bytes. */
-bool import_claim_parse(struct import_claim *claim, const char *text, uint64_t size) MUST_CHECK;
+[[nodiscard]] bool import_claim_parse(struct import_claim *claim, const char *text, uint64_t size);

@@ -34,7 +34,7 @@ struct link_list {
 void link_list_write(struct buf *out, struct link_list *list);
 /* Reads `json`, which the list takes over. Returns false if it is NULL. In any case, the caller
  * frees `list->memory`. */
-bool link_list_read(struct link_list *list, struct json *json) MUST_CHECK;
+[[nodiscard]] bool link_list_read(struct link_list *list, struct json *json);
 
 enum link_action { LINK_ADD, LINK_REVOKE };
 
@@ -52,5 +52,5 @@ struct link_change {
 
 void link_change_write(struct buf *out, const struct link_change *change);
 /* Returns NULL, or what is wrong with the body. The caller frees `memory` in both cases. */
-const char *link_change_parse(struct link_change *change, const struct buf *body,
-                              struct wire_memory *memory) MUST_CHECK;
+[[nodiscard]] const char *link_change_parse(struct link_change *change, const struct buf *body,
+                                            struct wire_memory *memory);

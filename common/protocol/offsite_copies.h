@@ -43,12 +43,13 @@ struct offsite_copies {
     struct offsite_copy list[OFFSITE_COPIES_MAX];
 };
 
-bool offsite_name_is_valid(const char *name) MUST_CHECK;
+[[nodiscard]] bool offsite_name_is_valid(const char *name);
 
 /* Returns the copy with this name, or NULL. */
 struct offsite_copy *offsite_copies_find(struct offsite_copies *copies, const char *name);
 /* Adds a copy, or updates its schedule and its outcome. Returns false if the list is full. */
-bool offsite_copies_put(struct offsite_copies *copies, const struct offsite_copy *copy) MUST_CHECK;
+[[nodiscard]] bool offsite_copies_put(struct offsite_copies *copies,
+                                      const struct offsite_copy *copy);
 void offsite_copies_remove(struct offsite_copies *copies, const char *name);
 /* Sets each copy's age at the Unix time `now`, and whether the copy is overdue. */
 void offsite_copies_assess(struct offsite_copies *copies, uint64_t now);
@@ -60,4 +61,4 @@ void wire_offsite_copies(struct wire *wire, struct offsite_copies *copies);
 /* Appends an object with only that member. */
 void offsite_copies_write(struct offsite_copies *copies, struct buf *out);
 /* Overwrites `copies`. Returns false if `json` is NULL. */
-bool offsite_copies_read(struct offsite_copies *copies, const struct json *json) MUST_CHECK;
+[[nodiscard]] bool offsite_copies_read(struct offsite_copies *copies, const struct json *json);

@@ -14,8 +14,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct entry;
 
@@ -57,7 +55,7 @@ enum { READ_SLOTS_ASKED = 128, READ_SLOTS_REQUEST_SIZE = READ_SLOTS_ASKED * size
 
 void read_slots_write(struct buf *out, const uint64_t *numbers, size_t count);
 /* Returns the number of slots, or 0 if the text is not a valid request. */
-size_t read_slots_parse_request(const char *text, uint64_t slots[READ_SLOTS_ASKED]) MUST_CHECK;
+[[nodiscard]] size_t read_slots_parse_request(const char *text, uint64_t slots[READ_SLOTS_ASKED]);
 /* Parses the response to a request for `count` slots. A single number applies to all of them. */
-bool read_slots_parse_response(const char *text, size_t count,
-                               uint64_t needed[READ_SLOTS_ASKED]) MUST_CHECK;
+[[nodiscard]] bool read_slots_parse_response(const char *text, size_t count,
+                                             uint64_t needed[READ_SLOTS_ASKED]);

@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 enum refusal {
@@ -26,4 +25,4 @@ enum refusal refusal_for_status(enum status st);
 const char *refusal_code(enum refusal refusal);
 /* Returns whether an error response is this refusal. `code` is the value of its HEADER_ERROR, or
  * NULL if it has none. */
-bool refusal_matches(enum refusal refusal, const char *code) MUST_CHECK;
+[[nodiscard]] bool refusal_matches(enum refusal refusal, const char *code);

@@ -38,5 +38,5 @@ struct revival {
 
 void revival_write(struct buf *out, const struct key *key, const struct revival *revival);
 /* Fills in an empty struct, which must be freed even after a failure. */
-bool revival_read(struct revival *revival, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool revival_read(struct revival *revival, const char *text, size_t len);
 void revival_free(struct revival *revival);

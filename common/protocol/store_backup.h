@@ -55,9 +55,9 @@ void store_backup_write(struct buf *out, const struct store_backup *backup);
 struct store_backup store_backup_read(const struct json *json);
 
 /* These two block like the functions of password_cipher.h. The first appends base64. */
-bool store_backup_encrypt(const struct backup_content *content, const char *password,
-                          struct buf *encrypted) MUST_CHECK;
+[[nodiscard]] bool store_backup_encrypt(const struct backup_content *content, const char *password,
+                                        struct buf *encrypted);
 /* Returns false if the password is wrong, or if the text is anything but such content. `memory`
  * must be empty, and then owns the texts of the result. */
-bool store_backup_decrypt(const char *encrypted, const char *password,
-                          struct backup_content *content, struct wire_memory *memory) MUST_CHECK;
+[[nodiscard]] bool store_backup_decrypt(const char *encrypted, const char *password,
+                                        struct backup_content *content, struct wire_memory *memory);

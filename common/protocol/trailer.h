@@ -6,7 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/hashes/md5.h"
 
@@ -26,7 +25,7 @@ struct trailer {
 /* Writes the trailer, without a NUL. */
 void trailer_format(const struct trailer *trailer, char bytes[TRAILER_SIZE]);
 /* Returns false if the bytes are not an intact trailer. */
-bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE]) MUST_CHECK;
+[[nodiscard]] bool trailer_parse(struct trailer *trailer, const char bytes[TRAILER_SIZE]);
 
 /* With TRAILER_FORMAT_CHECKSUM, the trailer is followed by the value of the stored header
  * STORED_CHECKSUM, padded with spaces, and by a CRC32C of that. */
@@ -38,5 +37,5 @@ enum {
 /* Writes that field, without a NUL. A value that is too long is left out. */
 void trailer_format_checksum(const char *value, size_t len, char bytes[TRAILER_CHECKSUM_SIZE]);
 /* Sets `value`, which may be "". Returns false if the bytes are not an intact field. */
-bool trailer_parse_checksum(char value[TRAILER_CHECKSUM_TEXT + 1],
-                            const char bytes[TRAILER_CHECKSUM_SIZE]) MUST_CHECK;
+[[nodiscard]] bool trailer_parse_checksum(char value[TRAILER_CHECKSUM_TEXT + 1],
+                                          const char bytes[TRAILER_CHECKSUM_SIZE]);

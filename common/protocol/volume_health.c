@@ -71,7 +71,7 @@ static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
         size_t count = 0;
 
         /* The stamps are a list of three numbers with fixed meanings, so no array is needed. */
-        (void)!wire_open_list(wire, "stamps", NULL, &count, 1);
+        (void)wire_open_list(wire, "stamps", NULL, &count, 1);
         wire_uint(wire, NULL, &disk->stamps.found);
         wire_uint(wire, NULL, &disk->stamps.first);
         wire_uint(wire, NULL, &disk->stamps.last);

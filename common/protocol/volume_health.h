@@ -10,7 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/placement/drives.h"
 #include "common/format/placement/zoning.h"
@@ -115,7 +114,7 @@ struct volume_health {
 void volume_health_write(struct buf *out, struct volume_health *health);
 /* Reads a response, and takes over `json`, which may be NULL. Returns ST_NOT_FOUND if it is not
  * from a larder-volume. The report is zeroed after a failure. */
-enum status volume_health_read(struct volume_health *health, struct json *json) MUST_CHECK;
+[[nodiscard]] enum status volume_health_read(struct volume_health *health, struct json *json);
 /* Frees what the report owns, and zeroes it. */
 void volume_health_free(struct volume_health *health);
 #define SCOPED_VOLUME_HEALTH __attribute__((cleanup(volume_health_free))) struct volume_health

@@ -22,8 +22,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -36,9 +34,9 @@ struct wire_memory {
 };
 
 /* Returns a zeroed array. */
-void *wire_allocate(struct wire_memory *memory, size_t count, size_t size) MUST_CHECK;
+[[nodiscard]] void *wire_allocate(struct wire_memory *memory, size_t count, size_t size);
 /* Returns a copy of the text. */
-const char *wire_copy(struct wire_memory *memory, const char *text) MUST_CHECK;
+[[nodiscard]] const char *wire_copy(struct wire_memory *memory, const char *text);
 void wire_memory_free(struct wire_memory *memory);
 
 /* --- Writing and reading --- */
@@ -74,17 +72,17 @@ void wire_uint_if_any(struct wire *wire, const char *name, uint64_t *value);
 void wire_text_if_any(struct wire *wire, const char *name, const char **value);
 /* Writes names[value], or returns the position of the text in `names`, which ends with NULL. A text
  * that only a newer release knows is read as 0. */
-unsigned wire_choice(struct wire *wire, const char *name, unsigned value,
-                     const char *const *names) MUST_CHECK;
+[[nodiscard]] unsigned wire_choice(struct wire *wire, const char *name, unsigned value,
+                                   const char *const *names);
 /* Works like wire_choice(), but keeps the text, and reads an unknown one as `other`. */
-unsigned wire_choice_or_text(struct wire *wire, const char *name, unsigned value,
-                             const char *const *names, const char **text,
-                             unsigned other) MUST_CHECK;
+[[nodiscard]] unsigned wire_choice_or_text(struct wire *wire, const char *name, unsigned value,
+                                           const char *const *names, const char **text,
+                                           unsigned other);
 
 /* Both return `*is_present`, which the reader sets if the member exists and is not null. If it is
  * false, the caller skips the member, and wire_nullable() writes null in its place. */
-bool wire_optional(struct wire *wire, const char *name, bool *is_present) MUST_CHECK;
-bool wire_nullable(struct wire *wire, const char *name, bool *is_present) MUST_CHECK;
+[[nodiscard]] bool wire_optional(struct wire *wire, const char *name, bool *is_present);
+[[nodiscard]] bool wire_nullable(struct wire *wire, const char *name, bool *is_present);
 /* Tells the reader whether a member was sent. */
 void wire_note_presence(struct wire *wire, const char *name, bool *is_present);
 
@@ -92,10 +90,10 @@ void wire_note_presence(struct wire *wire, const char *name, bool *is_present);
 void wire_open(struct wire *wire, const char *name);
 /* These open an array, or an object with arbitrary names. The writer returns `items`. The reader
  * sets `*count`, and returns that many zeroed items of `size` bytes. */
-void *wire_open_list(struct wire *wire, const char *name, void *items, size_t *count,
-                     size_t size) MUST_CHECK;
-void *wire_open_map(struct wire *wire, const char *name, void *items, size_t *count,
-                    size_t size) MUST_CHECK;
+[[nodiscard]] void *wire_open_list(struct wire *wire, const char *name, void *items, size_t *count,
+                                   size_t size);
+[[nodiscard]] void *wire_open_map(struct wire *wire, const char *name, void *items, size_t *count,
+                                  size_t size);
 /* Opens the next member of a map, which is an object. The reader sets `*name`. */
 void wire_open_entry(struct wire *wire, const char **name);
 /* Closes whatever was opened last. */

@@ -7,8 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct config;
 
 /* The values of --access-log. */
@@ -47,7 +45,7 @@ struct access_target {
 struct access_target access_log_target(const struct access_entry *entry);
 
 /* Starts the log's thread, unless the log is off. Call it before the event loops run. */
-bool access_log_start(const struct config *config) MUST_CHECK;
+[[nodiscard]] bool access_log_start(const struct config *config);
 /* Waits up to a second for the queued lines to be written. */
 void access_log_finish(void);
 

@@ -27,9 +27,9 @@ enum {
 };
 
 /* Sets master->accounts, and loads the file like credentials_open(). */
-enum status accounts_open(struct master *master, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status accounts_open(struct master *master, struct buf *why);
 /* Loads the file again, like credentials_read(). Only the main thread may call it. */
-enum status accounts_reload(struct master *master, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status accounts_reload(struct master *master, struct buf *why);
 /* Returns a number that changes whenever the file is loaded. */
 uint64_t accounts_file_number(const struct master *master);
 void accounts_free(struct master *master);
@@ -41,33 +41,33 @@ void accounts_refresh(struct master *master);
 
 /* A member of a cluster authenticates a request before its index has caught up. Afterwards, this
  * returns whether the account is still the same. `account` may be NULL. */
-bool accounts_confirm(struct master *master, const struct account *account) MUST_CHECK;
+[[nodiscard]] bool accounts_confirm(struct master *master, const struct account *account);
 
 /* Returns whether some of the accounts in force come from the store, or mirror its accounts. */
-bool accounts_are_stored(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool accounts_are_stored(const struct master *master);
 
 /* Returns how full the stored table was at the last accounts_refresh(). */
 unsigned accounts_percent_full(const struct master *master);
 
 /* Returns whether the cluster secret was replaced after a leak, but the secret keys were not. */
-bool accounts_need_rotation(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool accounts_need_rotation(const struct master *master);
 
 /* Appends the first few names whose lines had this slip at the last accounts_refresh(). */
 void accounts_name_slips(const struct master *master, enum account_slip kind, struct buf *names);
 
 /* Returns whether this master's mirror has had edits for a while that the store has not
  * accepted. */
-bool accounts_have_unstored_edits(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool accounts_have_unstored_edits(const struct master *master);
 /* The leader notes whether the last file that a machine sent was too large. That machine repeats
  * its request, so the note expires. */
 void accounts_note_oversized_file(const struct master *master, bool is_oversized);
-bool accounts_have_oversized_file(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool accounts_have_oversized_file(const struct master *master);
 
 /* Call this if signature_check() has returned `st`. If an account that this master's index lacks so
  * far may explain that, it returns true, and later calls `retry`, which must check the request once
  * more. */
-bool accounts_catch_up(struct worker *worker, enum status st, void (*retry)(void *arg),
-                       void *arg) MUST_CHECK;
+[[nodiscard]] bool accounts_catch_up(struct worker *worker, enum status st,
+                                     void (*retry)(void *arg), void *arg);
 
 /* The stored accounts, as this master's index has them. */
 struct stored_accounts {
@@ -78,11 +78,11 @@ struct stored_accounts {
 
 /* Fills in a zeroed struct. Returns NULL, or why the accounts are not available. The caller frees
  * the table in both cases. */
-const char *accounts_read_stored(const struct master *master,
-                                 struct stored_accounts *stored) MUST_CHECK;
+[[nodiscard]] const char *accounts_read_stored(const struct master *master,
+                                               struct stored_accounts *stored);
 /* Appends the document of the setting that replaces the one with the number `base`. */
-bool accounts_encrypt(struct buf *out, uint64_t base, const struct buf *text) MUST_CHECK;
+[[nodiscard]] bool accounts_encrypt(struct buf *out, uint64_t base, const struct buf *text);
 /* Applies this master's file, if it has one, to a table. It fails like account_merge(), and the
  * table must not be used then. */
-enum status accounts_merge_file(const struct master *master,
-                                struct account_table *table) MUST_CHECK;
+[[nodiscard]] enum status accounts_merge_file(const struct master *master,
+                                              struct account_table *table);

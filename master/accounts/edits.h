@@ -11,26 +11,30 @@ struct master;
 /* Fills a zeroed table with the stored entries and the entries of this master's --credentials file.
  * Returns NULL on success, and otherwise the reason for the failure. The caller frees the table in
  * both cases. */
-const char *accounts_read_all(const struct master *master, struct account_table *table) MUST_CHECK;
+[[nodiscard]] const char *accounts_read_all(const struct master *master,
+                                            struct account_table *table);
 
 /* Returns false, and appends the reason to `why`, if the policy cannot be enforced. For the other
  * arguments, see policy_parse_stored(). */
-bool accounts_check_policy(const char *document, const char *dialect, struct buf *ignored,
-                           struct buf *why) MUST_CHECK;
+[[nodiscard]] bool accounts_check_policy(const char *document, const char *dialect,
+                                         struct buf *ignored, struct buf *why);
 
 /* Checks a request and applies it. Call it once in the `edit` of accounts_change(). It fails like
  * account_request_apply(). */
-enum status accounts_apply_request(const struct master *master, struct account_table *table,
-                                   const struct account_request *request,
-                                   struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status accounts_apply_request(const struct master *master,
+                                                 struct account_table *table,
+                                                 const struct account_request *request,
+                                                 struct buf *why);
 /* Likewise for a change of a group. It fails like account_groups_apply(). */
-enum status accounts_apply_group(const struct master *master, struct account_table *table,
-                                 const struct group_change *change, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status accounts_apply_group(const struct master *master,
+                                               struct account_table *table,
+                                               const struct group_change *change, struct buf *why);
 /* Likewise for a lasting link. See links_add() for `creator` and `added`. */
-enum status accounts_apply_link(const struct master *master, struct account_table *table,
-                                const struct link_change *change, const char *creator,
-                                struct link_list *added, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status accounts_apply_link(const struct master *master,
+                                              struct account_table *table,
+                                              const struct link_change *change, const char *creator,
+                                              struct link_list *added, struct buf *why);
 /* Calls links_remove_ended() with this master's file and time. Returns ST_CORRUPT if that fails,
  * or an error of accounts_merge_file(). The table must not be stored after an error. */
-enum status accounts_remove_ended_links(const struct master *master,
-                                        struct account_table *table) MUST_CHECK;
+[[nodiscard]] enum status accounts_remove_ended_links(const struct master *master,
+                                                      struct account_table *table);

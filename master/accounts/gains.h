@@ -9,6 +9,6 @@ struct account_table;
  * edit that is not acceptable gains nothing. If no access key gains by the edit of a group or
  * a policy, the report has what a future user would gain. Returns ST_CORRUPT if a line of the
  * table is invalid, or an error of reach_measure(). Call it on a thread of the pool. */
-enum status gains_find(struct reach reach, struct account_table *table,
-                       const struct access_question *question,
-                       struct access_report *report) MUST_CHECK;
+[[nodiscard]] enum status gains_find(struct reach reach, struct account_table *table,
+                                     const struct access_question *question,
+                                     struct access_report *report);

@@ -20,15 +20,16 @@ struct link_accounts {
 /* Adds a link, and makes it the only item of the zeroed `added`, whose memory the caller frees. If
  * `creator` is NULL, the link belongs to the administrator's access key. On failure, it appends the
  * reason to `why`. */
-enum status links_add(const struct link_accounts *accounts, const struct link_change *change,
-                      const char *creator, struct link_list *added, struct buf *why) MUST_CHECK;
-enum status links_revoke(struct account_table *table, const struct link_change *change,
-                         struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status links_add(const struct link_accounts *accounts,
+                                    const struct link_change *change, const char *creator,
+                                    struct link_list *added, struct buf *why);
+[[nodiscard]] enum status links_revoke(struct account_table *table,
+                                       const struct link_change *change, struct buf *why);
 
 /* Removes the links that have expired, or whose creator is removed, disabled, expired or rotated.
  * They have stopped working already, so this alone does not mark the table as changed. Returns
  * false if the line of a link or of its creator is invalid. The table must not be stored then. */
-bool links_remove_ended(const struct link_accounts *accounts) MUST_CHECK;
+[[nodiscard]] bool links_remove_ended(const struct link_accounts *accounts);
 /* Fills a zeroed list with the table's links. Returns false if a link's line or policy is invalid.
  * The caller frees the list's memory in both cases. */
-bool links_list(const struct account_table *table, struct link_list *list) MUST_CHECK;
+[[nodiscard]] bool links_list(const struct account_table *table, struct link_list *list);

@@ -42,8 +42,8 @@ enum access_state reach_state(const struct reach *reach, const struct account *a
 /* Returns the name of a disabled group that locks the account out, or NULL. */
 const char *reach_disabled_group(const struct account *account);
 /* Returns false if the account does not work, or is NULL. */
-bool reach_has_power(const struct reach *reach, const struct account *account,
-                     enum power power) MUST_CHECK;
+[[nodiscard]] bool reach_has_power(const struct reach *reach, const struct account *account,
+                                   enum power power);
 /* Appends, for strings_next(), the patterns "BUCKET[/NAME]" of the account's prefixes and policies.
  * `account` and `claims` may be NULL. */
 void reach_add_patterns(struct buf *patterns, const struct account *account, const char *claims);
@@ -54,6 +54,6 @@ void reach_add_label(struct buf *out, const char *bucket);
 
 /* Finds what `account` can do in the bucket, and how much of that `before` cannot do. `before` may
  * be NULL, which can do nothing. ST_TOO_LARGE means that the rules need too many samples. */
-enum status reach_measure(const struct reach *reach, const char *bucket,
-                          const struct account *before, const struct account *account,
-                          struct reach_result *result) MUST_CHECK;
+[[nodiscard]] enum status reach_measure(const struct reach *reach, const char *bucket,
+                                        const struct account *before, const struct account *account,
+                                        struct reach_result *result);

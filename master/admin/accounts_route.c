@@ -79,7 +79,7 @@ static void respond(struct http_request *req, const struct buf *text)
 
 /* Adds the members of an account, without its secret key, to an open JSON object. This function,
  * like the others that describe stored entries, returns false if a stored line is invalid. */
-static MUST_CHECK bool add_account(struct buf *out, const char *name, const char *line)
+[[nodiscard]] static bool add_account(struct buf *out, const char *name, const char *line)
 {
     SCOPED_ACCOUNT_TEXT account = {};
     SCOPED_BUF why = {};
@@ -104,8 +104,8 @@ static bool add_check(struct buf *out, const struct account_text *policy, struct
     return ok;
 }
 
-static MUST_CHECK bool add_policy(struct buf *out, const struct account_table *table,
-                                  const char *entry)
+[[nodiscard]] static bool add_policy(struct buf *out, const struct account_table *table,
+                                     const char *entry)
 {
     SCOPED_ACCOUNT_TEXT policy = {};
     SCOPED_BUF why = {};
@@ -126,8 +126,8 @@ static MUST_CHECK bool add_policy(struct buf *out, const struct account_table *t
 }
 
 /* Adds the list of all groups, or only of the group `only` if that is not NULL. */
-static MUST_CHECK bool add_groups(struct buf *out, const struct account_table *table,
-                                  const char *only)
+[[nodiscard]] static bool add_groups(struct buf *out, const struct account_table *table,
+                                     const char *only)
 {
     struct group_list list;
     bool is_valid = account_groups_list(table, &list);
@@ -144,7 +144,7 @@ static MUST_CHECK bool add_groups(struct buf *out, const struct account_table *t
 
 /* --- GET --- */
 
-static MUST_CHECK bool add_policies(const struct account_table *table, struct buf *out)
+[[nodiscard]] static bool add_policies(const struct account_table *table, struct buf *out)
 {
     char name[POLICY_ENTRY_SIZE];
     json_open_array(out, "policies");
@@ -448,8 +448,8 @@ static void add_warning(const struct editing *editing, const char *line, struct 
  * Logs a successful change, and writes the body of the response. A merge gets the lines of a
  * credentials file, and every other change gets JSON. Returns false if a stored line is invalid.
  */
-static MUST_CHECK bool describe_result(const struct editing *editing,
-                                       const struct account_table *table, struct buf *out)
+[[nodiscard]] static bool describe_result(const struct editing *editing,
+                                          const struct account_table *table, struct buf *out)
 {
     const struct account_request *request = &editing->request;
     const char *name = buf_text(&request->name), *line = account_table_line(table, name);

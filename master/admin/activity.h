@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct activity;
 struct http_head;
 struct worker;
@@ -17,4 +15,4 @@ void activity_note_request(const struct http_head *head);
 /* Starts a timed job (timed_job.h) that counts it as work if the index, the set of readable disks
  * or etcd has changed, if this master is sick, or if the cluster has no leader. When idleness ends,
  * the job wakes the probes of etcd's members. It also chooses the sentinel (health_check.c). */
-struct activity *activity_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct activity *activity_new(struct worker *worker);

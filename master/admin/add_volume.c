@@ -50,6 +50,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
 #include "common/http/client/http_client.h"
@@ -136,7 +137,7 @@ static void probe_done(void *arg, struct http_call *call, enum status st)
 static void probe(struct join *join, const char *address, probe_handler *on_probe)
 {
     join->on_probe = on_probe;
-    (void)!probe_start(join->worker, address, NULL, probe_done, join);
+    (void)probe_start(join->worker, address, NULL, probe_done, join);
 }
 
 /* Parses ?zone or ?weight, if it is present. If it is invalid, ends the request and returns

@@ -163,8 +163,8 @@ static bool has_lost_label(struct index *index, const struct key *key, const str
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
  * larder-protocol(7), 'Master requests'. */
-static MUST_CHECK enum status add_record(const struct master *master, struct buf *out,
-                                         const struct key *key, const struct record *rec)
+[[nodiscard]] static enum status add_record(const struct master *master, struct buf *out,
+                                            const struct key *key, const struct record *rec)
 {
     json_begin(out);
     json_put_key(out, "key", key->bytes, key->len);

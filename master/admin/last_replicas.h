@@ -10,7 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct master;
@@ -26,11 +25,11 @@ struct last_replicas {
 };
 
 /* Counts one entry of the index, if it is a record or a work entry. It may block on the index. */
-enum status last_replicas_add(struct last_replicas *last, const struct master *master,
-                              const char *name, size_t len, const char *value,
-                              size_t value_len) MUST_CHECK;
+[[nodiscard]] enum status last_replicas_add(struct last_replicas *last, const struct master *master,
+                                            const char *name, size_t len, const char *value,
+                                            size_t value_len);
 
 /* Returns a bit for each of the record's files that may exist, even if it is corrupt. The record
  * marks a quarantined file as missing, so a missing file is included if its disk has any file in
  * quarantine. */
-uint64_t last_replicas_existing(struct volumes *volumes, const struct record *rec) MUST_CHECK;
+[[nodiscard]] uint64_t last_replicas_existing(struct volumes *volumes, const struct record *rec);

@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/checkpoint/checkpoint.h"
 
@@ -33,7 +32,7 @@ struct snapshot {
 };
 
 /* Creates the table. Expired snapshots are freed by a timer on `worker`'s event loop. */
-struct snapshots *snapshots_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct snapshots *snapshots_new(struct worker *worker);
 /* Returns true after timed_job_stop(). Readers then give up at their next step. */
 bool snapshots_stopped(const struct snapshots *snapshots);
 /* Frees the table. Call it after all readers have ended and before the index is closed. */
@@ -41,11 +40,11 @@ void snapshots_free(void *job);
 
 /* Takes a new snapshot, with the caller as its reader. May block on the disk. Returns ST_BUSY if
  * there are already SNAPSHOTS_MAX readers. Can also fail with ST_IO. */
-enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken) MUST_CHECK;
+[[nodiscard]] enum status snapshots_take(struct snapshots *snapshots, struct snapshot **taken);
 /* Makes the caller a reader of the existing snapshot `id`. Returns ST_GONE if there is no such
  * snapshot or it has expired, and ST_BUSY if there are already SNAPSHOTS_MAX readers. */
-enum status snapshots_resume(struct snapshots *snapshots, const char *id,
-                             struct snapshot **taken) MUST_CHECK;
+[[nodiscard]] enum status snapshots_resume(struct snapshots *snapshots, const char *id,
+                                           struct snapshot **taken);
 /* Returns true if the snapshot is older than SNAPSHOTS_AGE_MS. Its readers must then stop. */
 bool snapshots_expired(const struct snapshot *snapshot);
 /* Ends the caller's use of the snapshot. Set `keep` if the reader was interrupted and may

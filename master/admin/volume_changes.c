@@ -32,6 +32,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/pool.h"

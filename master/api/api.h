@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct config;
@@ -23,7 +22,7 @@ struct worker;
 /* --- Checks, in the order in which they run --- */
 
 /* Sends the welcome page if a browser requests "/". Returns true if it has responded. */
-bool welcome_respond(struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool welcome_respond(struct http_request *req);
 
 /* The permission that a route requires if the master has --credentials. */
 enum permission {
@@ -65,12 +64,12 @@ void gate_responding(const struct master *master, struct http_request *req);
 
 /* Checks the query parameters against the allow list `allowed`, which may be NULL to allow all.
  * Returns false if it has refused the request. */
-bool supported_parameters(struct http_request *req, const char *allowed) MUST_CHECK;
+[[nodiscard]] bool supported_parameters(struct http_request *req, const char *allowed);
 /* Checks the parameters of ?list or ?unlinked. Returns false if it has refused the request. */
-bool supported_listing(struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool supported_listing(struct http_request *req);
 /* Checks the parameters and headers of a request for one key, without reading its body. Returns
  * false if it has refused the request. */
-bool supported_on_key(struct http_request *req, const char *allowed) MUST_CHECK;
+[[nodiscard]] bool supported_on_key(struct http_request *req, const char *allowed);
 
 /* --- Handlers for one key, which must belong to this shard unless stated otherwise --- */
 

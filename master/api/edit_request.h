@@ -16,7 +16,7 @@ void edit_request_reply(struct worker *worker, struct http_request *req, const s
 
 /* Appends the headers of a native PUT that are stored with the object, except for Content-Type.
  * Returns ST_METADATA_TOO_LARGE on failure. */
-enum status put_read_headers(struct buf *lines, const struct http_head *head) MUST_CHECK;
+[[nodiscard]] enum status put_read_headers(struct buf *lines, const struct http_head *head);
 /* Adds the MD5 and the ETag of the object that a request has stored. Adds neither for "". */
 void edit_request_add_md5(struct http_request *req, const char *md5);
 /* Adds the response headers that describe a version. Adds none for VERSION_NONE. */

@@ -22,19 +22,19 @@ void permit_start_eager(struct worker *worker, struct http_request *req, enum pe
  * ticket's holder if another master has passed the request on. It is NULL, which is allowed
  * everything, for the cluster secret and in a store without access keys. The caller must call
  * account_release(). Returns false if it has refused the request. */
-bool permit_find_sender(struct worker *worker, struct http_request *req,
-                        struct account **sender) MUST_CHECK;
+[[nodiscard]] bool permit_find_sender(struct worker *worker, struct http_request *req,
+                                      struct account **sender);
 
 /* Decides again whether a copy is allowed, now for the object that will be copied, because the
  * source may have changed since the request was permitted. Returns false if it has refused the
  * request. */
-bool permit_check_copy(struct worker *worker, struct http_request *req, const struct key *copy,
-                       const struct stored *original) MUST_CHECK;
+[[nodiscard]] bool permit_check_copy(struct worker *worker, struct http_request *req,
+                                     const struct key *copy, const struct stored *original);
 
 /* Authenticates and authorizes a listing or a watch again, with the present access keys and
  * policies, and sends no response. Call it before each piece of a stream that reads current data,
  * because a client can keep such a stream open for as long as it likes. */
-bool permit_still_holds(struct worker *worker, struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool permit_still_holds(struct worker *worker, struct http_request *req);
 
 /* These two functions split gate_start_eager() for a request on a key or prefix, so that it can be
  * authorized in between. The first waits until the local index is up to date, even for a write that

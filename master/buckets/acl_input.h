@@ -11,13 +11,13 @@
 struct xml;
 
 /* Returns whether larder implements a canned ACL of this name. */
-bool acl_is_canned(const char *name) MUST_CHECK;
+[[nodiscard]] bool acl_is_canned(const char *name);
 /* Adds the grants of a canned ACL, such as "public-read". */
-bool acl_add_canned(struct buf *out, const char *name, const char *owner, const char *bucket_owner,
-                    struct setting_error *error) MUST_CHECK;
+[[nodiscard]] bool acl_add_canned(struct buf *out, const char *name, const char *owner,
+                                  const char *bucket_owner, struct setting_error *error);
 /* Adds the grantees in an x-amz-grant- header, such as `id="ann", uri="..."`. */
-bool acl_add_header(struct buf *out, enum acl_permission permission, const char *value,
-                    struct setting_error *error) MUST_CHECK;
+[[nodiscard]] bool acl_add_header(struct buf *out, enum acl_permission permission,
+                                  const char *value, struct setting_error *error);
 /* Adds the grants of an <AccessControlPolicy>, which may not name an owner other than `owner`. */
-bool acl_add_document(struct buf *out, const struct xml *root, const char *owner,
-                      struct setting_error *error) MUST_CHECK;
+[[nodiscard]] bool acl_add_document(struct buf *out, const struct xml *root, const char *owner,
+                                    struct setting_error *error);

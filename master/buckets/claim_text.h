@@ -23,4 +23,4 @@ void claim_text_add(struct buf *text, enum claim claim, const struct buf *values
  * `text` may be NULL. */
 const char *claim_text_find(const char *text, enum claim claim);
 /* Reads the value at a position, and advances. An unknown value is "". Returns false at the end. */
-bool claim_text_next(const char **at, char value[CLAIM_VALUE_SIZE]) MUST_CHECK;
+[[nodiscard]] bool claim_text_next(const char **at, char value[CLAIM_VALUE_SIZE]);

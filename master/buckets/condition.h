@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "master/buckets/action.h"
 
@@ -77,8 +76,9 @@ enum { POLICY_WHY = 320 };
 
 /* Parses one key of a Condition element into a zeroed `condition`. Returns false and explains in
  * `why` if it is invalid or not implemented. Call condition_free() in either case. */
-bool condition_parse(struct condition *condition, const char *comparison, const char *key,
-                     const struct json *values, char why[POLICY_WHY]) MUST_CHECK;
+[[nodiscard]] bool condition_parse(struct condition *condition, const char *comparison,
+                                   const char *key, const struct json *values,
+                                   char why[POLICY_WHY]);
 void condition_free(struct condition *condition);
 
 enum truth condition_test(const struct condition *condition, const struct policy_request *request);

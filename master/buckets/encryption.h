@@ -8,7 +8,7 @@
 
 extern const struct setting_kind encryption_kind;
 
-bool encryption_blocks_client_keys(const struct bucket_settings *settings) MUST_CHECK;
+[[nodiscard]] bool encryption_blocks_client_keys(const struct bucket_settings *settings);
 /* Returns whether a document, which may be NULL, promises encrypted disks. A document that only
  * blocks or allows SSE-C does not. */
-bool encryption_needs_disks(const char *text) MUST_CHECK;
+[[nodiscard]] bool encryption_needs_disks(const char *text);

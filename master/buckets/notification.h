@@ -52,5 +52,5 @@ size_t notification_match(const struct notification_rules *rules, enum notificat
                           const char *name, size_t len,
                           const struct notification_rule *found[WEBHOOK_TARGETS_MAX]);
 /* Returns true if one of the first `count` rules has this target. */
-bool notification_has_target(const struct notification_rule *list, size_t count,
-                             const char *target) MUST_CHECK;
+[[nodiscard]] bool notification_has_target(const struct notification_rule *list, size_t count,
+                                           const char *target);

@@ -23,5 +23,5 @@ static inline bool object_lock_is_enabled(const struct bucket_settings *settings
 /* Adds the bucket's default retention, counted from `now_ms`, to the stored headers of a new
  * version. Does nothing if the bucket has no default, or if the headers have a retention. Returns
  * ST_METADATA_TOO_LARGE if it does not fit, and ST_CLOCK_UNSET if `now_ms` is 0. */
-enum status object_lock_add_default(const struct bucket_settings *settings, struct buf *lines,
-                                    uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] enum status object_lock_add_default(const struct bucket_settings *settings,
+                                                  struct buf *lines, uint64_t now_ms);

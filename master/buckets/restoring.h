@@ -18,4 +18,4 @@ struct restoring_request {
     bool keeps_versions; /* Versioning is enabled, so a deletion only adds a delete marker. */
 };
 
-enum restoring_right restoring_right(const struct restoring_request *request) MUST_CHECK;
+[[nodiscard]] enum restoring_right restoring_right(const struct restoring_request *request);

@@ -106,8 +106,8 @@ bool setting_refuse(struct setting_error *error, const char *code, const char *f
 
 /* Parses an XML document whose root must be called `name`. Returns NULL, and fills in `error`, if
  * that fails. */
-struct xml *setting_parse_xml(const char *name, const char *text, size_t len,
-                              struct setting_error *error) MUST_CHECK;
+[[nodiscard]] struct xml *setting_parse_xml(const char *name, const char *text, size_t len,
+                                            struct setting_error *error);
 
 /* The functions of a kind may run on any thread, and may depend only on their arguments. */
 struct setting_kind {

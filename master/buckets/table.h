@@ -43,7 +43,7 @@ struct buckets {
     atomic_bool adopting; /* A commit of copies is in progress (shards/settings_copies.c). */
 };
 
-struct buckets *buckets_new(struct master *master) MUST_CHECK;
+[[nodiscard]] struct buckets *buckets_new(struct master *master);
 /* Accepts NULL. */
 void buckets_free(struct buckets *buckets);
 /* Reads one bucket's entries again, or all if `name` is NULL. This is the `buckets` callback of

@@ -19,8 +19,8 @@ void settings_encode(struct buf *out, uint64_t number, const char *const text[SE
 void settings_put_members(struct buf *out, uint64_t number, const char *const text[SETTING_COUNT]);
 /* Parses the stored form. The caller must release the result. If any part is invalid or not
  * implemented, the result is `unknown`, and `error` has the reason. */
-struct bucket_settings *settings_decode(const char *bucket, const char *json, size_t len,
-                                        struct setting_error *error) MUST_CHECK;
+[[nodiscard]] struct bucket_settings *settings_decode(const char *bucket, const char *json,
+                                                      size_t len, struct setting_error *error);
 /* Returns the number in the stored form, or 0 if it is invalid. */
 uint64_t settings_number(const char *json, size_t len);
 /* Returns the stored form in a copy (table.h), and sets *generation. */

@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/release.h"
 #include "common/base/status.h"
@@ -27,15 +26,15 @@ struct index_log;
 struct master;
 
 /* Creates a cluster from the options, without starting anything. Invalid options are logged. */
-enum status cluster_new(struct cluster **to, const struct config *config,
-                        struct master *master) MUST_CHECK;
+[[nodiscard]] enum status cluster_new(struct cluster **to, const struct config *config,
+                                      struct master *master);
 /* Returns the log with which the index must be opened. Call cluster_start() once the index is
  * open. */
 const struct index_log *cluster_log(struct cluster *cluster);
 /* Attaches the index to the log and starts the cluster's threads. `port` is the port on which this
  * master listens. Returns ST_FOREIGN, and logs the reason, if the index is refused. It succeeds
  * even if etcd does not respond. */
-enum status cluster_start(struct cluster *cluster, uint16_t port) MUST_CHECK;
+[[nodiscard]] enum status cluster_start(struct cluster *cluster, uint16_t port);
 /* Stops the threads within a few seconds, even if etcd hangs, and fails all waiting reads. The
  * event loops must still be running, and the index's committer must have stopped. The query
  * functions below remain usable. */
@@ -68,7 +67,7 @@ bool cluster_awaits_index(struct cluster *cluster);
 bool cluster_is_attaching(struct cluster *cluster);
 /* Returns ST_OK if this master can serve requests. Returns ST_LAGGING if it has not caught up with
  * the log, or ST_NOT_LEADER if no leader is known. */
-enum status cluster_ready(struct cluster *cluster) MUST_CHECK;
+[[nodiscard]] enum status cluster_ready(struct cluster *cluster);
 /* Returns true if this master has read the leader key and the head of the log from etcd in the last
  * few seconds. While those reads fail, the master can serve only stale reads. */
 bool cluster_reaches_etcd(struct cluster *cluster);
@@ -166,7 +165,7 @@ enum { CLUSTER_HOLD_MS = 10000 };
 void handover_await(struct cluster *cluster, struct read_index_wait *wait);
 /* Returns the status for a write that can be neither handled nor passed on: ST_NO_SPACE if only
  * etcd's quota keeps this master from writing, and otherwise ST_NOT_LEADER. */
-enum status cluster_refusal(struct cluster *cluster) MUST_CHECK;
+[[nodiscard]] enum status cluster_refusal(struct cluster *cluster);
 /* Returns this master's "host:port". */
 const char *cluster_address(const struct cluster *cluster);
 

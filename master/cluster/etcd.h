@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/etcd_response.h"
 
@@ -21,8 +20,9 @@ struct json;
  *
  * `unanswered_ms` is NULL, or has for each endpoint the time since which a probe has been waiting
  * for its response, or 0. The client avoids the endpoints that keep a probe waiting. */
-struct etcd *etcd_new(char *const *endpoints, size_t count, const struct http_tls_files *tls,
-                      const _Atomic uint64_t *unanswered_ms) MUST_CHECK;
+[[nodiscard]] struct etcd *etcd_new(char *const *endpoints, size_t count,
+                                    const struct http_tls_files *tls,
+                                    const _Atomic uint64_t *unanswered_ms);
 void etcd_free(struct etcd *etcd);
 /* Makes the current request and all later ones fail at once: reads with ST_UNAVAILABLE, and changes
  * with ST_OUTCOME_UNKNOWN. Any thread may call it. The client's own thread can then call
@@ -99,11 +99,12 @@ struct etcd_range {
  * This request and etcd_delete() work even when etcd is over its quota. In that state, versions
  * before 3.4.20 and 3.5.7 reject all transactions, and later versions reject those that write.
  */
-enum status etcd_range(struct etcd *etcd, const struct etcd_range *range, unsigned ms) MUST_CHECK;
+[[nodiscard]] enum status etcd_range(struct etcd *etcd, const struct etcd_range *range,
+                                     unsigned ms);
 /* Deletes `key`. If `end` is not NULL, deletes all keys from `key` up to, but not including,
  * `end`. */
-enum status etcd_delete(struct etcd *etcd, const char *key, const char *end,
-                        unsigned ms) MUST_CHECK;
+[[nodiscard]] enum status etcd_delete(struct etcd *etcd, const char *key, const char *end,
+                                      unsigned ms);
 
 struct etcd_compare {
     const char *key;
@@ -128,7 +129,7 @@ struct etcd_txn {
     struct etcd_put puts[ETCD_PUTS];
     const char *otherwise;
 };
-enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms) MUST_CHECK;
+[[nodiscard]] enum status etcd_txn(struct etcd *etcd, const struct etcd_txn *txn, unsigned ms);
 
 /* The requests whose only argument is a number. */
 enum etcd_command {
@@ -137,13 +138,13 @@ enum etcd_command {
     ETCD_REVOKE,     /* revokes a lease */
     ETCD_COMPACT     /* discards the history before a revision */
 };
-enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
-                         unsigned ms) MUST_CHECK;
+[[nodiscard]] enum status etcd_command(struct etcd *etcd, enum etcd_command command, int64_t number,
+                                       unsigned ms);
 
 /* Sends the JSON `request` to /v3/`path` at the current endpoint only, for requests that concern
  * one member. Returns the response, which the caller frees, or NULL if the request failed. */
-struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
-                       unsigned ms) MUST_CHECK;
+[[nodiscard]] struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
+                                     unsigned ms);
 /* Like etcd_call(), but only returns whether the request succeeded. */
 bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, unsigned ms);
 /* Makes endpoint `i` the current one. */

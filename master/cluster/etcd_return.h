@@ -7,8 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /* The state of this machine's member just before a commit. */
 enum own_member {
     OWN_IN_USE,  /* The commit goes there anyway. */
@@ -29,5 +27,5 @@ struct etcd_return {
  * doubles the pause, up to about ten minutes, so a member that passes its probes but fails commits
  * is rarely tried. The pause returns to ten seconds if the member is in use ten minutes after its
  * last test. */
-bool etcd_return_is_due(struct etcd_return *state, enum own_member member,
-                        uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] bool etcd_return_is_due(struct etcd_return *state, enum own_member member,
+                                      uint64_t now_ms);

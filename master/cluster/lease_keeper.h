@@ -8,11 +8,10 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct cluster;
 
-enum status lease_keepers_start(struct cluster *cluster) MUST_CHECK;
+[[nodiscard]] enum status lease_keepers_start(struct cluster *cluster);
 /* Stops and frees the threads, even after a failed start. It is safe to call this twice. */
 void lease_keepers_stop(struct cluster *cluster);

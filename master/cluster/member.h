@@ -14,7 +14,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/status.h"
 #include "common/base/thread.h"
@@ -156,8 +155,8 @@ bool election_is_parked(struct cluster *cluster);
  * creates the log from this index, or returns ST_UNAVAILABLE with --cluster-join. An empty index
  * adopts the store's ID if the store also began empty. A refusal is logged with advice. Returns
  * ST_UNAVAILABLE if etcd does not respond. */
-enum status follower_attach(struct cluster *cluster, struct etcd *etcd,
-                            enum follower_state *state) MUST_CHECK;
+[[nodiscard]] enum status follower_attach(struct cluster *cluster, struct etcd *etcd,
+                                          enum follower_state *state);
 /* Refuses the index permanently, because etcd was rolled back and the log now ends at `head`,
  * before the index does. */
 void follower_note_rollback(struct cluster *cluster, uint64_t head);
@@ -176,7 +175,7 @@ void read_index_finish(struct read_index_wait *wait, enum status st);
 /* Fails all waiting reads with ST_LAGGING. */
 void read_index_end(struct cluster *cluster);
 
-enum status etcd_health_start(struct cluster *cluster) MUST_CHECK;
+[[nodiscard]] enum status etcd_health_start(struct cluster *cluster);
 /* Probes all members now, so that a request that times out knows which one to try next. */
 void etcd_health_wake(struct cluster *cluster);
 /* If this master's disk is slow and etcd's leader is on the same host, asks it to hand over to

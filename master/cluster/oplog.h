@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/entry.h"
 #include "master/cluster/cluster.h"
@@ -29,15 +28,15 @@ struct oplog_keys {
 };
 
 /* Builds the keys. Returns false if the prefix is too long. */
-bool oplog_keys_init(struct oplog_keys *keys, const char *prefix) MUST_CHECK;
+[[nodiscard]] bool oplog_keys_init(struct oplog_keys *keys, const char *prefix);
 /* Builds the key of the entry whose first change has sequence number `first`. */
 void oplog_entry_key(const struct oplog_keys *keys, uint64_t first, char key[OPLOG_KEY_MAX]);
 
 /* Reads the head as of an etcd revision, or linearizably if `revision` is 0. Returns ST_UNAVAILABLE
  * if etcd does not respond, ST_CORRUPT if there is no valid head, or ST_PEER if the revision has
  * been compacted. */
-enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd, int64_t revision,
-                       unsigned ms, uint64_t *head) MUST_CHECK;
+[[nodiscard]] enum status oplog_head(const struct oplog_keys *keys, struct etcd *etcd,
+                                     int64_t revision, unsigned ms, uint64_t *head);
 
 /* The leader and the head at a single moment. If the view names this master as the leader, its head
  * includes every entry of earlier leaders, because they can no longer append. */
@@ -50,8 +49,8 @@ struct oplog_view {
 };
 /* Reads the view linearizably, and returns the same errors as oplog_head(). `view` is zeroed or
  * holds an earlier view, which saves a request if nothing in etcd has changed. */
-enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd, unsigned ms,
-                              struct oplog_view *view) MUST_CHECK;
+[[nodiscard]] enum status oplog_update_view(const struct oplog_keys *keys, struct etcd *etcd,
+                                            unsigned ms, struct oplog_view *view);
 
 /* The term and lease that entitle a master to append. */
 struct oplog_leadership {
@@ -71,8 +70,9 @@ struct oplog_leadership {
  *   ST_PEER             It never will be: etcd rejected it for another reason.
  *   ST_OUTCOME_UNKNOWN  The retries ended before the outcome was known.
  *   ST_TOO_LARGE, ST_INTERNAL  Nothing was sent. */
-enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
-                         const struct oplog_leadership *leadership, struct entry *entry) MUST_CHECK;
+[[nodiscard]] enum status oplog_append(const struct oplog_keys *keys, struct etcd *etcd,
+                                       const struct oplog_leadership *leadership,
+                                       struct entry *entry);
 
 enum { OPLOG_FETCH = 16 }; /* the most entries in one fetch; each is at most 1 MiB */
 
@@ -80,12 +80,13 @@ enum { OPLOG_FETCH = 16 }; /* the most entries in one fetch; each is at most 1 M
  * and returns its status. `local` allows a stale read from a single etcd member. Sets *count to the
  * number of entries fetched, and *revision to etcd's revision. Returns ST_UNAVAILABLE if etcd does
  * not respond, or ST_CORRUPT, which is logged, for an invalid entry. */
-enum status oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64_t from, bool local,
-                        enum status (*fn)(void *arg, const struct entry *entry, size_t size),
-                        void *arg, size_t *count, int64_t *revision) MUST_CHECK;
+[[nodiscard]] enum status
+oplog_fetch(const struct oplog_keys *keys, struct etcd *etcd, uint64_t from, bool local,
+            enum status (*fn)(void *arg, const struct entry *entry, size_t size), void *arg,
+            size_t *count, int64_t *revision);
 
 /* Reads the entry that starts at sequence number `first`, which must not be beyond the head.
  * `entry` is valid until the client's next request. Returns ST_NOT_FOUND if that part of the log
  * has been deleted, ST_CONFLICT if no entry starts there, or the errors of oplog_fetch(). */
-enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd, uint64_t first,
-                       struct entry *entry) MUST_CHECK;
+[[nodiscard]] enum status oplog_find(const struct oplog_keys *keys, struct etcd *etcd,
+                                     uint64_t first, struct entry *entry);

@@ -7,18 +7,16 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct cluster;
 struct peer_check;
 struct worker;
 
 /* The job does nothing in a master without a cluster. */
-struct peer_check *peer_check_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct peer_check *peer_check_new(struct worker *worker);
 void peer_check_free(void *job);
 
 /* Records that a check from this master has arrived. Any thread may call this and the next
  * function. */
 void peer_check_note(struct cluster *cluster, const char *checker);
 /* Returns true if every other running master has reached this one since it started. */
-bool peer_check_all_arrived(struct cluster *cluster) MUST_CHECK;
+[[nodiscard]] bool peer_check_all_arrived(struct cluster *cluster);

@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/release.h"
 
 struct buf;
@@ -14,4 +13,4 @@ struct buf;
 /* Appends the value of this master's position key. */
 void position_write(struct buf *value, uint64_t synced);
 /* Returns the release of the master that has written this value. */
-enum release position_release(const char *value) MUST_CHECK;
+[[nodiscard]] enum release position_release(const char *value);

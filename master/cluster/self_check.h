@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "master/cluster/sickness.h"
 
 struct master;
@@ -13,7 +12,7 @@ struct self_check;
 
 /* Starts the thread. The index, the volume table and the event loops must exist. Returns NULL if
  * the thread cannot be started. */
-struct self_check *self_check_start(struct master *master) MUST_CHECK;
+[[nodiscard]] struct self_check *self_check_start(struct master *master);
 /* Stops the thread, which waits for a disk that hangs. Accepts NULL. */
 void self_check_stop(struct self_check *check);
 /* Call this after the event loops have been freed, because they may hold messages. Accepts NULL. */

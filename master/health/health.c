@@ -16,6 +16,7 @@
 
 #include "common/access/accounts/account_space.h"
 #include "common/access/accounts/credentials.h"
+#include "common/base/attr.h"
 #include "common/base/lock.h"
 #include "common/base/options/options.h"
 #include "common/format/iso_time.h"

@@ -69,8 +69,8 @@ void health_summary(const struct health *health, char text[HEALTH_TEXT]);
 
 /* Explains to a client why its change failed with `st`. Writes the summary sentence and its advice
  * to `text`, and returns `text`. Returns NULL if the store's health is not the cause. */
-const char *health_explain(struct master *master, enum status st,
-                           char text[HEALTH_TEXT]) MUST_CHECK;
+[[nodiscard]] const char *health_explain(struct master *master, enum status st,
+                                         char text[HEALTH_TEXT]);
 
 /* Sets `ready`, `verdict` and `problems`, which point into `health`. `for_shards` adds what only
  * the master that combines the shards needs. */

@@ -8,8 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct http_request;
 struct worker;
 
@@ -20,4 +18,4 @@ void key_era_note(const struct worker *worker, struct http_request *req);
 /* Returns the era in a query whose ticket is valid and has a holder, or 0 if it has none. */
 uint64_t key_era_of_ticket(const char *query, size_t len);
 /* Returns true if the secret keys have been rotated since the request was authenticated. */
-bool key_era_has_ended(const struct worker *worker, struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool key_era_has_ended(const struct worker *worker, struct http_request *req);

@@ -28,15 +28,13 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct master;
 struct rejoining;
 struct worker;
 
 /* The index is examined only while `can_serve` is true. */
-struct rejoining *rejoining_new(struct worker *worker,
-                                bool (*can_serve)(struct master *master)) MUST_CHECK;
+[[nodiscard]] struct rejoining *rejoining_new(struct worker *worker,
+                                              bool (*can_serve)(struct master *master));
 void rejoining_stop(void *arg);
 bool rejoining_idle(const void *arg);
 void rejoining_free(void *arg);

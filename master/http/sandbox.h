@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct http_request;
 struct master;
 
@@ -20,9 +18,9 @@ void sandbox_response(const struct master *master, struct http_request *req,
 
 /* Returns whether the request has a password, and comes from a page of another origin that --cors
  * does not list by name. */
-bool sandbox_has_foreign_password(const struct master *master,
-                                  const struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool sandbox_has_foreign_password(const struct master *master,
+                                                const struct http_request *req);
 
 /* Returns whether a page of another origin, such as a sandboxed one, has made the browser send this
  * request with a remembered password. */
-bool sandbox_is_forged(const struct master *master, const struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool sandbox_is_forged(const struct master *master, const struct http_request *req);

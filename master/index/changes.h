@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
 
@@ -38,7 +37,7 @@ const char *changes_event_text(enum changes_event event);
 
 /* Creates a ring that keeps `max_bytes` of events. Returns NULL if there is too little memory
  * for a ring of that size. */
-struct changes *changes_new(size_t max_bytes) MUST_CHECK;
+[[nodiscard]] struct changes *changes_new(size_t max_bytes);
 /* Frees the ring, which must no longer be in use. */
 void changes_free(struct changes *changes);
 
@@ -103,19 +102,19 @@ uint64_t changes_last_removal(struct changes *changes);
 /* Calls fn for each matching event after watcher->seen, until fn returns false, and advances
  * `seen`. One call examines a limited number of events, and sets *more if any remain. Returns
  * ST_GONE if the watcher has missed events. fn must not call into this module. */
-enum status changes_read(struct changes *changes, struct changes_watcher *watcher,
-                         bool (*fn)(void *arg, const struct changes_item *item), void *arg,
-                         bool *more) MUST_CHECK;
+[[nodiscard]] enum status changes_read(struct changes *changes, struct changes_watcher *watcher,
+                                       bool (*fn)(void *arg, const struct changes_item *item),
+                                       void *arg, bool *more);
 /* Arranges for wake() to be called when a matching event arrives or the ring is stopped. In the
  * meantime, `seen` advances past other events. Returns false, and does not wait, if there are
  * unread events or the ring is already stopped. */
-bool changes_wait(struct changes *changes, struct changes_watcher *watcher) MUST_CHECK;
+[[nodiscard]] bool changes_wait(struct changes *changes, struct changes_watcher *watcher);
 /* Cancels changes_wait(). Returns true if wake() will not be called, or false if the call has
  * already been posted. Must be called on the watcher's loop. */
-bool changes_cancel(struct changes *changes, struct changes_watcher *watcher) MUST_CHECK;
+[[nodiscard]] bool changes_cancel(struct changes *changes, struct changes_watcher *watcher);
 /* Counts a new watcher, until changes_leave(). Returns false if there are already `limit` watchers
  * or the ring is stopped. */
-bool changes_admit(struct changes *changes, unsigned limit) MUST_CHECK;
+[[nodiscard]] bool changes_admit(struct changes *changes, unsigned limit);
 void changes_leave(struct changes *changes);
 
 /* Reports the number and total size of the objects that were stored since startup. */

@@ -108,7 +108,7 @@ void clock_tick(struct master *master)
     uint64_t step = gap < DRIFT_MS ? gap : DRIFT_MS;
 
     if (!now.trusted_ms || is_downtime)
-        (void)!clock_confirm(master);
+        (void)clock_confirm(master);
     else if (gap <= TOLERANCE_MS)
         master->clock.trusted += is_ahead ? step : 0 - step;
 }

@@ -26,8 +26,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct master;
 
 /* A time before 2000 comes from a clock that was never set. */
@@ -62,7 +60,7 @@ void clock_start(struct master *master, struct clock_reading saved);
 enum { CLOCK_TICK_MS = 500 };
 void clock_tick(struct master *master);
 /* Makes the system clock the trusted time. Returns false if that clock was never set. */
-bool clock_confirm(struct master *master) MUST_CHECK;
+[[nodiscard]] bool clock_confirm(struct master *master);
 /* Reports the time on the volume servers, or 0 if none has responded. */
 void clock_set_volumes(struct master *master, uint64_t time_ms);
 

@@ -13,7 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/loop.h"
@@ -75,7 +74,7 @@ struct index_options {
 
 /* Opens the index, and creates it if it does not exist. Failures are logged with advice for the
  * operator. */
-enum status index_open(struct index **to, const struct index_options *options) MUST_CHECK;
+[[nodiscard]] enum status index_open(struct index **to, const struct index_options *options);
 /* Commits the queued changes and stops the committer. Changes that are queued later never complete.
  * This is for a process that must exit while requests are still in progress. */
 void index_stop(struct index *index);
@@ -84,12 +83,13 @@ void index_close(struct index *index);
 
 /* Reads a key's current version, without its work. The caller must free `rec`. Returns ST_NOT_FOUND
  * and an empty record if there is no version, or ST_CORRUPT or ST_IO. May block on a disk read. */
-enum status index_get(struct index *index, const struct key *key, struct record *rec) MUST_CHECK;
+[[nodiscard]] enum status index_get(struct index *index, const struct key *key, struct record *rec);
 /* Reads a key's current version as index_get() does, but into a view, and uses the record cache. On
  * a cache hit, `view` points to strings that live as long as the index. Otherwise it points into
  * the caller's buffer `text`. `ticket` is filled in for index_cache_view(). */
-enum status index_get_view(struct index *index, const struct key *key, struct buf *text,
-                           struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
+[[nodiscard]] enum status index_get_view(struct index *index, const struct key *key,
+                                         struct buf *text, struct record_view *view,
+                                         struct record_cache_ticket *ticket);
 /* Caches the view that index_get_view() returned, which the caller must not have modified.
  * ticket->memo is cached with it; struct record_cache_ticket explains that value. */
 void index_cache_view(struct index *index, const struct key *key, const struct record_view *view,
@@ -99,8 +99,8 @@ void index_cache_view(struct index *index, const struct key *key, const struct r
  * that is read after the next successful commit is reliable again. */
 #define INDEX_NO_TERM UINT64_MAX
 /* Reads a key's version and its work. If neither exists, returns ST_OK and a KEY_ABSENT record. */
-enum status index_get_all(struct index *index, const struct key *key,
-                          struct record *rec) MUST_CHECK;
+[[nodiscard]] enum status index_get_all(struct index *index, const struct key *key,
+                                        struct record *rec);
 /* A key is "suspect" if one of its replicas may be missing or corrupt. Returns false only if the
  * key is certainly not suspect, has no replica that is marked as bad, and has no pending MD5. The
  * caller then need not read the key's work. True may be a false positive. */
@@ -113,13 +113,14 @@ bool index_is_inherited_intent(const struct index *index, const struct key *key,
 void index_recheck_suspects(struct index *index);
 /* Reads the metadata of the version in `rec`. `meta` points into the caller's buffer `text`.
  * Returns ST_NOT_FOUND if the index has no metadata for that version. */
-enum status index_get_meta(struct index *index, const struct key *key, const struct record *rec,
-                           struct buf *text, struct meta *meta) MUST_CHECK;
+[[nodiscard]] enum status index_get_meta(struct index *index, const struct key *key,
+                                         const struct record *rec, struct buf *text,
+                                         struct meta *meta);
 
 /* Reads the roster (roster.h). Returns ST_NOT_FOUND if there is none. May block on a disk read. */
-enum status index_get_roster(struct index *index, struct buf *text) MUST_CHECK;
+[[nodiscard]] enum status index_get_roster(struct index *index, struct buf *text);
 /* Does the same for INDEX_OFFSITE. */
-enum status index_get_offsite(struct index *index, struct buf *text) MUST_CHECK;
+[[nodiscard]] enum status index_get_offsite(struct index *index, struct buf *text);
 
 /* Returns true once the index has received a version, or a bucket's versioning setting. Releases
  * without versioning cannot open it from then on. Thread-safe, and reads only memory. */
@@ -134,8 +135,8 @@ unsigned index_format_marks(const struct index *index);
 bool index_may_have_history(const struct index *index, const struct key *key);
 /* Finds the newest of the key's version keys that is older than `generation`, without considering
  * the null version. Returns ST_NOT_FOUND if there is none. May block on a disk read. */
-enum status index_version_before(struct index *index, const struct key *key, uint64_t generation,
-                                 struct version_id *id) MUST_CHECK;
+[[nodiscard]] enum status index_version_before(struct index *index, const struct key *key,
+                                               uint64_t generation, struct version_id *id);
 
 /*
  * Starts a thread that fills the key filter, and the record cache too if all records fit. Call this
@@ -239,20 +240,20 @@ void index_end_term(struct index *index, uint64_t term);
 /* Applies a log entry without syncing. Returns ST_OK if it was applied now or earlier, and
  * ST_CONFLICT if there is a gap before it. Any other error is a disk failure, which is logged; the
  * entry can then be retried. */
-enum status index_apply(struct index *index, const struct entry *entry) MUST_CHECK;
+[[nodiscard]] enum status index_apply(struct index *index, const struct entry *entry);
 /* Writes all applied changes to disk, and sets *synced to the last sequence number that is durable.
  * Blocks. */
-enum status index_flush(struct index *index, uint64_t *synced) MUST_CHECK;
+[[nodiscard]] enum status index_flush(struct index *index, uint64_t *synced);
 /* Returns true if the index has no keys now, and its sequence number was 0 when it was opened.
  * Replacing a blank index loses nothing. */
 bool index_is_blank(struct index *index);
 /* index_follows_log() returns true if the index has followed a cluster's log without interruption.
  * index_note_log() records that it does so from now on. */
 bool index_follows_log(struct index *index);
-enum status index_note_log(struct index *index) MUST_CHECK;
+[[nodiscard]] enum status index_note_log(struct index *index);
 /* Gives a blank index the ID and creation time of the cluster's store, and records that the index
  * follows the log. The store must have had no changes yet. */
-enum status index_adopt(struct index *index, const char *id, uint64_t born_ms) MUST_CHECK;
+[[nodiscard]] enum status index_adopt(struct index *index, const char *id, uint64_t born_ms);
 /* Returns the last sequence number that was stored when the index was opened. In a cluster,
  * index_sequence() may start lower, at the last number that is known to be durable. */
 uint64_t index_recorded(const struct index *index);
@@ -261,14 +262,14 @@ uint64_t index_recorded(const struct index *index);
 uint64_t index_logged(struct index *index);
 /* Closes the database, calls `swap` to replace it on disk, and opens the new one, which must
  * already be synced. Readers wait in the meantime. */
-enum status index_replace(struct index *index, enum status (*swap)(void *arg, const char *path),
-                          void *arg) MUST_CHECK;
+[[nodiscard]] enum status
+index_replace(struct index *index, enum status (*swap)(void *arg, const char *path), void *arg);
 
 /* --- Epochs (larder-protocol(7), 'Owners'). These are thread-safe. --- */
 
 /* Gets the current epoch, with the number of the last durable change. Returns false if this master
  * is in a cluster and holds no epoch. */
-bool index_epoch(struct index *index, struct epoch *epoch) MUST_CHECK;
+[[nodiscard]] bool index_epoch(struct index *index, struct epoch *epoch);
 /* Gets the ID by which volumes identify the store. It does not change if the index is rebuilt or
  * restored. */
 void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
@@ -281,12 +282,12 @@ void index_store(struct index *index, char id[IDENTITY_SIZE + 1]);
  * index already has data at that time, the list is the argument `volumes`, which comes from
  * --volumes. Otherwise the list is empty.
  */
-enum status index_listed(struct index *index, const char *volumes, struct buf *out) MUST_CHECK;
+[[nodiscard]] enum status index_listed(struct index *index, const char *volumes, struct buf *out);
 /* Saves an entry that only concerns this master, unless the index already has this value. `prefix`
  * is INDEX_DISKS, INDEX_CLOCK or INDEX_AUDIT. The write does not go through a cluster's log, and
  * does not change the sequence number. Blocks. */
-enum status index_save_local(struct index *index, const char *prefix, const char *name,
-                             const char *value, bool sync) MUST_CHECK;
+[[nodiscard]] enum status index_save_local(struct index *index, const char *prefix,
+                                           const char *name, const char *value, bool sync);
 /* These two functions are for a new leader. The first adds the operations that start the epoch
  * `id`. After that change is committed, the second records that this master holds the epoch during
  * `term`. */
@@ -295,10 +296,10 @@ void index_change_epoch(struct index *index, struct index_change *change,
 void index_hold_epoch(struct index *index, const char *id, uint64_t term);
 /* Reads the number of the last change in an earlier epoch from disk. Returns ST_NOT_FOUND if this
  * index never had that epoch. */
-enum status index_epoch_last(struct index *index, const char *id, uint64_t *last) MUST_CHECK;
+[[nodiscard]] enum status index_epoch_last(struct index *index, const char *id, uint64_t *last);
 /* Returns true if the index has all changes of the epoch `epoch->id` up to `epoch->number`. The
  * epoch may be the current one or an earlier one. Reads the disk. */
-bool index_knows_epoch(struct index *index, const struct epoch *epoch) MUST_CHECK;
+[[nodiscard]] bool index_knows_epoch(struct index *index, const struct epoch *epoch);
 /* Adds an epoch from another copy of the index to this index's history, so that index_knows_epoch()
  * returns true for it. Reconciliation does this for the epochs that own the volumes' disks. Reads
  * the disk. */
@@ -315,36 +316,36 @@ uint64_t index_owning_ms(const struct index *index);
  * `start`. Stops when fn returns false. The record is valid only during the call. Keys that are
  * added or removed during the scan may or may not be seen. Returns ST_OK, or the error that ended
  * the scan. */
-enum status index_scan(struct index *index, const struct buf *prefix, const struct buf *start,
-                       bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec),
-                       void *arg) MUST_CHECK;
+[[nodiscard]] enum status
+index_scan(struct index *index, const struct buf *prefix, const struct buf *start,
+           bool (*fn)(void *arg, const char *key, size_t len, const struct record *rec), void *arg);
 /* Scans as index_scan() does, but reports only each key's state, at a third of the cost. `expected`
  * is the number of keys that the caller is likely to need, or 0 for many. */
-enum status index_scan_states(
+[[nodiscard]] enum status index_scan_states(
     struct index *index, const struct buf *prefix, const struct buf *start, uint64_t expected,
-    bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg) MUST_CHECK;
+    bool (*fn)(void *arg, const char *key, size_t len, enum key_state state), void *arg);
 /* Scans the keys that have work. Each record holds only the work. Work that cannot be parsed is
  * skipped and counted in index_corrupt_count(). The scan then continues, but finally returns
  * ST_CORRUPT. */
-enum status index_scan_work(struct index *index, const struct buf *start,
-                            bool (*fn)(void *arg, const char *key, size_t len,
-                                       const struct record *rec),
-                            void *arg) MUST_CHECK;
+[[nodiscard]] enum status index_scan_work(struct index *index, const struct buf *start,
+                                          bool (*fn)(void *arg, const char *key, size_t len,
+                                                     const struct record *rec),
+                                          void *arg);
 /* Calls fn with the name and JSON of each volume, in name order, until fn returns false. */
-enum status index_scan_volumes(struct index *index,
-                               bool (*fn)(void *arg, const char *name, const char *value),
-                               void *arg) MUST_CHECK;
+[[nodiscard]] enum status
+index_scan_volumes(struct index *index, bool (*fn)(void *arg, const char *name, const char *value),
+                   void *arg);
 
 /* Counts a bucket of the ledger (ledger.h), and enters the result. Only one count may run at a
  * time. It fails as soon as `*stop` is set. */
-enum status index_count_usage(struct index *index, const char *bucket,
-                              const atomic_bool *stop) MUST_CHECK;
+[[nodiscard]] enum status index_count_usage(struct index *index, const char *bucket,
+                                            const atomic_bool *stop);
 
 /* Computes the MD5, in hex, of a snapshot of the index without the INDEX_LOCAL entries. Sets
  * *sequence to the snapshot's sequence number, and *keys to the number of keys that have a version.
  * Masters that are at the same sequence number get the same digest. */
-enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys,
-                         char digest[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] enum status index_digest(struct index *index, uint64_t *sequence, uint64_t *keys,
+                                       char digest[MD5_HEX + 1]);
 /* Returns true if the index is marked as restored. The mark is set if the index was restored from a
  * backup, if it was found to be an outdated copy, or if an operator asked for a reconciliation. It
  * stays until the index has been reconciled with the volumes. Until then, the records may list the
@@ -375,12 +376,12 @@ size_t index_queued(struct index *index);
 enum status index_health(struct index *index);
 /* Returns true if the last attempt to write failed, so that the change may still appear. Unlike
  * index_health(), it ignores changes that were refused only to keep the reserve free. */
-bool index_write_failed(struct index *index) MUST_CHECK;
+[[nodiscard]] bool index_write_failed(struct index *index);
 /* Returns how often the database was reopened after a failed write. Reopening can make that write
  * visible, so records that were read earlier may be out of date. */
 uint64_t index_reopenings(struct index *index);
 /* Returns true if the index's disk has `bytes` of free space in addition to the reserve. */
-bool index_has_spare(const struct index *index, uint64_t bytes) MUST_CHECK;
+[[nodiscard]] bool index_has_spare(const struct index *index, uint64_t bytes);
 /* Returns true while the thread of index_warm() is reading. */
 bool index_warming(struct index *index);
 /* Reports the record cache's hits, misses and number of keys. */

@@ -19,7 +19,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/status.h"
 #include "common/format/index_keys.h"
@@ -56,28 +55,29 @@ void index_cursor_begin(struct index_cursor *cursor, struct index *index, const 
  * than that, so that the caller can tell whether further entries follow. */
 void index_cursor_expect(struct index_cursor *cursor, uint64_t entries);
 /* Advances to the next entry. Returns false at the end, or if nothing more can be read. */
-bool index_cursor_next(struct index_cursor *cursor) MUST_CHECK;
+[[nodiscard]] bool index_cursor_next(struct index_cursor *cursor);
 /* Advances to the first entry that is not less than `key`, which may be the current entry. Returns
  * false if there is none. */
-bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key) MUST_CHECK;
+[[nodiscard]] bool index_cursor_seek(struct index_cursor *cursor, const struct buf *key);
 /* Returns true if the next index_cursor_next() will read a page. */
-bool index_cursor_reads(const struct index_cursor *cursor) MUST_CHECK;
+[[nodiscard]] bool index_cursor_reads(const struct index_cursor *cursor);
 /* Frees the cursor's buffers, and returns the first error in any page that it read. After
  * ST_CORRUPT or ST_IO, the cursor has continued with the entries that were readable. ST_GONE means
  * that the snapshot is no longer valid. */
-enum status index_cursor_end(struct index_cursor *cursor) MUST_CHECK;
+[[nodiscard]] enum status index_cursor_end(struct index_cursor *cursor);
 
 /* Takes a snapshot, and sets *sequence to the number of its last change. Returns ST_OK, ST_IO or
  * ST_CORRUPT, or ST_BUSY if the caller should try again. */
-enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,
-                                uint64_t *sequence) MUST_CHECK;
+[[nodiscard]] enum status index_snapshot_take(struct index *index, struct index_snapshot **taken,
+                                              uint64_t *sequence);
 /* Frees a snapshot, which may be NULL. This must be done before the index is closed. */
 void index_snapshot_free(struct index_snapshot *snapshot);
 /* Calls fn for each entry after the key `after`, including internal entries, until fn returns
  * false. An empty `after` selects all entries. The key and value are valid only during the call.
  * Returns ST_GONE if the database was reopened, which invalidates all snapshots. Several threads
  * may scan a snapshot at once. */
-enum status index_snapshot_scan(struct index_snapshot *snapshot, const struct buf *after,
-                                bool (*fn)(void *arg, const char *key, size_t key_len,
-                                           const char *value, size_t value_len),
-                                void *arg) MUST_CHECK;
+[[nodiscard]] enum status index_snapshot_scan(struct index_snapshot *snapshot,
+                                              const struct buf *after,
+                                              bool (*fn)(void *arg, const char *key, size_t key_len,
+                                                         const char *value, size_t value_len),
+                                              void *arg);

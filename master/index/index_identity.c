@@ -243,7 +243,7 @@ void index_note_shutdown(struct index *index)
         return;
     index_put_number(index, INDEX_SEQUENCE, index->sequence);
     index_put_number(index, INDEX_CLOSED, index->sequence);
-    (void)!index_write(index, true);
+    (void)index_write(index, true);
 }
 
 /* --- Epochs --- */

@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/webhook_targets.h"
 
 struct buf;
@@ -38,8 +37,8 @@ void index_skip_to(struct index *index, uint64_t sequence);
 /* Appends the name of an entry. */
 void index_notification_name(struct buf *out, const char *target, uint64_t number);
 /* The reverse of index_notification_name(). */
-bool index_notification_parse(const char *name, size_t len, char target[WEBHOOK_NAME_MAX + 1],
-                              uint64_t *number) MUST_CHECK;
+[[nodiscard]] bool index_notification_parse(const char *name, size_t len,
+                                            char target[WEBHOOK_NAME_MAX + 1], uint64_t *number);
 
 /* Returns a positive number that increases whenever entries may have become visible.
  * Thread-safe. */

@@ -6,5 +6,5 @@
 /* Does the work of index_get() and index_get_meta(). Returns ST_NO_METADATA, with `rec` filled in,
  * if the index has no metadata for that version. The caller must free `rec` in any case. May block
  * on a disk read, unless both are cached. */
-enum status index_get_object(struct index *index, const struct key *key, struct record *rec,
-                             struct buf *text, struct meta *meta) MUST_CHECK;
+[[nodiscard]] enum status index_get_object(struct index *index, const struct key *key,
+                                           struct record *rec, struct buf *text, struct meta *meta);

@@ -131,13 +131,13 @@ void index_note_corrupt_files(struct index *index);
 /* --- index_commit.c. The caller must hold write_lock. --- */
 
 /* Writes the batch and empties it. */
-enum status index_write(struct index *index, bool sync) MUST_CHECK;
+[[nodiscard]] enum status index_write(struct index *index, bool sync);
 /* Adds operations to the batch, and updates the key filter, the record cache and other in-memory
  * state for them. */
 void index_fill_batch(struct index *index, const char *ops, size_t len);
 /* Writes a batch of changes, the last of which has the number `sequence`, and then notifies
  * watchers. */
-enum status index_write_changes(struct index *index, bool sync, uint64_t sequence) MUST_CHECK;
+[[nodiscard]] enum status index_write_changes(struct index *index, bool sync, uint64_t sequence);
 
 /* --- index_usage.c. The caller must hold write_lock. --- */
 
@@ -146,7 +146,7 @@ enum status index_write_changes(struct index *index, bool sync, uint64_t sequenc
 void index_stage_usage(struct index *index, const char *ops, size_t len);
 void index_apply_usage(struct index *index);
 /* Opens the database at index->path, and calls index_load(). */
-enum status index_open_db(struct index *index) MUST_CHECK;
+[[nodiscard]] enum status index_open_db(struct index *index);
 
 /* --- index_identity.c --- */
 
@@ -157,9 +157,9 @@ void index_put_number(struct index *index, const char *key, uint64_t number);
 void index_put_id(struct index *index, const char *id);
 /* Reads the entries that describe the index, and durably creates any that are missing. On a single
  * master, also starts a new epoch. */
-enum status index_load(struct index *index) MUST_CHECK;
+[[nodiscard]] enum status index_load(struct index *index);
 /* Appends the value of an internal entry to `text`. It takes db_lock. */
-enum status index_get_text(struct index *index, const char *key, struct buf *text) MUST_CHECK;
+[[nodiscard]] enum status index_get_text(struct index *index, const char *key, struct buf *text);
 /* Interprets a value of INDEX_RESTORED. `value` is NULL if the entry does not exist. */
 enum index_mark index_mark_parse(const char *value, size_t len);
 /* Records a clean shutdown after the last commit, so that sequence numbers continue without a gap.
@@ -169,7 +169,7 @@ void index_note_shutdown(struct index *index);
 /* --- index_compactor.c --- */
 
 /* Starts the thread that compacts the index after mass deletion. Returns NULL if it cannot. */
-struct index_compactor *index_compactor_start(struct index *index) MUST_CHECK;
+[[nodiscard]] struct index_compactor *index_compactor_start(struct index *index);
 /* Notes that the record of a key is being removed. Accepts a compactor that has stopped. */
 void index_compactor_note(struct index_compactor *compactor, const char *key, size_t len);
 /* Stops the thread. It is safe to call this twice. */
@@ -185,7 +185,7 @@ bool index_load_entry(struct index *index, const char *prefix, const struct key 
 /* Records how long the read of one entry took. */
 void index_note_read(struct index *index, uint64_t ms);
 /* Creates the pool for index_prefetch(). Returns NULL if it cannot. */
-struct pool *index_prefetchers_new(void) MUST_CHECK;
+[[nodiscard]] struct pool *index_prefetchers_new(void);
 /* Updates the bitmap of suspect keys for an entry that is added to the batch. The caller must hold
  * write_lock. */
 void index_note_suspect(struct index *index, const char *key, size_t key_len, const char *value,
@@ -193,10 +193,10 @@ void index_note_suspect(struct index *index, const char *key, size_t key_len, co
 /* Treats every key as suspect until the next index_recheck_suspects(). */
 void index_suspect_all(struct index *index);
 /* Commits a group of changes through the cluster's log. */
-enum status index_commit_to_log(struct index *index, const struct index_change *group,
-                                uint64_t term, uint32_t count) MUST_CHECK;
+[[nodiscard]] enum status index_commit_to_log(struct index *index, const struct index_change *group,
+                                              uint64_t term, uint32_t count);
 /* Appends an entry that only uses up the sequence numbers up to `last`. */
-enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last) MUST_CHECK;
+[[nodiscard]] enum status index_skip_in_log(struct index *index, uint64_t term, uint64_t last);
 /* Invalidates all snapshots before the database is closed. The caller must hold db_lock for
  * writing. */
 void index_drop_snapshots(struct index *index);
@@ -204,9 +204,9 @@ void index_drop_snapshots(struct index *index);
 void index_warm_stop(struct index *index);
 
 /* Scans the work for index_is_inherited_intent(). Call it once, before any change. Blocks. */
-enum status index_note_inherited(struct index *index) MUST_CHECK;
+[[nodiscard]] enum status index_note_inherited(struct index *index);
 
 /* --- index_notifications.c --- */
 
 struct entry_op;
-bool index_adds_notification(const struct entry_op *op) MUST_CHECK;
+[[nodiscard]] bool index_adds_notification(const struct entry_op *op);

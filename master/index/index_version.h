@@ -3,11 +3,9 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct index;
 
 /* Returns a number that rises after each change has become readable, so a scan that reads it first
  * either sees a change, or later finds a higher number. Changes to INDEX_OFFSITE do not count,
  * because an idle store gets one every hour, and no scan reads that entry. Thread-safe. */
-uint64_t index_version(const struct index *index) MUST_CHECK;
+[[nodiscard]] uint64_t index_version(const struct index *index);

@@ -13,7 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/objects/key.h"
 
 struct ledger;
@@ -49,24 +48,24 @@ struct reservation {
 
 /* Finds the bucket whose usage includes a key, which may be internal. Returns false if there is
  * none. */
-bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 1]) MUST_CHECK;
-bool ledger_is_part(const char *key, size_t len) MUST_CHECK;
+[[nodiscard]] bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 1]);
+[[nodiscard]] bool ledger_is_part(const char *key, size_t len);
 
-struct ledger *ledger_new(void) MUST_CHECK;
+[[nodiscard]] struct ledger *ledger_new(void);
 void ledger_free(struct ledger *ledger); /* Accepts NULL. */
 
 /* Makes these the ledger's buckets. The names must be sorted. */
 void ledger_set_buckets(struct ledger *ledger, const char *const *names, size_t count);
 /* Takes no lock, and accepts NULL. */
-bool ledger_is_empty(const struct ledger *ledger) MUST_CHECK;
+[[nodiscard]] bool ledger_is_empty(const struct ledger *ledger);
 /* Returns true once after a bucket has become USAGE_UNCOUNTED. */
-bool ledger_take_uncounted(struct ledger *ledger) MUST_CHECK;
+[[nodiscard]] bool ledger_take_uncounted(struct ledger *ledger);
 
 /* Copies a bucket's entry. Returns false if it has none. */
-bool ledger_get(struct ledger *ledger, const char *bucket, struct usage *usage) MUST_CHECK;
+[[nodiscard]] bool ledger_get(struct ledger *ledger, const char *bucket, struct usage *usage);
 /* Replaces `usage` with the entry that follows it by name. Start with a zeroed struct. Returns
  * false at the end. */
-bool ledger_next(struct ledger *ledger, struct usage *usage) MUST_CHECK;
+[[nodiscard]] bool ledger_next(struct ledger *ledger, struct usage *usage);
 
 /* Reserves `bytes`, unless the usage is not known, or would exceed `limit` together with all
  * reservations. `held` must be empty. */

@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 
 struct entry;
@@ -21,7 +20,7 @@ struct entry_mark lineage_mark(const struct entry *entry);
 /* Adds the entry's mark to the batch that applies it. The caller holds write_lock. */
 void lineage_put_entry(struct index *index, const struct entry *entry);
 /* Reads the mark of the entry that was applied last. Returns false if the index has none. */
-bool lineage_last_entry(struct index *index, struct entry_mark *mark) MUST_CHECK;
+[[nodiscard]] bool lineage_last_entry(struct index *index, struct entry_mark *mark);
 
 /* A point in an index's history. A later point descends from it if it has the same `index` and
  * `reconciled_ms`, and if that index reached `sequence` in `epoch`. */
@@ -34,4 +33,4 @@ struct lineage {
 };
 
 /* Reads the current point from disk. */
-enum status lineage_read(struct index *index, struct lineage *lineage) MUST_CHECK;
+[[nodiscard]] enum status lineage_read(struct index *index, struct lineage *lineage);

@@ -12,7 +12,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct master;
@@ -38,39 +37,39 @@ enum trust_state {
 /* --- May I read? --- */
 
 /* Returns true if the keys that are in the index may be served. */
-bool trust_may_read(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_may_read(const struct master *master);
 /* Returns true if a record must be confirmed with the volumes before it is served
  * (objects/confirm.h), because the object may have been replaced or deleted since. */
-bool trust_must_confirm(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_must_confirm(const struct master *master);
 /* Returns true if an object may be served even though some replicas are missing, or a volume
  * cannot list its files. */
-bool trust_may_serve_in_doubt(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_may_serve_in_doubt(const struct master *master);
 
 /* --- May I say that a key does not exist? --- */
 
 /* Returns the status for a key that is not in the index: ST_NOT_FOUND, or ST_LAGGING if the key
  * could exist anyway. */
-enum status trust_miss(const struct master *master) MUST_CHECK;
+[[nodiscard]] enum status trust_miss(const struct master *master);
 /* Returns true if a listing may be served. */
-bool trust_may_list(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_may_list(const struct master *master);
 
 /* --- May I write? --- */
 
 /* Returns ST_OK if a client may change a key. Otherwise it returns ST_READ_ONLY, if the index must
  * be reconciled first, or ST_UNAVAILABLE, if it may be the wrong index or the master has
  * --founding. */
-enum status trust_check_write(const struct master *master) MUST_CHECK;
+[[nodiscard]] enum status trust_check_write(const struct master *master);
 /* Returns true if background jobs may act on the records. The votes do not restrict these jobs,
  * because they cannot change a disk that the master has not claimed. */
-bool trust_may_maintain(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_may_maintain(const struct master *master);
 /* Returns true if the index may decide which disks to claim and which volumes are stale. A restored
  * index lacks changes, so it leaves that to `larder verify --repair` and the operator. */
-bool trust_may_judge_volumes(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_may_judge_volumes(const struct master *master);
 /* Returns true while the index has the stored mark, which `larder verify --repair` removes. */
-bool trust_needs_reconciling(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_needs_reconciling(const struct master *master);
 /* Returns true once a volume has confirmed, since startup, that the index is not an outdated copy.
  * Until then, nothing may be removed on another shard because this index lacks a key. */
-bool trust_is_accepted(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_is_accepted(const struct master *master);
 
 /* --- explanations --- */
 
@@ -92,8 +91,8 @@ void trust_note_write(struct master *master);
 /* Returns true if a volume that has seen a newer index proves this one outdated. That is not so if
  * the index is marked already, or if another volume has accepted it: a mismatch after that is
  * blamed on the volume. */
-bool trust_would_be_outdated(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_would_be_outdated(const struct master *master);
 /* Enters TRUST_MARKING. Returns false instead if the mark is not needed or is already on its way.
  * After true, the caller commits the mark, and then calls trust_end_marking(). */
-bool trust_begin_marking(struct master *master) MUST_CHECK;
+[[nodiscard]] bool trust_begin_marking(struct master *master);
 void trust_end_marking(struct master *master);

@@ -35,4 +35,4 @@ void accounts_change(struct accounts_change *change);
 
 /* A background job that encrypts the accounts with the current secret if they have the previous
  * one. It runs on the first event loop. */
-struct reencryption *reencryption_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct reencryption *reencryption_new(struct worker *worker);

@@ -11,7 +11,7 @@ struct record_view;
 /* --- catalog_scan.c --- */
 
 /* Reads a page of current objects. */
-enum status catalog_scan(struct catalog *page, struct index *index) MUST_CHECK;
+[[nodiscard]] enum status catalog_scan(struct catalog *page, struct index *index);
 /* Appends an entry and returns it. If the page is full, saves the key as the start of the next
  * page, and returns NULL. */
 struct catalog_entry *catalog_add_entry(struct catalog *page, const char *key, size_t len,
@@ -33,7 +33,7 @@ size_t catalog_folder_length(const struct catalog *page, const char *key, size_t
 /* --- catalog_versions.c --- */
 
 /* Reads a page of versions and delete markers. */
-enum status catalog_scan_versions(struct catalog *page, struct index *index) MUST_CHECK;
+[[nodiscard]] enum status catalog_scan_versions(struct catalog *page, struct index *index);
 /* Appends the suffix that turns a version's key into its position in the listing. */
 void catalog_add_suffix(struct buf *position, const struct catalog_entry *entry);
 /* Appends the version at `position`, or the folder of that name, as catalog_add_entry() does. It

@@ -256,7 +256,7 @@ static void check_tombstones(struct confirmation *check)
     buf_clear(&check->path);
     buf_adds(&check->path, ROUTE_TOMBSTONES);
     url_put_text(&check->path, "place", *disk ? disk : "/");
-    (void)!volume_request(check->worker, volume, buf_text(&check->path), &spec);
+    (void)volume_request(check->worker, volume, buf_text(&check->path), &spec);
 }
 
 static void send_step(struct confirmation *check, enum step step);
@@ -357,7 +357,7 @@ static void send_step(struct confirmation *check, enum step step)
     buf_adds(&check->path,
              head ? file->data + check->directory_len : "?meta&fragments&client-keys");
 
-    (void)!volume_request(check->worker, check->file.location, buf_text(&check->path), &spec);
+    (void)volume_request(check->worker, check->file.location, buf_text(&check->path), &spec);
 }
 
 static void begin(void *arg)

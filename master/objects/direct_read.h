@@ -13,8 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct direct_read;
 struct stored;
 struct worker;
@@ -35,8 +33,9 @@ struct direct_read_sink {
 
 /* Starts to read a range, which must not be empty. Returns NULL if the range cannot be read
  * directly. The read keeps no pointer to `object`. */
-struct direct_read *direct_read_start(struct worker *worker, const struct stored *object,
-                                      uint64_t offset, uint64_t length,
-                                      const struct direct_read_sink *sink, void *arg) MUST_CHECK;
+[[nodiscard]] struct direct_read *direct_read_start(struct worker *worker,
+                                                    const struct stored *object, uint64_t offset,
+                                                    uint64_t length,
+                                                    const struct direct_read_sink *sink, void *arg);
 void direct_read_resume(struct direct_read *read); /* Does nothing unless the read is paused. */
 void direct_read_free(struct direct_read *read);   /* Cancels all requests. Accepts NULL. */

@@ -185,7 +185,7 @@ void edit_commit(struct edit *edit, bool lazy, void (*committed)(void *edit, enu
 /* Queues the commit of edit->rec, which must be KEY_ABSENT, and hands the key's lock over to that
  * commit. The flow must then call edit_end(), and does not learn the result. Returns false, and
  * does nothing, if the edit involves internal keys. */
-bool edit_remove_later(struct edit *edit) MUST_CHECK;
+[[nodiscard]] bool edit_remove_later(struct edit *edit);
 /* Commits edit->rec durably, and also sends `event` to watchers unless the key is internal. `meta`
  * is the metadata of a new object, or NULL. */
 void edit_publish(struct edit *edit, enum changes_event event, const struct meta *meta,
@@ -202,7 +202,7 @@ void edit_restart(struct edit *edit);
 void edit_release(struct edit *edit);
 /* Returns false if no unfinished edit of this key has yielded it. It may rarely return true
  * although none has. */
-bool edit_may_have_yielded(const struct key *key) MUST_CHECK;
+[[nodiscard]] bool edit_may_have_yielded(const struct key *key);
 
 /* Unlocks the key, calls the operation's `done`, and frees the edit. `why` explains an error to the
  * client. If `why` is NULL and the store's health explains the error (health.h), the client gets

@@ -3,9 +3,7 @@
  * them. For stored access keys, accounts_change() does the same. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct worker;
 
 /* The job begins with a struct timed_job, and runs on the first event loop. */
-struct ended_links_job *ended_links_job_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct ended_links_job *ended_links_job_new(struct worker *worker);

@@ -27,8 +27,8 @@ void failed_write_settle_and_end(void *edit);
 /* Returns whether losing the index would undo a deletion, because replicas remain and no volume
  * stores the tombstone. Replicas on WebDAV volumes do not count, since those volumes cannot store
  * tombstones. */
-bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool failed_write_lacks_tombstone(const struct edit *edit, const struct record *rec);
 
 /* Returns whether the record lists files that a rebuild would prefer to its version, or to its
  * absence. This is for internal keys, which have no other versions. */
-bool failed_write_outranks(const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool failed_write_outranks(const struct record *rec);

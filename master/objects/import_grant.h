@@ -24,7 +24,7 @@ enum import_right {
     IMPORT_GRANTED
 };
 
-enum import_right import_decide(const struct importer *importer) MUST_CHECK;
+[[nodiscard]] enum import_right import_decide(const struct importer *importer);
 
 /* Adds the claimed time and ETag to an object's stored headers. Either is left out if it cannot be
  * kept. The caller has checked that the sender may make the claim. */

@@ -32,11 +32,11 @@ struct read_load {
 /* Records whether the read is waiting for its volume server. The last call must pass false. */
 void read_load_set_waiting(struct read_load *read, bool is_waiting);
 /* Returns how long a large read has waited for its current volume so far. */
-uint64_t read_load_waited_ms(const struct read_load *read, uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] uint64_t read_load_waited_ms(const struct read_load *read, uint64_t now_ms);
 /* Makes a large read wait for the volume of this location. */
 void read_load_begin_at(struct read_load *read, const char *location);
 /* Returns whether any large read is waiting for the volume of this location. */
-bool read_load_is_busy(const char *location) MUST_CHECK;
+[[nodiscard]] bool read_load_is_busy(const char *location);
 
 /* Chooses a file on a local volume that is not busy, and adds its bit to `*tried`, like
  * stored_next_file(). The read then counts as waiting for that volume. If there is no such file,

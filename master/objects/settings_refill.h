@@ -5,10 +5,8 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct worker;
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. */
-struct settings_refill *settings_refill_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct settings_refill *settings_refill_new(struct worker *worker);
 void settings_refill_free(void *job);

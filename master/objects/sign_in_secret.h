@@ -5,8 +5,8 @@
 
 /* A background job with which a leader that has an issuer creates the secret if it is missing. It
  * runs on the first event loop. */
-struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct sign_in_secret_job *sign_in_secret_job_new(struct worker *worker);
 
 /* An `edit` for accounts_change() that ends all sessions. `arg` is that struct accounts_change. */
-enum status sign_in_secret_replace(void *arg, struct account_table *table,
-                                   struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status sign_in_secret_replace(void *arg, struct account_table *table,
+                                                 struct buf *why);

@@ -70,10 +70,10 @@ static inline const struct key *stored_record_key(const struct stored *object, s
 
 /* Checks the local index for an object. Returns ST_OK, ST_NOT_FOUND, ST_WRONG_SHARD if the key
  * belongs to another shard, or an error from the index. */
-enum status stored_exists(struct worker *worker, const struct key *key) MUST_CHECK;
+[[nodiscard]] enum status stored_exists(struct worker *worker, const struct key *key);
 /* Fills in `object` from the local index, on any thread. Returns the same statuses as
  * stored_exists(), or ST_NO_METADATA if the index has the record but no metadata. */
-enum status stored_read(const struct master *master, struct stored *object) MUST_CHECK;
+[[nodiscard]] enum status stored_read(const struct master *master, struct stored *object);
 
 /* Checks whether an object exists, on whichever shard has the key, and calls `found` once. If the
  * key is on this shard, `found` is usually called before this function returns. The status is
@@ -92,7 +92,7 @@ bool stored_awaits_md5(struct master *master, const struct stored *object);
 
 /* Appends the form in which the object is described to another shard: one line with the record,
  * followed by the metadata. A record from a version key is preceded by the line "history". */
-enum status stored_encode(const struct stored *object, struct buf *out) MUST_CHECK;
+[[nodiscard]] enum status stored_encode(const struct stored *object, struct buf *out);
 /* Frees the record and the metadata. The struct can then be filled in again. */
 void stored_free(struct stored *object);
 /* Returns the state that the object's record must have. */
@@ -116,14 +116,14 @@ struct object_file stored_next_file(struct worker *worker, const struct stored *
                                     uint64_t *tried);
 /* Sends a request for one of the object's files, using volume_request(). Returns NULL if the
  * request cannot be started. */
-struct http_call *stored_call(struct worker *worker, const struct stored *object,
-                              struct object_file file,
-                              const struct http_call_spec *spec) MUST_CHECK;
+[[nodiscard]] struct http_call *stored_call(struct worker *worker, const struct stored *object,
+                                            struct object_file file,
+                                            const struct http_call_spec *spec);
 /* Returns false if a volume's response is for a different object. That can happen because a key
  * that is deleted and stored again reuses the same file name. */
 bool stored_matches_response(const struct stored *object, const struct http_call *call);
 /* Returns what a response says about the content of a joined file. */
 struct joined_content stored_content_of(const struct http_call *call);
 /* Returns true if another replica can be recognized as having the content of this response. */
-bool stored_identifies_response(const struct stored *object,
-                                const struct http_call *call) MUST_CHECK;
+[[nodiscard]] bool stored_identifies_response(const struct stored *object,
+                                              const struct http_call *call);

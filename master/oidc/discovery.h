@@ -18,8 +18,8 @@ struct discovery {
 /* Appends the URL of the document. */
 void discovery_add_url(struct buf *url, const struct oidc_options *options);
 /* Returns false, and appends the reason to `why`, if the document is not valid for the options. */
-bool discovery_read(struct discovery *discovery, const struct json *document,
-                    const struct oidc_options *options, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool discovery_read(struct discovery *discovery, const struct json *document,
+                                  const struct oidc_options *options, struct buf *why);
 /* Appends the authorization endpoint, with the parameters that are equal for every sign-in. */
 void discovery_add_authorization_url(struct buf *url, const struct discovery *discovery,
                                      const struct oidc_options *options);

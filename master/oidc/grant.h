@@ -5,4 +5,4 @@
 
 /* Sets the exchange's `identity`, `name`, keys and `lacks_claims`, or appends the reason for a
  * refusal to its `why`. A second call replaces the results of the first. */
-enum exchange_result grant_keys(struct exchange *exchange) MUST_CHECK;
+[[nodiscard]] enum exchange_result grant_keys(struct exchange *exchange);

@@ -15,17 +15,17 @@ struct worker;
 /* Returns the main issuer, or NULL if a thread or an HTTP client cannot be created. These four
  * functions also handle the extra issuers, each of which has its own thread, so that an unavailable
  * issuer delays no other. */
-struct issuer *issuer_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct issuer *issuer_new(struct worker *worker);
 void issuer_stop(void *arg);
-bool issuer_idle(const void *arg) MUST_CHECK;
+[[nodiscard]] bool issuer_idle(const void *arg);
 void issuer_free(void *arg);
 
 /* Returns the issuer for the master's options, or for options that are linked to them. */
 struct issuer *issuer_find(struct issuer *first, const struct oidc_options *options);
 
 /* Copies the discovery document. Returns false if there is none, or if it is outdated. */
-bool issuer_discovery(struct issuer *issuer, struct discovery *discovery) MUST_CHECK;
-enum jws_result issuer_verify(struct issuer *issuer, const struct jws *jws) MUST_CHECK;
+[[nodiscard]] bool issuer_discovery(struct issuer *issuer, struct discovery *discovery);
+[[nodiscard]] enum jws_result issuer_verify(struct issuer *issuer, const struct jws *jws);
 /* If the last fetch has failed, this appends the reason and returns true. */
 bool issuer_add_problem(struct issuer *issuer, struct buf *why);
 
@@ -38,7 +38,7 @@ struct issuer_wait {
 };
 /* Fetches the keys, unless that has been tried within the last few seconds. Returns false, and
  * never calls `done`, if too many callers are waiting. */
-bool issuer_refresh(struct issuer *issuer, struct issuer_wait *wait) MUST_CHECK;
+[[nodiscard]] bool issuer_refresh(struct issuer *issuer, struct issuer_wait *wait);
 
 /* Returns the client that redeems the console's codes. It has a separate thread, so that sign-ins
  * cannot delay a fetch. */

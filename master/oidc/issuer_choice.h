@@ -16,4 +16,5 @@ const struct oidc_options *issuer_choose(struct issuer *first, const struct oidc
 
 /* Returns whether a RoleArn, which may be NULL, names the role of this client ID in any region. It
  * writes the expected ARN to `arn`. MinIO derives the same ARN, so its clients need no change. */
-bool role_is_of_client(const char *role, const char *client_id, char arn[ROLE_ARN_SIZE]) MUST_CHECK;
+[[nodiscard]] bool role_is_of_client(const char *role, const char *client_id,
+                                     char arn[ROLE_ARN_SIZE]);

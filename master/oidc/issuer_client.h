@@ -14,8 +14,8 @@ struct issuer_client {
 };
 
 /* Fills in a zeroed struct. Call issuer_client_close() even if this returns false. */
-bool issuer_client_open(struct issuer_client *client, const struct oidc_options *options,
-                        size_t max_queued) MUST_CHECK;
+[[nodiscard]] bool issuer_client_open(struct issuer_client *client,
+                                      const struct oidc_options *options, size_t max_queued);
 /* Makes the request in progress fail, and all later ones. Any thread may call it. */
 void issuer_client_interrupt(struct issuer_client *client);
 void issuer_client_close(struct issuer_client *client);
@@ -29,5 +29,5 @@ struct issuer_request {
 
 /* Returns the JSON object of a successful response. Otherwise, it returns NULL, and appends the URL
  * and the reason to `why`. Call it only from a job of the client's pool. */
-struct json *issuer_client_call(struct issuer_client *client, struct issuer_request *request,
-                                struct buf *why) MUST_CHECK;
+[[nodiscard]] struct json *issuer_client_call(struct issuer_client *client,
+                                              struct issuer_request *request, struct buf *why);

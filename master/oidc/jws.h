@@ -1,8 +1,6 @@
 /* Verifies the signature of a token (RFC 7515) with libjose. Any thread may verify. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -15,12 +13,12 @@ struct jws {
 };
 
 /* Loads libjose. Call it once, before the others. On failure, it appends the reason to `why`. */
-bool jws_setup(struct buf *why) MUST_CHECK;
+[[nodiscard]] bool jws_setup(struct buf *why);
 
 /* Returns whether the algorithm is one of JWS_ALGORITHMS, all of which are asymmetric. */
-bool jws_accepts(const char *algorithm) MUST_CHECK;
+[[nodiscard]] bool jws_accepts(const char *algorithm);
 /* Returns whether a key set (RFC 7517) has a key for any of them. */
-bool jws_has_usable_key(const struct json *key_set) MUST_CHECK;
+[[nodiscard]] bool jws_has_usable_key(const struct json *key_set);
 
 enum jws_result { JWS_VALID, JWS_NO_KEY, JWS_INVALID };
-enum jws_result jws_verify(const struct jws *jws, const struct json *key_set) MUST_CHECK;
+[[nodiscard]] enum jws_result jws_verify(const struct jws *jws, const struct json *key_set);

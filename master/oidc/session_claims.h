@@ -10,11 +10,11 @@ struct json;
 
 /* Returns whether `name` is the claim "email", and the token or userinfo says that the address is
  * not verified. The claim then counts as missing. `userinfo` may be NULL. */
-bool session_claims_is_unverified(const char *name, const struct json *token,
-                                  const struct json *userinfo) MUST_CHECK;
+[[nodiscard]] bool session_claims_is_unverified(const char *name, const struct json *token,
+                                                const struct json *userinfo);
 /* Returns whether the identity's policies use a claim that is not among those of the token. */
-bool session_claims_are_missing(const struct account *identity,
-                                const struct json *token) MUST_CHECK;
+[[nodiscard]] bool session_claims_are_missing(const struct account *identity,
+                                              const struct json *token);
 /* Writes at most `max` bytes to an empty `text`. `userinfo` may be NULL. It supplies the claims
  * that the token lacks, if it has the same subject. */
 void session_claims_write(struct buf *text, const struct account *identity,

@@ -19,18 +19,20 @@ struct token {
 
 /* Fills in a zeroed struct, and checks the header. White space around the text is ignored. Call
  * token_free() in both cases. */
-bool token_parse(struct token *token, const char *text, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool token_parse(struct token *token, const char *text, struct buf *why);
 void token_free(struct token *token);
 
 /* Returns the audience or the party for which the token is accepted, or NULL. `nonce` is NULL for a
  * workload. Otherwise, this must be the ID token of the console's sign-in with that nonce. The
  * function also checks the subject, and the times other than the expiry. */
-const char *token_check_claims(const struct token *token, const struct oidc_options *options,
-                               const char *nonce, uint64_t now_ms, struct buf *why) MUST_CHECK;
+[[nodiscard]] const char *token_check_claims(const struct token *token,
+                                             const struct oidc_options *options, const char *nonce,
+                                             uint64_t now_ms, struct buf *why);
 /* This is the part of that check which concerns `aud` and `azp`. */
-const char *token_find_audience(const struct token *token, const struct oidc_options *options,
-                                bool is_console, struct buf *why) MUST_CHECK;
-bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *why) MUST_CHECK;
+[[nodiscard]] const char *token_find_audience(const struct token *token,
+                                              const struct oidc_options *options, bool is_console,
+                                              struct buf *why);
+[[nodiscard]] bool token_check_expiry(const struct token *token, uint64_t now_ms, struct buf *why);
 
 /* Returns the claim with this name, or otherwise the one at a path such as "realm_access.roles".
  * Returns NULL if there is neither. */

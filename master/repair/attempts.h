@@ -18,8 +18,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct attempts;
 struct key;
 
@@ -48,14 +46,15 @@ struct attempt {
     bool is_current; /* The current round has asked for this attempt. */
 };
 
-struct attempts *attempts_new(void) MUST_CHECK;
+[[nodiscard]] struct attempts *attempts_new(void);
 /* Accepts NULL. */
 void attempts_free(struct attempts *attempts);
 
 /* Fills in `attempt`, and returns false if the work must wait. Otherwise, call attempts_end() when
  * the work has ended. The caller holds the key's lock during both calls. */
-bool attempts_begin(struct attempts *attempts, const struct key *key, enum attempt_kind kind,
-                    uint64_t fingerprint, struct attempt *attempt) MUST_CHECK;
+[[nodiscard]] bool attempts_begin(struct attempts *attempts, const struct key *key,
+                                  enum attempt_kind kind, uint64_t fingerprint,
+                                  struct attempt *attempt);
 void attempts_end(struct attempts *attempts, struct attempt *attempt, enum attempt_result result,
                   uint64_t now);
 

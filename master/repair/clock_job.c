@@ -91,7 +91,7 @@ static void save(void *arg)
     struct clock_job *job = arg;
     struct master *master = job->timed.worker->master;
     if ((job->state == CLOCK_AHEAD || job->state == CLOCK_BEHIND) && is_empty(master))
-        (void)!clock_confirm(master);
+        (void)clock_confirm(master);
     job->result = clock_save(master, false);
 }
 

@@ -2,7 +2,6 @@
  * index. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct clock_job;
@@ -10,8 +9,8 @@ struct master;
 struct worker;
 
 /* These two block. */
-enum status clock_load(struct master *master) MUST_CHECK;
-enum status clock_save(struct master *master, bool sync) MUST_CHECK;
+[[nodiscard]] enum status clock_load(struct master *master);
+[[nodiscard]] enum status clock_save(struct master *master, bool sync);
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. */
-struct clock_job *clock_job_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct clock_job *clock_job_new(struct worker *worker);

@@ -10,15 +10,13 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct store_status;
 struct janitor;
 struct key;
 struct worker;
 
-struct janitor *janitor_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct janitor *janitor_new(struct worker *worker);
 /* Stops starting new work. janitor_idle() returns true once the work in progress has ended. Call
  * both on the janitor's event loop. */
 void janitor_stop(void *job);
@@ -29,7 +27,7 @@ void janitor_free(void *job);
 
 /* Returns true if the current round, or one that has just ended, has made progress with a repair.
  * Call it on the janitor's event loop. */
-bool janitor_is_repairing(const struct janitor *janitor) MUST_CHECK;
+[[nodiscard]] bool janitor_is_repairing(const struct janitor *janitor);
 
 /* Ends the pause between rounds. Call it after adding work, from any thread. Does nothing if
  * `janitor` is NULL. */

@@ -37,7 +37,7 @@ void key_walk_init(struct key_walk *walk)
 void key_walk_free(struct key_walk *walk)
 {
     if (walk->running)
-        (void)!index_cursor_end(&walk->cursor);
+        (void)index_cursor_end(&walk->cursor);
     loop_timer_free(walk->timer);
     free(walk->page);
 }
@@ -56,7 +56,7 @@ static void select_key(struct key_walk *walk)
 
     if (reason == KEY_WALK_CORRUPT) {
         SCOPED_RECORD rec = {};
-        (void)!index_get_all(walk->worker->master->index, &slot->key, &rec);
+        (void)index_get_all(walk->worker->master->index, &slot->key, &rec);
         return;
     }
 

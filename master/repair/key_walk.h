@@ -10,7 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/pool.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"

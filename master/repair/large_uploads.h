@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 enum { LARGE_UPLOAD_MIN = 1024 * 1024 };
 
 void large_uploads_begin(void);
@@ -14,4 +12,4 @@ void large_uploads_begin(void);
 void large_uploads_end(bool was_deposited);
 
 /* Returns true if a large upload is in progress, or has only just ended. */
-bool large_uploads_are_active(void) MUST_CHECK;
+[[nodiscard]] bool large_uploads_are_active(void);

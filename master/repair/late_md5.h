@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/record.h"
 
@@ -27,9 +26,9 @@ enum {
 
 /* The computations run on the event loop of `worker`. `find_leader` appends the leader's address,
  * or returns false if no other master is known to be the leader. */
-struct late_md5 *late_md5_new(struct worker *worker,
-                              bool (*find_leader)(struct master *master,
-                                                  struct buf *address)) MUST_CHECK;
+[[nodiscard]] struct late_md5 *late_md5_new(struct worker *worker,
+                                            bool (*find_leader)(struct master *master,
+                                                                struct buf *address));
 /* These work like janitor_stop(), janitor_idle() and janitor_free(). */
 void late_md5_stop(void *job);
 bool late_md5_idle(const void *job);

@@ -23,23 +23,24 @@ struct locked_record {
 
 /* Tries once to lock the key, and then reads its record. Returns ST_BUSY, with `locked` false, if
  * the lock is not available. If the read fails, returns its error with the lock still held. */
-enum status locked_record_open(struct locked_record *entry) MUST_CHECK;
+[[nodiscard]] enum status locked_record_open(struct locked_record *entry);
 
 /* Works like locked_record_open(), but for the record that has a given file of the object `key`. It
  * sets `entry->key` to the file's version key if the version is stored there, and otherwise to the
  * object's key. A version cannot move while either is locked. */
-enum status locked_record_open_version(struct locked_record *entry, uint64_t generation,
-                                       enum naming naming) MUST_CHECK;
+[[nodiscard]] enum status locked_record_open_version(struct locked_record *entry,
+                                                     uint64_t generation, enum naming naming);
 
 /* Replaces an object's key with the version key that holds the version with this generation and
  * naming, if there is one. The version may move again at any time unless it is locked. */
-enum status locked_record_locate(struct index *index, struct key *key, uint64_t generation,
-                                 enum naming naming) MUST_CHECK;
+[[nodiscard]] enum status locked_record_locate(struct index *index, struct key *key,
+                                               uint64_t generation, enum naming naming);
 
 /* Delivers `retry` after `delay_ms`, so that the caller can try locked_record_open() again. Pass
  * the same message each time. Returns false after `max_retries` retries. */
-bool locked_record_retry(struct locked_record *entry, const struct loop_message *retry,
-                         unsigned max_retries, unsigned delay_ms) MUST_CHECK;
+[[nodiscard]] bool locked_record_retry(struct locked_record *entry,
+                                       const struct loop_message *retry, unsigned max_retries,
+                                       unsigned delay_ms);
 
 /* Writes `rec` to the index and calls `committed`. The key stays locked. A `lazy` commit is not
  * synced, so a power failure can undo it. */

@@ -14,8 +14,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct key;
 struct md5_failure;
 
@@ -41,7 +39,8 @@ void md5_retries_add(struct md5_retries *retries, const struct key *key, uint64_
 void md5_retries_forget(struct md5_retries *retries, const struct key *key);
 
 /* Returns the time of the key's last failure, or 0. */
-uint64_t md5_retries_failed_ms(const struct md5_retries *retries, const struct key *key) MUST_CHECK;
+[[nodiscard]] uint64_t md5_retries_failed_ms(const struct md5_retries *retries,
+                                             const struct key *key);
 /* Returns true if the key has not failed, or if its retry is due. May begin a cycle. */
-bool md5_retries_may_start(struct md5_retries *retries, const struct key *key,
-                           uint64_t now) MUST_CHECK;
+[[nodiscard]] bool md5_retries_may_start(struct md5_retries *retries, const struct key *key,
+                                         uint64_t now);

@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "master/repair/key_walk.h"
 
 struct queue_count {

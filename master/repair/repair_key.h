@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/format/objects/key.h"
 
 struct attempts;

@@ -3,19 +3,17 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct fanout_response;
 struct locked_record;
 struct record;
 
 /* Returns the retry fingerprint of a purge, or 0 if the purge would send no request. */
-uint64_t retry_fingerprint_of_purge(const struct locked_record *entry) MUST_CHECK;
+[[nodiscard]] uint64_t retry_fingerprint_of_purge(const struct locked_record *entry);
 /* Returns the retry fingerprint of a repair. Also renews volumes_await_space() for the disks that
  * are too small for the object, because a repair that waits does not do that. */
-uint64_t retry_fingerprint_of_repair(const struct locked_record *entry) MUST_CHECK;
+[[nodiscard]] uint64_t retry_fingerprint_of_repair(const struct locked_record *entry);
 
 /* Returns a hash of the record's files, and of the responses to a HEAD for those in `asked`. It
  * changes if a repair has other material to work with, and is never 0. */
-uint32_t retry_fingerprint_of_files(const struct record *rec, uint64_t asked,
-                                    const struct fanout_response *response) MUST_CHECK;
+[[nodiscard]] uint32_t retry_fingerprint_of_files(const struct record *rec, uint64_t asked,
+                                                  const struct fanout_response *response);

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct key;
 struct record;
 struct worker;
@@ -15,5 +13,6 @@ struct worker;
  *
  * The caller holds the key's lock, and commits the record after `done` has been called. Returns
  * false, and never calls `done`, if the index lacks the content or nothing can be written now. */
-bool rewrite_start(struct worker *worker, const char *request, const struct key *key,
-                   struct record *rec, void (*done)(void *arg, bool stored), void *arg) MUST_CHECK;
+[[nodiscard]] bool rewrite_start(struct worker *worker, const char *request, const struct key *key,
+                                 struct record *rec, void (*done)(void *arg, bool stored),
+                                 void *arg);

@@ -14,13 +14,11 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct status_sweep;
 struct sweep;
 struct worker;
 
-struct sweep *sweep_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct sweep *sweep_new(struct worker *worker);
 /* Starts a sweep if the volumes have changed, a sweep was requested, or a failed one is due to be
  * repeated. Between sweeps, retries the keys that were locked. Call it regularly. Each sweep wakes
  * the janitor when it ends. */

@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/name.h"
 
@@ -39,4 +38,4 @@ struct copy_spec {
 };
 
 /* Starts the copy. If it returns an error, `done` is not called. */
-enum status copy_start(const struct copy_spec *spec) MUST_CHECK;
+[[nodiscard]] enum status copy_start(const struct copy_spec *spec);

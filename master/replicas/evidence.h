@@ -15,8 +15,8 @@ static inline uint64_t file_bit(size_t i)
 
 /* Returns the set of files whose disks are in a state that passes `test`, such as
  * volume_readable(). */
-uint64_t evidence_files_on(struct volumes *volumes, const struct record *rec,
-                           bool (*test)(enum volume_state state)) MUST_CHECK;
+[[nodiscard]] uint64_t evidence_files_on(struct volumes *volumes, const struct record *rec,
+                                         bool (*test)(enum volume_state state));
 
 /* Works like fanout_start(), with one request for each of `files`, in the record's order. */
 void evidence_ask(struct worker *worker, const char *request, const char *method,
@@ -35,10 +35,10 @@ enum evidence {
 
 /* Returns what the response to a HEAD proves about the file with this label. The record need not
  * list that file. */
-enum evidence evidence_of(const struct record *rec, struct label label,
-                          const struct fanout_response *response) MUST_CHECK;
+[[nodiscard]] enum evidence evidence_of(const struct record *rec, struct label label,
+                                        const struct fanout_response *response);
 
 /* Returns true if readers can rely on the record's file `i`, given the evidence `found`. A file
  * that was reported as corrupt is never confirmed, because a HEAD does not read its data. A
  * fragment is confirmed only if the record has its manifest, because reading it requires that. */
-bool evidence_confirms(const struct record *rec, size_t i, enum evidence found) MUST_CHECK;
+[[nodiscard]] bool evidence_confirms(const struct record *rec, size_t i, enum evidence found);

@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/gather_plan.h"
 #include "common/format/objects/name.h"
@@ -90,8 +89,8 @@ struct fragment_call_spec {
 /* Starts a call, and stores it in *call unless that is NULL. Nothing in `spec` need outlive this
  * function. The deadline grows with the object's size, but a call ends early if its volume stops
  * responding. After an error, such as ST_NOT_LEADER, `done` is not called. */
-enum status fragment_call_start(const struct fragment_call_spec *spec,
-                                struct fragment_call **call) MUST_CHECK;
+[[nodiscard]] enum status fragment_call_start(const struct fragment_call_spec *spec,
+                                              struct fragment_call **call);
 
 /* Returns whether a salvage has failed on the content of its sources, and not on a slow one. */
 static inline bool fragment_lacks_blocks(const struct fragment_result *result)
@@ -119,4 +118,4 @@ static inline unsigned fragment_next_vote(const struct fragment_result *result, 
 void fragment_call_cancel(struct fragment_call *call);
 
 /* Returns whether the object's headers leave room for a manifest among a file's attributes. */
-bool fragment_headers_fit(const struct meta *meta, struct code code) MUST_CHECK;
+[[nodiscard]] bool fragment_headers_fit(const struct meta *meta, struct code code);

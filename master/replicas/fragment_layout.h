@@ -26,20 +26,20 @@ struct fragment_layout {
 
 /* Fills in the layout for the fragments of `code`. `existing` is the set of files that are known or
  * assumed to be intact. */
-enum status fragment_layout_choose(struct volumes *volumes, const struct key *key,
-                                   const struct record *rec, struct code code, uint64_t existing,
-                                   struct fragment_layout *layout) MUST_CHECK;
+[[nodiscard]] enum status fragment_layout_choose(struct volumes *volumes, const struct key *key,
+                                                 const struct record *rec, struct code code,
+                                                 uint64_t existing, struct fragment_layout *layout);
 
 /* Returns the files for whose locations volumes_keeps() is true. */
-uint64_t fragments_kept(struct volumes *volumes, struct file_list files) MUST_CHECK;
+[[nodiscard]] uint64_t fragments_kept(struct volumes *volumes, struct file_list files);
 
 /* The remaining functions are for records that have fragments. */
 
 /* Returns true unless the files are exactly the K+M fragments of one complete form (forms.h), and
  * volumes_keeps() is true for all their locations. */
-bool fragments_need_repair(struct volumes *volumes, struct file_list files) MUST_CHECK;
+[[nodiscard]] bool fragments_need_repair(struct volumes *volumes, struct file_list files);
 
 /* Returns true if the fragments need no repair, and are at the locations from volumes_wanted(), in
  * any order. */
-bool fragments_are_placed(struct volumes *volumes, const struct key *key,
-                          const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool fragments_are_placed(struct volumes *volumes, const struct key *key,
+                                        const struct record *rec);

@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct hasher;
@@ -23,8 +22,8 @@ enum { HASHER_RING = 512 * 1024 }; /* The usual size of a ring, and the smallest
 /* Creates a hasher for an object of `length` bytes. `advanced` is called on the worker's loop when
  * hasher_position() has grown, and may free the hasher. Returns NULL if there is no memory for the
  * ring, or if OpenSSL lacks MD5. */
-struct hasher *hasher_new(struct worker *worker, uint64_t length, void (*advanced)(void *arg),
-                          void *arg) MUST_CHECK;
+[[nodiscard]] struct hasher *hasher_new(struct worker *worker, uint64_t length,
+                                        void (*advanced)(void *arg), void *arg);
 /* Frees the hasher and its ring. `advanced` is not called afterwards. Accepts NULL. */
 void hasher_free(struct hasher *hasher);
 
@@ -35,4 +34,4 @@ void hasher_supply(struct hasher *hasher, uint64_t end);
 uint64_t hasher_position(const struct hasher *hasher);
 /* Returns the result, once hasher_position() has reached the object's length. Call it only once.
  * Returns ST_OK or ST_INTERNAL. */
-enum status hasher_finish(struct hasher *hasher, struct trailer *trailer) MUST_CHECK;
+[[nodiscard]] enum status hasher_finish(struct hasher *hasher, struct trailer *trailer);

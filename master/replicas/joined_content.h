@@ -11,7 +11,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 
 struct meta;
@@ -23,17 +22,17 @@ struct joined_content {
 };
 
 /* Parses a response's STORED_MULTIPART, ETag and HEADER_DIGEST, each of which may be NULL. */
-struct joined_content joined_content_parse(const char *upload, const char *etag,
-                                           const char *digest) MUST_CHECK;
+[[nodiscard]] struct joined_content joined_content_parse(const char *upload, const char *etag,
+                                                         const char *digest);
 
 /* Returns true if the file comes from the same upload as the object. */
-bool joined_content_matches(const struct joined_content *file,
-                            const struct meta *object) MUST_CHECK;
+[[nodiscard]] bool joined_content_matches(const struct joined_content *file,
+                                          const struct meta *object);
 
 /* Adds the file's hashes to `known` if the file matches the object. */
 void joined_content_learn(struct joined_content *known, const struct joined_content *file,
                           const struct meta *object);
 
 /* Returns the index's MD5, or else a replica's MD5, or else the block digest, or else "". */
-const char *joined_content_hash(const struct joined_content *known,
-                                const char *recorded_md5) MUST_CHECK;
+[[nodiscard]] const char *joined_content_hash(const struct joined_content *known,
+                                              const char *recorded_md5);

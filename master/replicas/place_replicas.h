@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct key;
@@ -31,9 +30,9 @@ typedef void place_replicas_done(void *arg, enum status st, size_t replicas, uin
  * job. In every case, `rec->bad` is updated to match the volumes' responses. If this function
  * returns an error, `done` is not called.
  */
-enum status place_replicas_start(struct worker *worker, const char *request, const struct key *key,
-                                 struct record *rec, place_replicas_done *done,
-                                 void *arg) MUST_CHECK;
+[[nodiscard]] enum status place_replicas_start(struct worker *worker, const char *request,
+                                               const struct key *key, struct record *rec,
+                                               place_replicas_done *done, void *arg);
 
 /*
  * Returns true if place_replicas_start() is worth calling for a key that is flagged as
@@ -44,8 +43,8 @@ enum status place_replicas_start(struct worker *worker, const char *request, con
  *   need to be cleared. That does not apply while the key is SPREADING_BLOCKED.
  * - None of them counts, so the object may have to be written from the index (rewrite.h).
  */
-bool place_replicas_would_help(struct worker *worker, const struct key *key,
-                               const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool place_replicas_would_help(struct worker *worker, const struct key *key,
+                                             const struct record *rec);
 
 /*
  * Returns true if only an operator can help. Sends no requests. There are two such cases:
@@ -53,4 +52,4 @@ bool place_replicas_would_help(struct worker *worker, const struct key *key,
  * - The object cannot be read without files that are bad or on volumes that are gone.
  * - One replica is corrupt, and the record has no MD5 with which to check the others.
  */
-bool place_replicas_is_hopeless(struct worker *worker, const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool place_replicas_is_hopeless(struct worker *worker, const struct record *rec);

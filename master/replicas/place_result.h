@@ -6,8 +6,8 @@
 /* Makes `list` the record's files, and clears `bad`. Every other file in the record becomes
  * garbage, to be removed after `grace_ms`. That includes files that were not found, because a fetch
  * may still complete. An empty list leaves the files unchanged. */
-enum status place_result_files(struct record *rec, const struct object_file *list, size_t count,
-                               uint64_t grace_ms) MUST_CHECK;
+[[nodiscard]] enum status place_result_files(struct record *rec, const struct object_file *list,
+                                             size_t count, uint64_t grace_ms);
 
 struct volumes;
 
@@ -15,8 +15,8 @@ struct volumes;
  * their disks have ended. A file on a replaced disk is in doubt, and counts as missing, if its key
  * became suspect before the disk's sweep ended (disks.h). If the result is true and the key stays
  * suspect, the caller sets `rec->since` to the current time, so that the files count again. */
-bool place_result_resolves_doubts(struct volumes *volumes, const struct record *rec, uint64_t files,
-                                  uint64_t confirmed) MUST_CHECK;
+[[nodiscard]] bool place_result_resolves_doubts(struct volumes *volumes, const struct record *rec,
+                                                uint64_t files, uint64_t confirmed);
 
 /* Sets both flags, and the time since which the key has needed repair. */
 void place_result_flags(struct record *rec, bool under_replicated, bool suspect);

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct key;
@@ -26,6 +25,6 @@ struct worker;
  * `key` and `rec` must stay valid until `done` is called, which happens once. If this function
  * returns an error, `done` is not called.
  */
-enum status purge_start(struct worker *worker, const char *request, const struct key *key,
-                        struct record *rec, bool careful, void (*done)(void *arg),
-                        void *arg) MUST_CHECK;
+[[nodiscard]] enum status purge_start(struct worker *worker, const char *request,
+                                      const struct key *key, struct record *rec, bool careful,
+                                      void (*done)(void *arg), void *arg);

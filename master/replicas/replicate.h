@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 
@@ -88,7 +87,7 @@ struct replicate_spec {
 };
 
 /* Starts the write. Returns NULL if there is no memory for its ring, or if OpenSSL lacks MD5. */
-struct replicate *replicate_start(const struct replicate_spec *spec) MUST_CHECK;
+[[nodiscard]] struct replicate *replicate_start(const struct replicate_spec *spec);
 
 /* Supplies bytes of the object, and returns how many were accepted. If that is fewer than `len`,
  * wait for the `resume` callback. */

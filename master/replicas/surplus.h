@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/record.h"
 
@@ -37,7 +36,7 @@ static inline struct object_file surplus_file(const struct replica_file *file)
 }
 
 /* Returns true if the record lists the file as garbage, under any naming. */
-bool surplus_is_garbage(const struct record *rec, const struct replica_file *file) MUST_CHECK;
+[[nodiscard]] bool surplus_is_garbage(const struct record *rec, const struct replica_file *file);
 
 /* Bit N of `removable` is set if file N may be removed now, while the key is still locked. */
 typedef void surplus_done(void *arg, uint64_t removable);

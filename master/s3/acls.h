@@ -1,8 +1,6 @@
 /* The S3 requests and headers for the ACLs of buckets and objects (larder-policies(7)). */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct s3;
 struct settings_change;
@@ -20,8 +18,8 @@ void s3_put_object_acl(struct s3 *s3);
 /* These two functions return false if they have refused the request. */
 
 /* Adds the ACL that an upload asks for, if any, to the new object's stored headers. */
-bool s3_collect_acl(struct s3 *s3, struct buf *lines) MUST_CHECK;
+[[nodiscard]] bool s3_collect_acl(struct s3 *s3, struct buf *lines);
 /* Adds the ACL and the ownership that a CreateBucket asks for to `change`. `acl` is an empty
  * buffer, which holds the text that `change` then points to. */
-bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change,
-                              struct buf *acl) MUST_CHECK;
+[[nodiscard]] bool s3_collect_bucket_access(struct s3 *s3, struct settings_change *change,
+                                            struct buf *acl);

@@ -27,13 +27,13 @@ struct s3;
  *
  * All return false if they have refused the request.
  */
-bool s3_read_checksum(struct s3 *s3, struct checksum_request *request) MUST_CHECK;
-bool s3_open_payload(struct s3 *s3, bool of_body) MUST_CHECK;
-bool s3_open_upload(struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_read_checksum(struct s3 *s3, struct checksum_request *request);
+[[nodiscard]] bool s3_open_payload(struct s3 *s3, bool of_body);
+[[nodiscard]] bool s3_open_upload(struct s3 *s3);
 
 /* Compares the digest of the payload with the Content-MD5 header, if there is one. Returns false if
  * it has refused the request. */
-bool s3_verify_md5(struct s3 *s3, const unsigned char digest[MD5_SIZE]) MUST_CHECK;
+[[nodiscard]] bool s3_verify_md5(struct s3 *s3, const unsigned char digest[MD5_SIZE]);
 
 /* Add a checksum to the response, as headers or as XML. They add nothing if `value` is empty. */
 void s3_checksum_headers(const struct s3 *s3, const struct checksum_value *value);
@@ -43,6 +43,7 @@ void s3_xml_checksum_type(struct s3 *s3, const struct checksum_value *value);
 /* Reads the stored bytes that `spec` describes, writes their checksum to `result`, and calls
  * `done`. Returns ST_ALTERED if reader_new() fails, or an error of checksum_begin(). `done` is not
  * called then. */
-enum status s3_compute_checksum(const struct reader_spec *spec, enum checksum_algorithm algorithm,
-                                struct checksum_value *result,
-                                void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;
+[[nodiscard]] enum status s3_compute_checksum(const struct reader_spec *spec,
+                                              enum checksum_algorithm algorithm,
+                                              struct checksum_value *result,
+                                              void (*done)(void *arg, enum status st), void *arg);

@@ -39,4 +39,4 @@ struct s3_operation {
 
 /* Sets s3->operation, and removes from s3->head the headers that are meant for other operations.
  * Returns false if the request was refused. */
-bool s3_dispatch(struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_dispatch(struct s3 *s3);

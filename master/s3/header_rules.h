@@ -33,5 +33,6 @@ enum header_verdict {
 };
 
 /* `header` is one of the headers of `head`. */
-enum header_verdict s3_judge_header(const struct s3_operation *op, const struct http_head *head,
-                                    const struct http_header *header) MUST_CHECK;
+[[nodiscard]] enum header_verdict s3_judge_header(const struct s3_operation *op,
+                                                  const struct http_head *head,
+                                                  const struct http_header *header);

@@ -19,12 +19,12 @@ static inline bool s3_may_import(const struct s3 *s3)
 
 /* Returns what an upload or a deletion may do with IMPORT_HEADER. A request without that header
  * gets IMPORT_REFUSED. */
-enum import_right s3_import_right(const struct s3 *s3) MUST_CHECK;
+[[nodiscard]] enum import_right s3_import_right(const struct s3 *s3);
 
 /* Adds the time and the ETag that a PUT claims to its stored headers. `size` is the size that
  * clients will see. Either is left out if it cannot be kept, or if the sender may not claim it.
  * Returns false if it has refused the request. */
-bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines) MUST_CHECK;
+[[nodiscard]] bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines);
 /* Returns the text that begins with the stamp for the request's new object or delete marker, or
  * NULL if it gets none. */
 const char *s3_import_stamp(const struct s3 *s3);

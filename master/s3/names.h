@@ -26,20 +26,20 @@ enum { UPLOAD_ID = 32, UPLOAD_TAIL = 1 + UPLOAD_ID, PART_TAIL = 6, PARTS_MAX = 1
 /* Build the internal key of a bucket marker, an upload marker or a part. `key` is a client's key.
  * names_upload() returns false if `id` is not a valid upload ID. */
 void names_bucket_marker(struct key *to, const struct key *key);
-bool names_upload(struct key *to, const struct key *key, const char *id) MUST_CHECK;
+[[nodiscard]] bool names_upload(struct key *to, const struct key *key, const char *id);
 void names_part(struct key *to, const struct key *upload, unsigned number);
 
 /* Generates an upload ID. Returns false if no random bytes are available. */
-bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1]) MUST_CHECK;
+[[nodiscard]] bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1]);
 /* Replaces the end of a new upload ID with a mark and a checksum of the object's key. */
 void names_bind_id(char id[UPLOAD_ID + 1], const struct key *key);
 /* Returns whether a valid upload ID is bound to another key. Unlike a lookup, this tells a wrong
  * key from an upload that has ended. It misses one wrong key in 65,536. */
-bool names_id_is_of_other_key(const char *id, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool names_id_is_of_other_key(const char *id, const struct key *key);
 /* Returns the upload's start time, in milliseconds since 1970. */
 uint64_t names_time(const char *id);
 /* Sets `to` to the upload marker's key, given the internal key of a part or of the marker itself.
  * Returns false if the key is neither. */
-bool names_upload_of(struct key *to, const char *internal, size_t len) MUST_CHECK;
+[[nodiscard]] bool names_upload_of(struct key *to, const char *internal, size_t len);
 /* Returns the part number in a part's internal key. */
 unsigned names_number(const char *part, size_t len);

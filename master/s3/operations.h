@@ -41,7 +41,7 @@ extern const struct s3_operation s3_bucket_summary;
 /* Adds the CORS headers to the future response. Returns true if it has responded and freed `s3`,
  * as it does for a preflight request (OPTIONS). Only the master that the client has connected to
  * calls it, after the path is parsed and before the request is authenticated. */
-bool s3_cors_respond(struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_cors_respond(struct s3 *s3);
 
 /* --- setting_operations.c --- */
 void s3_get_setting(struct s3 *s3);
@@ -95,17 +95,17 @@ void s3_abort_upload(struct s3 *s3);
 void s3_complete_upload(struct s3 *s3);
 /* Builds the key of the upload marker that the request names. Returns false if the upload ID is
  * missing or malformed. */
-bool s3_name_upload(const struct s3 *s3, struct key *upload) MUST_CHECK;
+[[nodiscard]] bool s3_name_upload(const struct s3 *s3, struct key *upload);
 /* Builds the key of the part that the request names. Returns false if the upload ID is invalid, or
  * if the part number is malformed or greater than PARTS_MAX. A part number that is missing or 0 is
  * not detected here. */
-bool s3_name_part(const struct s3 *s3, struct key *part) MUST_CHECK;
+[[nodiscard]] bool s3_name_part(const struct s3 *s3, struct key *part);
 /* Checks whether the request's upload marker exists, and calls `found` with the struct s3 and the
  * result. */
 void s3_find_upload(struct s3 *s3, void (*found)(void *s3, enum status st));
 /* Returns true if `st`, the result of looking up an upload marker, is ST_OK. Otherwise refuses the
  * request and returns false. */
-bool s3_is_open(struct s3 *s3, enum status st) MUST_CHECK;
+[[nodiscard]] bool s3_is_open(struct s3 *s3, enum status st);
 
 /* --- forward.c --- */
 /* Forwards the request to a shard, or to the leader of the local shard if `shard` is 0. */
@@ -116,7 +116,7 @@ void s3_forward_to_leader(struct s3 *s3);
  * Responds with 503 if the body has already been read and was not saved. */
 void s3_follow_key(struct s3 *s3, const struct key *key);
 /* Returns whether this is a forwarded S3 request that this master accepts. */
-bool s3_is_wrapped(const struct worker *worker, const struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool s3_is_wrapped(const struct worker *worker, const struct http_request *req);
 /* Restores the path and headers that the client sent, in a forwarded request. Returns false if the
  * request was refused. */
-bool s3_unwrap(struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_unwrap(struct s3 *s3);

@@ -278,7 +278,7 @@ void s3_respond(struct s3 *s3, int status)
             http_request_trace(s3->req)->status = status == 200 ? 500 : status;
         http_reply_end(s3->req, complete);
     } else if (xml->len) {
-        (void)!buf_extend(xml, BEFORE);
+        (void)buf_extend(xml, BEFORE);
         memmove(xml->data + BEFORE, xml->data, xml->len - BEFORE);
         memcpy(xml->data, S3_DECLARATION, BEFORE);
         http_reply_header(s3->req, "Content-Type", "application/xml");

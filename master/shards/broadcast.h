@@ -35,7 +35,7 @@ void shards_broadcast(struct worker *worker, const char *method, const char *pat
 
 /* Returns true if the request applies to all shards: the store has shards, and the request has no
  * ?own parameter. */
-bool shards_should_broadcast(struct worker *worker, const struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool shards_should_broadcast(struct worker *worker, const struct http_request *req);
 
 /* Responds with 200 and `text` once all shards that are up have the current volume list, or after a
  * few seconds. The first shard calls this after it has changed the volumes. */

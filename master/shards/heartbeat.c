@@ -318,7 +318,7 @@ static void start_exchange(struct heartbeat *heartbeat, struct exchange *exchang
 
     report_write(shards, NULL, &exchange->body);
     if (exchange->shard)
-        (void)!shards_address(shards, exchange->shard, exchange->first);
+        (void)shards_address(shards, exchange->shard, exchange->first);
     else
         memcpy(exchange->first, shards->contact, SHARD_ADDRESS);
 

@@ -34,7 +34,7 @@ void map_change(struct shards *shards, struct map_change *change);
 /* --- report.c --- */
 
 /* Returns true if this master could send and receive keys now. */
-bool report_is_ready(struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool report_is_ready(struct shards *shards);
 /* Appends this master's report. If the report is a response, `requester` is the report in the
  * request, and the volume list is included if the requester needs it. Otherwise `requester` is
  * NULL. */
@@ -76,15 +76,15 @@ void members_advance(struct shards *shards, struct shard_map *map);
  * Both run on the first event loop, and must be freed only after the loops have stopped.
  */
 
-struct heartbeat *heartbeat_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct heartbeat *heartbeat_new(struct worker *worker);
 void heartbeat_stop(struct heartbeat *heartbeat);
-bool heartbeat_idle(const struct heartbeat *heartbeat) MUST_CHECK;
+[[nodiscard]] bool heartbeat_idle(const struct heartbeat *heartbeat);
 
-struct key_sender *key_sender_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct key_sender *key_sender_new(struct worker *worker);
 /* Starts a batch if there are keys to send and the sender is neither busy nor pausing. */
 void key_sender_wake(struct key_sender *sender);
 void key_sender_stop(struct key_sender *sender);
-bool key_sender_idle(const struct key_sender *sender) MUST_CHECK;
+[[nodiscard]] bool key_sender_idle(const struct key_sender *sender);
 void key_sender_free(struct key_sender *sender);
 
 /* Returns the key within the name of an index entry, and changes *len from the name's length to the

@@ -307,7 +307,7 @@ static void send_requests(struct scan *scan, bool second)
                                             .done = request_done,
                                             .arg = response,
                                             .timeout_ms = RESPONSE_MS};
-        (void)!shards_address(scan->shards, response->shard, response->address);
+        (void)shards_address(scan->shards, response->shard, response->address);
         response->call = shards_call(scan->merge->worker, response->shard, &spec);
         if (!response->call) {
             shard_failed(scan, response->shard);

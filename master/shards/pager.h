@@ -33,7 +33,7 @@ struct pager {
 void pager_start(struct pager *pager);
 /* Starts a merge and returns true if the page must come from all shards. Otherwise returns false
  * and does nothing. */
-bool pager_merge(struct pager *pager) MUST_CHECK;
+[[nodiscard]] bool pager_merge(struct pager *pager);
 /* Returns the job for a local read. A caller can submit it directly, which skips the checks that
  * shards_submit() makes on the index. */
 struct pool_job *pager_job(struct pager *pager);

@@ -364,7 +364,7 @@ static void note_peer(struct shards *shards, struct peer *peer, const struct sha
         const struct shard *third =
             shards->peers[i].down ? shard_map_find(report->map, map->shards[i].name) : NULL;
         if (third && strcmp(third->masters, map->shards[i].masters) != 0)
-            (void)!shard_master(third, 0, shards->peers[i].hint);
+            (void)shard_master(third, 0, shards->peers[i].hint);
     }
 }
 

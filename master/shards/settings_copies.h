@@ -14,14 +14,14 @@ enum { SETTINGS_COPIES_MAX = SETTINGS_WITH_RESERVE_MAX + 1024 };
 typedef void settings_copied(void *arg, enum status st);
 
 /* Returns false, with the reason in `why`, if a shard is down. */
-bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY]) MUST_CHECK;
+[[nodiscard]] bool settings_can_spread(struct shards *shards, char why[SHARDS_WHY]);
 
 /* Puts this index's copy of a bucket's settings in force: sends it to all other shards, and waits
  * until no change that was decided under older settings is still being committed anywhere. */
 void settings_spread(struct worker *worker, const char *bucket, settings_copied *done, void *arg);
 /* Sends the copies of all buckets to one shard. */
-enum status settings_send_all(struct worker *worker, unsigned shard, settings_copied *done,
-                              void *arg) MUST_CHECK;
+[[nodiscard]] enum status settings_send_all(struct worker *worker, unsigned shard,
+                                            settings_copied *done, void *arg);
 
 /* Appends the line for a copy. */
 void settings_add_line(struct buf *lines, const char *bucket, const char *copy);

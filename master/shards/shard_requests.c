@@ -16,6 +16,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/json.h"
 #include "common/base/text.h"
 #include "common/format/network/scheme.h"

@@ -10,11 +10,11 @@ struct config;
 struct master;
 
 /* Creates the shard state. */
-struct shards *shards_new(struct master *master) MUST_CHECK;
+[[nodiscard]] struct shards *shards_new(struct master *master);
 
 /* Handles --join, and adopts the store's settings for the options that were not given. Call it once
  * the index is open. It may block on the network, and it logs any failure. */
-enum status shards_open(struct shards *shards, struct config *config) MUST_CHECK;
+[[nodiscard]] enum status shards_open(struct shards *shards, struct config *config);
 
 /* Starts the heartbeat and the key sender. Call it after the workers are listening, and before
  * their threads start. */
@@ -23,7 +23,7 @@ void shards_start(struct shards *shards);
 /* shards_stop() stops the heartbeat and the key sender, and shards_idle() returns true once their
  * work has ended. Call both on the first event loop. */
 void shards_stop(void *job);
-bool shards_idle(const void *job) MUST_CHECK;
+[[nodiscard]] bool shards_idle(const void *job);
 
 /* Frees the shard state. Call it after the loops have stopped and the index is closed. Accepts
  * NULL. */

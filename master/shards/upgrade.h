@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -20,5 +19,5 @@ struct roster;
  * have, because it does not respond. It then appends to `why` which server that is, and what to do.
  * Any thread may call this.
  */
-enum status upgrade_check(struct master *master, const char *needed, const struct roster *roster,
-                          struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status upgrade_check(struct master *master, const char *needed,
+                                        const struct roster *roster, struct buf *why);

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct ledger;
 struct usage_job;
@@ -15,7 +13,7 @@ struct worker;
 #define USAGE_PARAMETER "quotas"
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. */
-struct usage_job *usage_job_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct usage_job *usage_job_new(struct worker *worker);
 bool usage_job_idle(const void *arg);
 
 /* Appends a JSON document with this shard's bytes in each bucket that it has counted. */

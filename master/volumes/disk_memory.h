@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/pool.h"
 #include "common/base/status.h"
 
@@ -26,7 +25,7 @@ struct disk_saver {
 };
 
 /* Reads the saved entries into the volume table, which must have its volumes already. Blocks. */
-enum status disk_memory_load(struct master *master) MUST_CHECK;
+[[nodiscard]] enum status disk_memory_load(struct master *master);
 
 /* Saves the entries on the thread pool if they have changed, and otherwise every ten seconds. Call
  * this after every health check, always from the same event loop. `changed` is the result of

@@ -53,7 +53,7 @@ bool disks_is_down(struct volumes *volumes, const char *name, size_t number);
 bool disks_learn(struct volumes *volumes, const char *name);
 /* Returns whether one of the store's volumes is known to lack --encrypted-disks, even if that
  * volume has been down since this master started. */
-bool disks_any_undeclared(struct volumes *volumes) MUST_CHECK;
+[[nodiscard]] bool disks_any_undeclared(struct volumes *volumes);
 /* Appends the memory of a volume's disks as JSON, or nothing if it is empty. */
 void disks_describe_memory(struct volumes *volumes, const char *name, struct buf *out);
 /* Reads the output of disks_describe_memory() into the table. An unknown volume is ignored. */

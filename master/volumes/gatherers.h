@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/erasure/gather_plan.h"
 #include "common/format/objects/record.h"
 
@@ -21,16 +20,16 @@ struct worker;
  * gather_describe_replicas(). Sources that are in doubt, lagging or down come last, and there may
  * be fewer than K sources. Returns ST_UNAVAILABLE if `manifest` is NULL, or an error of
  * name_path(). */
-enum status gatherers_add_path(struct buf *url, struct volumes *volumes, const struct key *key,
-                               const struct record *rec,
-                               const struct manifest *manifest) MUST_CHECK;
+[[nodiscard]] enum status gatherers_add_path(struct buf *url, struct volumes *volumes,
+                                             const struct key *key, const struct record *rec,
+                                             const struct manifest *manifest);
 
 /* Returns the set of fragments whose servers are best suited to gather the object. Each server
  * would use the code of its own fragment. `failed` is the set of fragments whose servers have
  * already failed to gather it. Returns 0 if another attempt is pointless: fewer than K fragments
  * are available, or more than M gatherers have failed. */
-uint64_t gatherers_find(struct volumes *volumes, const struct record *rec,
-                        uint64_t failed) MUST_CHECK;
+[[nodiscard]] uint64_t gatherers_find(struct volumes *volumes, const struct record *rec,
+                                      uint64_t failed);
 
 /* Chooses a fragment from the set `gatherers`, which must not be empty, and returns its position in
  * the record. It prefers a fragment that holds part of the range to be read, because that part then

@@ -7,12 +7,10 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct member_list;
 struct worker;
 
-struct member_list *member_list_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct member_list *member_list_new(struct worker *worker);
 /* Cancels the requests that are in progress. */
 void member_list_free(struct member_list *list);
 
@@ -22,4 +20,4 @@ void member_list_update(struct member_list *list);
  * master must own the volume. */
 void member_list_send(struct member_list *list, size_t volume);
 /* Returns true if the volume lacks the current list, unless the last attempt to send it failed. */
-bool member_list_is_pending(const struct member_list *list, size_t volume) MUST_CHECK;
+[[nodiscard]] bool member_list_is_pending(const struct member_list *list, size_t volume);

@@ -9,7 +9,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "master/index/index.h"
 #include "master/volumes/volumes.h"
@@ -17,7 +16,7 @@
 struct registry;
 
 /* `index` and `volumes` must outlive the registry. */
-struct registry *registry_new(struct index *index, struct volumes *volumes) MUST_CHECK;
+[[nodiscard]] struct registry *registry_new(struct index *index, struct volumes *volumes);
 /* Frees the registry. Changes that are still waiting never complete. */
 void registry_free(struct registry *registry);
 

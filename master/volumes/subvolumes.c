@@ -116,7 +116,7 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
         keys++;
     }
     /* Other code reports the entries that cannot be read. */
-    (void)!index_cursor_end(&cursor);
+    (void)index_cursor_end(&cursor);
     if (st)
         return st;
 

@@ -2,7 +2,6 @@
  * created. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct index;
@@ -12,5 +11,5 @@ struct volumes;
  * fit `subvolumes` but all fit some other number. `volumes` is the table loaded from the index.
  * This function blocks: it reads a few hundred keys if the number is right, and all keys if it is
  * wrong. */
-enum status subvolumes_check(struct index *index, struct volumes *volumes,
-                             unsigned subvolumes) MUST_CHECK;
+[[nodiscard]] enum status subvolumes_check(struct index *index, struct volumes *volumes,
+                                           unsigned subvolumes);

@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "master/volumes/volumes.h"
 
@@ -17,20 +16,21 @@ struct master;
 /* Returns the name of the first bucket with default encryption, or NULL. */
 const char *undeclared_find_bucket(const struct master *master);
 /* Returns true if the store accepts no new undeclared volume at present. */
-bool undeclared_are_refused(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool undeclared_are_refused(const struct master *master);
 
 /* Returns true, and explains it in `why`, if the probed server must not be added to the store, or
  * replace one of its volumes. */
-bool undeclared_refuse(const struct master *master, const struct volume_report *report,
-                       char why[VOLUMES_WHY]) MUST_CHECK;
+[[nodiscard]] bool undeclared_refuse(const struct master *master,
+                                     const struct volume_report *report, char why[VOLUMES_WHY]);
 
 /* Handles the health check of a volume that was listed without a probe, as with --volumes. If it
  * must not be claimed, makes it read-only and returns the reason. Otherwise returns NULL. */
-const char *undeclared_hold(const struct master *master, const struct volume_facts *facts,
-                            struct volume_report *report) MUST_CHECK;
+[[nodiscard]] const char *undeclared_hold(const struct master *master,
+                                          const struct volume_facts *facts,
+                                          struct volume_report *report);
 
 /* Checks a request that stores an object. If it asks for server-side encryption, and the object
  * could reach an undeclared volume, returns an error and sets `*why` to a constant explanation.
  * --allow-unencrypted turns the check off. */
-enum status undeclared_check_upload(const struct master *master, const struct http_head *head,
-                                    const char **why) MUST_CHECK;
+[[nodiscard]] enum status undeclared_check_upload(const struct master *master,
+                                                  const struct http_head *head, const char **why);

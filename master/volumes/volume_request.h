@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/format/objects/stored_headers.h"
 #include "master/context.h"
 #include "master/volumes/volumes.h"
@@ -22,14 +21,14 @@ struct http_call_spec;
  * its shard has not joined the store or has left.
  */
 enum { VOLUME_REQUEST_HEADERS = 6 + STORED_LINES_MAX };
-struct http_call *volume_request(struct worker *worker, const char *location, const char *path,
-                                 const struct http_call_spec *spec) MUST_CHECK;
+[[nodiscard]] struct http_call *volume_request(struct worker *worker, const char *location,
+                                               const char *path, const struct http_call_spec *spec);
 
 /* Like volume_request(), for a request that makes or discards a deposit. It changes no object, so
  * it has no epoch, and a follower may send it. It never returns NULL. */
-struct http_call *volume_request_deposit(struct worker *worker, const char *location,
-                                         const char *path,
-                                         const struct http_call_spec *spec) MUST_CHECK;
+[[nodiscard]] struct http_call *volume_request_deposit(struct worker *worker, const char *location,
+                                                       const char *path,
+                                                       const struct http_call_spec *spec);
 
 /* The headers with which a request identifies its sender. */
 enum request_sender {
@@ -40,6 +39,6 @@ enum request_sender {
 
 /* Like volume_request(), but sends the request to `address`, whichever server is there, and even if
  * this master is not the leader. It never returns NULL. */
-struct http_call *volume_request_at(struct worker *worker, const char *address, const char *path,
-                                    enum request_sender sender,
-                                    const struct http_call_spec *spec) MUST_CHECK;
+[[nodiscard]] struct http_call *volume_request_at(struct worker *worker, const char *address,
+                                                  const char *path, enum request_sender sender,
+                                                  const struct http_call_spec *spec);

@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/base/release.h"
 #include "common/base/status.h"
@@ -128,7 +127,7 @@ struct volume_report {
 };
 
 /* Creates an empty table. A volume that has been down for `down_after_ms` counts as lost. */
-struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms) MUST_CHECK;
+[[nodiscard]] struct volumes *volumes_new(unsigned subvolumes, uint64_t down_after_ms);
 void volumes_free(struct volumes *volumes);
 /* Sets the number of replicas for which the weights are corrected (shares.h). Until then, they are
  * used as they are, so it saves time to add the known volumes first. */
@@ -239,13 +238,13 @@ const char *volumes_name(struct volumes *volumes, size_t i);
 
 /* Returns all replica locations for a key in placement order, omitting removed volumes. The caller
  * frees `*list` with free(). */
-enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
-                         size_t *count) MUST_CHECK;
+[[nodiscard]] enum status volumes_rank(struct volumes *volumes, const struct key *key,
+                                       struct ranked **list, size_t *count);
 
 /* Returns the locations where a key's replicas belong: the `wanted` that spread.h chooses among
  * those for which volumes_keeps() is true. The caller frees `*list`. */
-enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
-                           struct ranked **list, size_t *count) MUST_CHECK;
+[[nodiscard]] enum status volumes_wanted(struct volumes *volumes, const struct key *key,
+                                         size_t wanted, struct ranked **list, size_t *count);
 
 /* Returns true if the replicas at `locations` span fewer zones than they could: two of them share a
  * zone, they span fewer than `wanted` (--replicas) zones, and another zone has none. Only the

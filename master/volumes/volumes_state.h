@@ -164,8 +164,8 @@ bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
 bool volumes_holds_up_repair(const struct volume *volume);
 
 /* Implements volumes_wanted(). */
-enum status volumes_choose(const struct volumes *volumes, const struct key *key, size_t wanted,
-                           struct ranked **list, size_t *count) MUST_CHECK;
+[[nodiscard]] enum status volumes_choose(const struct volumes *volumes, const struct key *key,
+                                         size_t wanted, struct ranked **list, size_t *count);
 
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *location, struct buf *out);

@@ -18,5 +18,5 @@ struct object_event {
 
 /* Queues the event for each target that the bucket's rules select. Returns ST_LAGGING if the rules
  * are unknown, and the change must then not be committed. Call it on an event loop. */
-enum status webhooks_enqueue(const struct master *master, struct index_change *change,
-                             const struct object_event *what) MUST_CHECK;
+[[nodiscard]] enum status webhooks_enqueue(const struct master *master, struct index_change *change,
+                                           const struct object_event *what);

@@ -12,7 +12,6 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/notification_entry.h"
 #include "master/webhooks/pace.h"
@@ -80,7 +79,7 @@ void pending_events_accepted(struct pending_events *pending, struct pending_even
                              uint64_t now);
 /* Schedules the retry of an event. Returns false if the caller should drop it instead. For
  * `is_busy`, see pace_failed(). */
-bool pending_events_failed(struct pending_events *pending, struct pending_event *event,
-                           bool is_busy, uint64_t now) MUST_CHECK;
+[[nodiscard]] bool pending_events_failed(struct pending_events *pending,
+                                         struct pending_event *event, bool is_busy, uint64_t now);
 /* Makes all failed events due at once, with their pauses and the pace reset. */
 void pending_events_retry_now(struct pending_events *pending);

@@ -7,8 +7,8 @@ struct queue;
 struct worker;
 
 /* Creates the queue of a target that is not configured yet. */
-struct queue *queue_new(struct worker *worker, struct http_client *client,
-                        const char *name) MUST_CHECK;
+[[nodiscard]] struct queue *queue_new(struct worker *worker, struct http_client *client,
+                                      const char *name);
 /* The queue must be idle, or the thread pool and the index must have stopped. */
 void queue_free(struct queue *queue);
 
@@ -20,6 +20,6 @@ void queue_tick(struct queue *queue);
 /* Ends the POSTs in progress, and starts nothing but the removal of delivered events. */
 void queue_stop(struct queue *queue);
 /* Returns true if no scan or commit is in progress. */
-bool queue_idle(const struct queue *queue) MUST_CHECK;
+[[nodiscard]] bool queue_idle(const struct queue *queue);
 
 void queue_report(const struct queue *queue, struct webhook_report *report);

@@ -19,8 +19,9 @@ struct scan_position {
 
 /* Counts some more events, and appends at most `room` to `loaded`. After an error, the position is
  * still consistent with what was loaded. */
-enum status scan_queue(struct index *index, const char *target, struct scan_position *position,
-                       size_t room, struct pending_event_list *loaded) MUST_CHECK;
+[[nodiscard]] enum status scan_queue(struct index *index, const char *target,
+                                     struct scan_position *position, size_t room,
+                                     struct pending_event_list *loaded);
 
 /* A queue that is not empty. */
 struct scan_head {
@@ -29,4 +30,4 @@ struct scan_head {
 };
 
 /* Appends a struct scan_head for each queue that is not empty. */
-enum status scan_heads(struct index *index, struct buf *heads) MUST_CHECK;
+[[nodiscard]] enum status scan_heads(struct index *index, struct buf *heads);

@@ -2,13 +2,11 @@
  * sends anything. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct sender;
 struct worker;
 
 /* These are the functions of a background job in master/server.c. */
-struct sender *webhook_sender_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct sender *webhook_sender_new(struct worker *worker);
 void webhook_sender_stop(void *arg);
-bool webhook_sender_idle(const void *arg) MUST_CHECK;
+[[nodiscard]] bool webhook_sender_idle(const void *arg);
 void webhook_sender_free(void *arg);

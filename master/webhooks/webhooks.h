@@ -24,19 +24,19 @@
 struct master;
 struct webhooks;
 
-struct webhooks *webhooks_new(void) MUST_CHECK;
+[[nodiscard]] struct webhooks *webhooks_new(void);
 void webhooks_free(struct webhooks *webhooks); /* Accepts NULL. */
 
 /* --- The targets --- */
 
 /* Replaces the targets with those in a file. On failure, it keeps the old ones, and appends the
  * cause to `why`. Blocks. */
-bool webhooks_load(struct webhooks *webhooks, const char *path, struct buf *why) MUST_CHECK;
-bool webhooks_load_failed(struct webhooks *webhooks) MUST_CHECK;
+[[nodiscard]] bool webhooks_load(struct webhooks *webhooks, const char *path, struct buf *why);
+[[nodiscard]] bool webhooks_load_failed(struct webhooks *webhooks);
 /* Returns a number that increases with every load. */
 uint64_t webhooks_version(struct webhooks *webhooks);
 void webhooks_copy_targets(struct webhooks *webhooks, struct webhook_targets *to);
-bool webhooks_has_target(struct webhooks *webhooks, const char *name) MUST_CHECK;
+[[nodiscard]] bool webhooks_has_target(struct webhooks *webhooks, const char *name);
 /* Appends the targets' names in order, with `separator` between them. */
 void webhooks_list_names(struct webhooks *webhooks, const char *separator, struct buf *out);
 
@@ -66,9 +66,9 @@ void webhooks_get_reports(struct webhooks *webhooks, struct webhook_reports *rep
 /* Records that the index had no events at this index_notifications_revision(). */
 void webhooks_note_empty(struct webhooks *webhooks, uint64_t revision);
 /* Returns false only if the index certainly has no undelivered event. */
-bool webhooks_may_have_events(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool webhooks_may_have_events(const struct master *master);
 
 /* Makes the sender drop the events of targets that are stuck, until this master stops. This is for
  * a shard that is leaving the store. */
 void webhooks_give_up(struct webhooks *webhooks);
-bool webhooks_has_given_up(struct webhooks *webhooks) MUST_CHECK;
+[[nodiscard]] bool webhooks_has_given_up(struct webhooks *webhooks);

@@ -67,7 +67,7 @@ static void check_comments(const uint8_t *bytes, size_t len)
 {
     SCOPED_BUF content = {}, why = {};
     buf_add(&content, bytes, len);
-    (void)!credentials_scan_eager(&content, "file", check_comment, NULL, &why);
+    (void)credentials_scan_eager(&content, "file", check_comment, NULL, &why);
 }
 
 static void check_edits(const uint8_t *bytes, size_t len)

@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
     struct old_list list = {};
     struct old_lines lines = {.each = parse_line, .arg = &list};
-    (void)!old_lines_add(&lines, (const char *)bytes, len);
+    (void)old_lines_add(&lines, (const char *)bytes, len);
     md5_free(list.digest);
     return 0;
 }

@@ -11,8 +11,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buffer_pool;
 
 /*
@@ -28,17 +26,17 @@ struct buffer_pool;
  * resident.
  */
 enum { BUFFER_POOL_CACHE_MAX = 64 };
-struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment, unsigned max_cached,
-                                    size_t limit) MUST_CHECK;
+[[nodiscard]] struct buffer_pool *buffer_pool_new(size_t buffer_size, size_t alignment,
+                                                  unsigned max_cached, size_t limit);
 /* Frees the pool. All buffers must have been returned. NULL is allowed. */
 void buffer_pool_free(struct buffer_pool *pool);
 
 /* Returns an uninitialized buffer of `size` bytes, which the caller releases with
  * buffer_pool_return(). Returns NULL, without waiting, if the limit is reached or memory runs
  * out. */
-void *buffer_pool_take(struct buffer_pool *pool, size_t size) MUST_CHECK;
+[[nodiscard]] void *buffer_pool_take(struct buffer_pool *pool, size_t size);
 /* Works like buffer_pool_take() for a buffer of `buffer_size` bytes, but only if one is cached. */
-void *buffer_pool_take_cached(struct buffer_pool *pool) MUST_CHECK;
+[[nodiscard]] void *buffer_pool_take_cached(struct buffer_pool *pool);
 /* Releases a buffer. `size` must be the size that was requested. NULL is allowed. */
 void buffer_pool_return(struct buffer_pool *pool, void *buffer, size_t size);
 

@@ -13,8 +13,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/base/attr.h"
-
 struct stat;
 
 enum disk_syncfs_use {
@@ -97,4 +95,4 @@ extern const struct disk disk_unsynced;
 /* Opens the directory `path`, relative to `dir`, for readdir(). `flags` are additional open flags,
  * such as O_NOFOLLOW. The caller closes the result with closedir(). Returns NULL and sets errno on
  * failure. */
-DIR *disk_list(int dir, const char *path, int flags) MUST_CHECK;
+[[nodiscard]] DIR *disk_list(int dir, const char *path, int flags);

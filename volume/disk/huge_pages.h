@@ -8,13 +8,11 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 
-#include "common/base/attr.h"
-
 enum { HUGE_PAGE = 2 * 1024 * 1024 };
 
 /* Allocates `size` bytes, a multiple of HUGE_PAGE, which the caller releases with free(). They are
  * ordinary pages if the kernel has no huge ones to spare. Returns NULL if there is no memory. */
-static inline MUST_CHECK char *huge_pages_new(size_t size)
+[[nodiscard]] static inline char *huge_pages_new(size_t size)
 {
     char *buffer = aligned_alloc(HUGE_PAGE, size);
     if (buffer)

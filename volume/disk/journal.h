@@ -4,10 +4,8 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 /* Returns true if the file system of `fd` is XFS, or ext4 with a journal. */
-bool journal_exists(int fd) MUST_CHECK;
+[[nodiscard]] bool journal_exists(int fd);
 
 /*
  * Returns true if the journal of the file system of `fd` flushes the cache of the disk that holds
@@ -17,8 +15,8 @@ bool journal_exists(int fd) MUST_CHECK;
  * That holds for XFS without an external log or a realtime device, and for ext4 with an internal
  * journal and suitable options.
  */
-bool journal_flushes_data(int fd) MUST_CHECK;
+[[nodiscard]] bool journal_flushes_data(int fd);
 
 /* The rule for ext4. The arguments are the contents of the files `options` and `fc_info` in
  * /proc/fs/ext4/DEVICE. */
-bool journal_ext4_options_suit(const char *options, const char *fast_commits) MUST_CHECK;
+[[nodiscard]] bool journal_ext4_options_suit(const char *options, const char *fast_commits);

@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "volume/disk/disk.h"
 
 #define LETTER_CASE_ERROR                                                                          \
@@ -16,9 +15,9 @@
 
 /* Returns true if the file system of the directory `root` ignores case. The test needs
  * root/.larder, and returns false without it. Blocks. */
-bool letter_case_is_ignored(int root) MUST_CHECK;
+[[nodiscard]] bool letter_case_is_ignored(int root);
 
 /* Returns a copy of `base` whose calls treat a name as missing if it exists only in another case.
  * Creating such a name fails: mkdir with ENOTDIR, and the other calls with EEXIST. These calls list
  * every directory of their path, so they are slow. */
-struct disk letter_case_exact_calls(const struct disk *base) MUST_CHECK;
+[[nodiscard]] struct disk letter_case_exact_calls(const struct disk *base);

@@ -17,7 +17,6 @@
 #include <pthread.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/owner.h"
 
@@ -37,8 +36,8 @@ struct subvolumes;
  * owners_note_health_check() notes a health check, which counts for all disks. Neither function
  * blocks.
  */
-bool owners_note_request(struct subvolumes *disks, unsigned subvolume,
-                         const struct epoch *epoch) MUST_CHECK;
+[[nodiscard]] bool owners_note_request(struct subvolumes *disks, unsigned subvolume,
+                                       const struct epoch *epoch);
 void owners_note_health_check(struct subvolumes *disks, const struct epoch *epoch);
 
 /* An event loop calls this every OWNERS_TICK_MS. A late call shows that the process was stalled and
@@ -62,7 +61,7 @@ struct owners_change {
  * ST_NOT_LEADER if the request's epoch does not own the disk, and ST_FORBIDDEN if a request without
  * an epoch would change an owner's object.
  */
-enum status owners_begin_change(const struct owners_change *change) MUST_CHECK;
+[[nodiscard]] enum status owners_begin_change(const struct owners_change *change);
 void owners_end_change(struct subvolume *sub);
 
 /* Blocks all changes to the disk until owners_end_change(), so that the caller can examine a file
@@ -82,8 +81,8 @@ enum { OWNERS_WHY = 2 * VOLUME_NAME_MAX + 256 };
 /* Applies a claim to one disk. After ST_OK, all changes of the previous owner have ended, and the
  * new owner is durable unless the disk is too full to record it. After ST_CONFLICT, nothing has
  * changed and `why` holds a message. Blocks. */
-enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
-                         const struct owner_claim *claim, char why[OWNERS_WHY]) MUST_CHECK;
+[[nodiscard]] enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
+                                       const struct owner_claim *claim, char why[OWNERS_WHY]);
 
 /*
  * Releases all disks that the claim's epoch owns. They still belong to the store, and a master with
@@ -95,8 +94,8 @@ enum status owners_claim(struct subvolumes *disks, unsigned subvolume,
  * A failure on one disk does not stop the others from being released. The results are those of
  * owners_claim().
  */
-enum status owners_release(struct subvolumes *disks, const struct owner_claim *claim,
-                           char why[OWNERS_WHY]) MUST_CHECK;
+[[nodiscard]] enum status owners_release(struct subvolumes *disks, const struct owner_claim *claim,
+                                         char why[OWNERS_WHY]);
 
 /* owners_remove_departed() handles owners whose shard has left the store. If another shard is using
  * the disk, such an owner is removed. Otherwise it is only marked as released, because a disk must
@@ -132,7 +131,7 @@ void owners_each(struct subvolumes *disks, unsigned subvolume,
 void owners_save(struct subvolumes *disks);
 
 /* Returns true if the disk whose directory is `root` holds objects, or may do so. Blocks. */
-bool owners_disk_has_objects(int root) MUST_CHECK;
+[[nodiscard]] bool owners_disk_has_objects(int root);
 
 /* --- For subvolume.c and subvolume_check.c --- */
 

@@ -13,7 +13,6 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct subvolume;
@@ -49,14 +48,14 @@ struct parents {
  * Returns ST_NOT_FOUND if the directory is missing, ST_CONFLICT if a component is not a directory,
  * ST_URI_TOO_LONG, or a status from subvolume_error(). After a failure there is nothing to close.
  */
-enum status parents_open(struct parents *p, struct subvolume *sub, int root, const char *path,
-                         bool make, const char *request) MUST_CHECK;
+[[nodiscard]] enum status parents_open(struct parents *p, struct subvolume *sub, int root,
+                                       const char *path, bool make, const char *request);
 
 /* Syncs the directories that were created, and with `changed` also the file's directory. It then
  * waits for other operations that are creating part of the path, so it can block for as long as
  * their fsyncs take. Unless it returns ST_OK, nothing that depends on the directory may be
  * acknowledged. */
-enum status parents_close(struct parents *p, bool changed) MUST_CHECK;
+[[nodiscard]] enum status parents_close(struct parents *p, bool changed);
 
 /* parents_close_many() does the same for up to PARENTS_BATCH handles on one disk, and combines
  * their syncs if possible. The caller sets `changed` in each handle, and finds the outcome in

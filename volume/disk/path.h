@@ -7,7 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/placement/placement.h"
@@ -31,7 +30,7 @@ struct path {
  * Returns ST_BAD_REQUEST for an invalid escape, a NUL byte, or a component that is '.', '..',
  * '.larder' or longer than 255 bytes. `path` points into itself, so it must not be moved or
  * copied. */
-enum status path_parse(struct path *path, const char *raw, size_t len) MUST_CHECK;
+[[nodiscard]] enum status path_parse(struct path *path, const char *raw, size_t len);
 
 /* path_subvolume_name() writes "sv" and at least two upper-case hex digits, or "" for subvolume
  * 0. */
@@ -40,13 +39,13 @@ void path_subvolume_name(unsigned subvolume, char name[PATH_SUBVOLUME_NAME]);
 
 /* Returns the index of the subvolume whose name is the `len` bytes at `name`, such as 1 for "sv00".
  * Returns 0 for any other name. */
-unsigned path_subvolume(const char *name, size_t len) MUST_CHECK;
+[[nodiscard]] unsigned path_subvolume(const char *name, size_t len);
 
 /* Extracts the key from the name of an object file, and sets *prefix to the offset of "/aa/bb/" in
  * path->text. Returns ST_NOT_FOUND if the name is not that of an object. It may compute several
  * MD5s. */
-enum status path_key(const struct path *path, struct key *key, size_t *prefix) MUST_CHECK;
+[[nodiscard]] enum status path_key(const struct path *path, struct key *key, size_t *prefix);
 
 /* Returns the label with which a file's name or path ends, or REPLICA_LABEL. This is cheap, because
  * it does not check the rest of the name. */
-struct label path_label(const char *file) MUST_CHECK;
+[[nodiscard]] struct label path_label(const char *file);

@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 enum read_result {
@@ -21,8 +20,8 @@ enum read_result {
 /* Tests the disk of `directory`, which is relative to `dir_fd`. Blocks for as long as the disk
  * hangs. `substitute` keeps the path of the file that is read instead of the identity file, and is
  * empty if there is none. */
-enum read_result read_test_run(int dir_fd, const char *directory,
-                               struct buf *substitute) MUST_CHECK;
+[[nodiscard]] enum read_result read_test_run(int dir_fd, const char *directory,
+                                             struct buf *substitute);
 
 /* Returns true if the errno is a fault of the disk or the file system, and not of the request. */
-bool is_disk_error(int err) MUST_CHECK;
+[[nodiscard]] bool is_disk_error(int err);

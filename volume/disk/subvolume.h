@@ -13,7 +13,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/base/status.h"
 #include "common/format/format_marks.h"
@@ -77,8 +76,8 @@ struct subvolume_home {
 /* Creates a subvolume in memory. It counts as missing until its first check. `recorded` is its
  * identity according to DIR/.larder/subvolumes, or "", and is copied. `home` must outlive the
  * subvolume. */
-struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,
-                                const char *recorded) MUST_CHECK;
+[[nodiscard]] struct subvolume *subvolume_new(const struct subvolume_home *home, unsigned index,
+                                              const char *recorded);
 /* Frees a subvolume that is no longer in use. NULL is allowed. */
 void subvolume_free(struct subvolume *sub);
 
@@ -114,8 +113,8 @@ struct disk_queue *subvolume_queue(struct subvolume *sub);
 /* Decides from the last known state, without disk I/O, whether an operation may proceed. `bytes` is
  * the size of the object to write, or 0 if it is unknown. Returns ST_OK, ST_UNAVAILABLE if the disk
  * is missing, ST_READ_ONLY or ST_NO_SPACE. */
-enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use,
-                            uint64_t bytes) MUST_CHECK;
+[[nodiscard]] enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use,
+                                          uint64_t bytes);
 
 /*
  * Opens the subvolume's directory for one operation, and verifies that it is on the right disk.
@@ -125,17 +124,17 @@ enum status subvolume_admit(struct subvolume *sub, enum subvolume_use use,
  * and sets *st, for example to a result of subvolume_admit(), or to ST_NOT_FOUND if the directory
  * does not exist.
  */
-int subvolume_enter(struct subvolume *sub, enum subvolume_use use, const char *request,
-                    enum status *st) MUST_CHECK;
+[[nodiscard]] int subvolume_enter(struct subvolume *sub, enum subvolume_use use,
+                                  const char *request, enum status *st);
 /* Returns true if the open directory `root` is still the subvolume's. A disk can be replaced during
  * an upload. */
-bool subvolume_is_at(struct subvolume *sub, int root) MUST_CHECK;
+[[nodiscard]] bool subvolume_is_at(struct subvolume *sub, int root);
 
 /* Opens a file of the subvolume for reading, without waiting for the disk. Returns -1 if that is
  * not possible for any reason. It does not verify that the right disk is mounted. The caller must
  * therefore check that the file has the device and inode of one that it opened earlier through
  * subvolume_enter(). */
-int subvolume_open_cached(struct subvolume *sub, const char *file, int flags) MUST_CHECK;
+[[nodiscard]] int subvolume_open_cached(struct subvolume *sub, const char *file, int flags);
 
 /*
  * Records and logs that an operation failed with errno `err`, and returns the status for the
@@ -164,7 +163,8 @@ struct disk_owner *subvolume_owner(struct subvolume *sub);
 /* subvolume_make_temp() creates a temporary file for writing, and stores its path, relative to the
  * subvolume's directory `root`, in `name`. It returns the descriptor, or -1 with errno set. */
 enum { SUBVOLUME_TEMP_NAME = 64 };
-int subvolume_make_temp(struct subvolume *sub, int root, char name[SUBVOLUME_TEMP_NAME]) MUST_CHECK;
+[[nodiscard]] int subvolume_make_temp(struct subvolume *sub, int root,
+                                      char name[SUBVOLUME_TEMP_NAME]);
 /* Chooses a unique path for a temporary file, without creating the file. */
 void subvolume_name_temp(struct subvolume *sub, char name[SUBVOLUME_TEMP_NAME]);
 /* Hands over a temporary file that the caller no longer uses, but could not remove. A later
@@ -174,8 +174,8 @@ void subvolume_remove_temp_later(struct subvolume *sub, const char *name);
 /* Like subvolume_admit(), but also sets the bytes aside until subvolume_release_space(). Other
  * reservations cannot use them, so writes that begin together stay within their part of the
  * reserve. Blocks. */
-enum status subvolume_reserve_space(struct subvolume *sub, enum subvolume_use use,
-                                    uint64_t bytes) MUST_CHECK;
+[[nodiscard]] enum status subvolume_reserve_space(struct subvolume *sub, enum subvolume_use use,
+                                                  uint64_t bytes);
 void subvolume_release_space(struct subvolume *sub, uint64_t bytes);
 
 /* Subtracts a newly written object from the free space, without waiting for the next check. */
@@ -185,21 +185,21 @@ void subvolume_note_written(struct subvolume *sub, uint64_t bytes);
  * subvolume_admit() counts them as free, and subvolume_has_spare_space() does not. */
 void subvolume_add_reclaimable(struct subvolume *sub, int64_t bytes);
 /* Returns true if the disk is up, and has `bytes` of free space in addition to the reserve. */
-bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes) MUST_CHECK;
+[[nodiscard]] bool subvolume_has_spare_space(struct subvolume *sub, uint64_t bytes);
 
 /* Returns true if a file system with these numbers of inodes should do without empty directories.
  * `total` is 0 if it has no fixed number. */
-bool subvolume_is_short_of_inodes(uint64_t available, uint64_t total) MUST_CHECK;
+[[nodiscard]] bool subvolume_is_short_of_inodes(uint64_t available, uint64_t total);
 /* Returns true if the disk has been short of inodes since it appeared. Its empty directories are
  * then removed (parents.h and empty_directories.h). */
-bool subvolume_saves_inodes(const struct subvolume *sub) MUST_CHECK;
+[[nodiscard]] bool subvolume_saves_inodes(const struct subvolume *sub);
 /* Returns the position of empty_directories.c, which is 0 for a disk that has just appeared. */
 _Atomic unsigned *subvolume_sweep_position(struct subvolume *sub);
 
 /* Gives the disk a mark (identity.h), unless it has it. Blocks. */
-enum status subvolume_add_mark(struct subvolume *sub, enum format_mark mark,
-                               const char *request) MUST_CHECK;
-unsigned subvolume_marks(const struct subvolume *sub) MUST_CHECK;
+[[nodiscard]] enum status subvolume_add_mark(struct subvolume *sub, enum format_mark mark,
+                                             const char *request);
+[[nodiscard]] unsigned subvolume_marks(const struct subvolume *sub);
 
 /* Counts one more quarantined replica. */
 void subvolume_add_quarantined(struct subvolume *sub);

@@ -25,6 +25,7 @@
 #include <unistd.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/files/file_advice.h"

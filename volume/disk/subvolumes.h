@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct disk;
@@ -37,8 +36,8 @@ struct subvolumes_options {
  * After a failure, nothing is left open, and *error is a message that the caller frees, or NULL if
  * the status is the only explanation.
  */
-enum status subvolumes_open(struct subvolumes **disks, const struct subvolumes_options *options,
-                            char **error) MUST_CHECK;
+[[nodiscard]] enum status subvolumes_open(struct subvolumes **disks,
+                                          const struct subvolumes_options *options, char **error);
 /* Frees the subvolumes, which must no longer be in use, and unlocks the directory. NULL is
  * allowed. */
 void subvolumes_free(struct subvolumes *disks);

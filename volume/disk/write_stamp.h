@@ -15,7 +15,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct disk_queue;
@@ -35,5 +34,5 @@ struct write_stamp {
 /* Reads the stamp of the disk whose directory is `root`, and raises it if that is due. `writes` is
  * a number that grows whenever an object is written. Call this about once a second, from one thread
  * at a time. Blocks. Returns the cause if the stamp could not be read or written. */
-enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *queue, int root,
-                               uint64_t writes) MUST_CHECK;
+[[nodiscard]] enum status write_stamp_update(struct write_stamp *stamp, struct disk_queue *queue,
+                                             int root, uint64_t writes);

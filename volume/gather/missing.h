@@ -9,13 +9,11 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct access_list;
 struct http_client;
 struct missing;
 
-struct missing *missing_new(struct http_client *client, struct access_list *masters) MUST_CHECK;
+[[nodiscard]] struct missing *missing_new(struct http_client *client, struct access_list *masters);
 void missing_free(struct missing *missing); /* Must precede http_client_free(). Accepts NULL. */
 
 /* Reports the object whose replicas would have the path "aa/bb/NAME". */

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 #define PEERS_FILE "members" /* The member list, in DIR/.larder. */
@@ -14,11 +13,11 @@ struct buf;
 struct peers;
 
 /* Reads the saved list, which blocks. */
-struct peers *peers_new(int meta_fd) MUST_CHECK;
+[[nodiscard]] struct peers *peers_new(int meta_fd);
 void peers_free(struct peers *peers); /* Accepts NULL. */
 
 /* Replaces the peers with those in a member list. A malformed list has none. */
 void peers_set(struct peers *peers, const struct buf *list);
 
 /* Returns true if `location` is the address of a peer, optionally followed by a disk. */
-bool peers_include(struct peers *peers, const char *location) MUST_CHECK;
+[[nodiscard]] bool peers_include(struct peers *peers, const char *location);

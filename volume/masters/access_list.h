@@ -18,8 +18,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct access_list;
 struct option_list;
 
@@ -29,7 +27,7 @@ enum { ACCESS_LIST_ADVICE = 512, ACCESS_LIST_ADDRESS = 280 };
 /* Creates the access list. `list` holds the "host:port" entries of --master, and must outlive the
  * result. Host names are resolved now, which blocks. `dir_fd` is DIR/.larder, and the caller keeps
  * ownership of it. */
-struct access_list *access_list_new(const struct option_list *list, int dir_fd) MUST_CHECK;
+[[nodiscard]] struct access_list *access_list_new(const struct option_list *list, int dir_fd);
 /* NULL is allowed. */
 void access_list_free(struct access_list *masters);
 
@@ -46,14 +44,14 @@ size_t access_list_count(struct access_list *masters);
 void access_list_master(struct access_list *masters, size_t i, char address[ACCESS_LIST_ADDRESS]);
 
 /* Returns true if `peer` is a master, according to the addresses that are already known. */
-bool access_list_contains(struct access_list *masters, const char *peer) MUST_CHECK;
+[[nodiscard]] bool access_list_contains(struct access_list *masters, const char *peer);
 /* Returns true if the masters' host names are due to be resolved again. Only then can
  * access_list_resolve_peer() recognize a peer that access_list_contains() does not. */
-bool access_list_may_resolve(struct access_list *masters) MUST_CHECK;
+[[nodiscard]] bool access_list_may_resolve(struct access_list *masters);
 /* Like access_list_contains(), but resolves the names again for an unknown peer, because addresses
  * can change. That is skipped if it was done in the last few seconds or another thread is doing it.
  * Blocks for as long as the resolver takes. */
-bool access_list_resolve_peer(struct access_list *masters, const char *peer) MUST_CHECK;
+[[nodiscard]] bool access_list_resolve_peer(struct access_list *masters, const char *peer);
 
 /* Notes a health check from `peer`. `advertised` is where the master listens, as "host:port", or as
  * ":port" if it has no host name to give. access_list_live_master() may then return that address,
@@ -64,8 +62,8 @@ uint64_t access_list_checked_ms(struct access_list *masters);
 /* Stores the "host:port" of a live master in `address`, for redirects and requests. If no master
  * was seen recently, it stores the first entry of --master, or without --master the master that was
  * seen last. Returns false if no master is known. */
-bool access_list_live_master(struct access_list *masters,
-                             char address[ACCESS_LIST_ADDRESS]) MUST_CHECK;
+[[nodiscard]] bool access_list_live_master(struct access_list *masters,
+                                           char address[ACCESS_LIST_ADDRESS]);
 
 /* Writes a message that explains why `peer` was refused and how to fix that. The message is also
  * logged, once per address and for a limited number of addresses. */

@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/pool.h"
 #include "volume/objects/store.h"
 
@@ -33,7 +32,7 @@ struct lookup {
 };
 
 /* `masters` must outlive the result. Returns NULL if no thread can be started. */
-struct lookups *lookups_new(struct access_list *masters) MUST_CHECK;
+[[nodiscard]] struct lookups *lookups_new(struct access_list *masters);
 /* Waits for the lookups that were started. NULL is allowed. */
 void lookups_free(struct lookups *lookups);
 
@@ -41,7 +40,7 @@ void lookups_free(struct lookups *lookups);
  * false if the attributes are malformed, if the disk cannot store attributes, or if a master
  * recently had no MD5 for this file. A fragment is useless without its MD5, so it is looked up on
  * any disk. The function does not block. */
-bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup) MUST_CHECK;
+[[nodiscard]] bool lookup_is_needed(struct lookups *lookups, const struct lookup *lookup);
 /* Asks a master, and blocks for a few seconds at most. It does not touch the file. */
 void lookup_run(struct lookups *lookups, struct lookup *lookup);
 /* Calls lookup_run() on a thread of the lookups' own pool, and then calls `done` on `loop`. */

@@ -6,8 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct http_call_spec;
 struct http_fetcher;
@@ -27,16 +25,16 @@ struct master_request {
 
 /* Sends the request to `master`, and follows redirects. Returns the last HTTP status, or 0 if there
  * is no response. */
-int master_request_send(const struct master_request *request, const char *master) MUST_CHECK;
+[[nodiscard]] int master_request_send(const struct master_request *request, const char *master);
 
 /* Returns true if a response with this status is a redirect that may still be followed, after
  * `followed` earlier ones. */
-bool master_request_may_follow(int status, unsigned followed) MUST_CHECK;
+[[nodiscard]] bool master_request_may_follow(int status, unsigned followed);
 
 /* Call this after a request that began at `began_ms` (loop_now_ms()) got no response. Returns true
  * if it took so much of its timeout that the master seems to hang, and did not just refuse the
  * connection. */
-bool master_request_hung(const struct master_request *request, uint64_t began_ms) MUST_CHECK;
+[[nodiscard]] bool master_request_hung(const struct master_request *request, uint64_t began_ms);
 
 /* Adds the members "place" and "path", which identify a replica, to an open JSON object. */
 void master_request_add_replica(struct buf *body, unsigned subvolume, const char *path);

@@ -3,8 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct access_list;
 struct config;
 struct loop;
@@ -19,9 +17,9 @@ struct registrar;
  * Everything runs on `loop`. `masters` must outlive the result. `port` is the port that the server
  * is listening on. Returns NULL if file descriptors run out.
  */
-struct registrar *registrar_new(struct loop *loop, const struct config *config,
-                                struct access_list *masters, const char *id,
-                                uint16_t port) MUST_CHECK;
+[[nodiscard]] struct registrar *registrar_new(struct loop *loop, const struct config *config,
+                                              struct access_list *masters, const char *id,
+                                              uint16_t port);
 /* Stops registering. Call it on the event loop's thread, or after that thread has ended. NULL is
  * allowed. */
 void registrar_free(struct registrar *registrar);

@@ -146,7 +146,7 @@ static enum status replace(struct shard_list *shards, const struct owner_list *l
         struct buf before = shards->text;
         (void)pthread_mutex_lock(&shards->lock);
         shards->text = text;
-        (void)!owner_parse_list(&shards->list, buf_text(&shards->text));
+        (void)owner_parse_list(&shards->list, buf_text(&shards->text));
         shards->trusted = trusted;
         (void)pthread_mutex_unlock(&shards->lock);
         text = before;

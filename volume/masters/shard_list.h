@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "volume/disk/owner.h"
 
@@ -13,7 +12,8 @@ struct access_list;
 struct shard_list;
 
 /* Loads the list. Both arguments must outlive the result. Blocks. */
-struct shard_list *shard_list_new(struct subvolumes *disks, struct access_list *masters) MUST_CHECK;
+[[nodiscard]] struct shard_list *shard_list_new(struct subvolumes *disks,
+                                                struct access_list *masters);
 void shard_list_free(struct shard_list *shards);
 
 /* Appends the list, if there is one, to `out`. Returns true if a known master should be asked to
@@ -23,14 +23,15 @@ bool shard_list_get(struct shard_list *shards, struct buf *out);
 
 /* Replaces the list with `text`, which the master with this epoch sent from `peer`. Returns
  * ST_BAD_REQUEST or ST_CONFLICT, with a message in `why`, if the list is refused. Blocks. */
-enum status shard_list_set(struct shard_list *shards, const char *text, const struct epoch *epoch,
-                           const char *peer, char why[OWNERS_WHY]) MUST_CHECK;
+[[nodiscard]] enum status shard_list_set(struct shard_list *shards, const char *text,
+                                         const struct epoch *epoch, const char *peer,
+                                         char why[OWNERS_WHY]);
 
 /* Checks a master's claim to own a disk (volume/disk/owner.h) against the list. Returns false, with
  * a message in `why`, if the master's shard has left the store, or if the store has shards and the
  * master does not belong to one. */
-bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
-                       char why[OWNERS_WHY]) MUST_CHECK;
+[[nodiscard]] bool shard_list_admits(struct shard_list *shards, const struct owner_claim *claim,
+                                     char why[OWNERS_WHY]);
 
 /* Deletes the list if the volume no longer belongs to the list's store. Call it after the volume's
  * owner has changed. Blocks. */

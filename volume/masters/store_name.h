@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/placement/placement.h"
 
@@ -13,7 +12,7 @@ struct store_name;
 
 /* Loads the name. `dir_fd` is DIR/.larder, which the caller must keep open until store_name_free().
  * An invalid file is logged and ignored. Blocks. */
-struct store_name *store_name_new(int dir_fd) MUST_CHECK;
+[[nodiscard]] struct store_name *store_name_new(int dir_fd);
 void store_name_free(struct store_name *stored);
 
 /* Copies the name, which is "" if none has been assigned. It may be called on any thread. */
@@ -21,4 +20,4 @@ void store_name_get(struct store_name *stored, char name[VOLUME_NAME_MAX + 1]);
 
 /* Stores `name`, which must be normalized, durably. After a failure, the old name remains in use.
  * Blocks. If several threads call it at once, the last one wins. */
-enum status store_name_set(struct store_name *stored, const char *name) MUST_CHECK;
+[[nodiscard]] enum status store_name_set(struct store_name *stored, const char *name);

@@ -13,7 +13,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "volume/objects/check.h"
 
 struct backfill;
@@ -21,18 +20,19 @@ struct backfills;
 struct buf;
 
 /* Creates the set of backfills for a volume server. */
-struct backfills *backfills_new(void) MUST_CHECK;
+[[nodiscard]] struct backfills *backfills_new(void);
 void backfills_free(struct backfills *all);
 
 /* Finds or starts the backfill of an open object. Returns NULL if OpenSSL lacks MD5. */
-struct backfill *backfill_join(struct backfills *all, const struct store_object *object) MUST_CHECK;
+[[nodiscard]] struct backfill *backfill_join(struct backfills *all,
+                                             const struct store_object *object);
 /* Releases the reference that backfill_join() returned. Accepts NULL. */
 void backfill_leave(struct backfill *backfill);
 
 /* Reads a few more megabytes of the object. Returns CHECK_AGAIN if more steps are needed,
  * CHECK_WAIT if another thread is running a step, and otherwise the final result. */
-enum check_result backfill_step(struct backfill *backfill, const struct store_op *op,
-                                const struct store_object *object) MUST_CHECK;
+[[nodiscard]] enum check_result backfill_step(struct backfill *backfill, const struct store_op *op,
+                                              const struct store_object *object);
 
 /* Returns the encoded checksums. Call this only after backfill_step() has returned CHECK_GOOD. */
 const struct buf *backfill_checksums(const struct backfill *backfill);

@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "volume/objects/store.h"
 
 struct checksums;
@@ -20,24 +19,25 @@ enum check_result {
 };
 
 /* Reads all of a small object into `to`, and compares it with its MD5. */
-enum check_result check_small(const struct store_op *op, const struct store_object *object,
-                              char *to) MUST_CHECK;
+[[nodiscard]] enum check_result check_small(const struct store_op *op,
+                                            const struct store_object *object, char *to);
 
 /* Reads exactly `len` bytes at `offset`, without verifying them. */
-enum check_result check_read(const struct store_op *op, const struct store_object *object,
-                             uint64_t offset, char *to, size_t len) MUST_CHECK;
+[[nodiscard]] enum check_result check_read(const struct store_op *op,
+                                           const struct store_object *object, uint64_t offset,
+                                           char *to, size_t len);
 
 /* Finishes `md5`, which must cover the whole object, and compares it with the stored MD5. */
-enum check_result check_md5(const struct store_op *op, const struct store_object *object,
-                            struct md5 *md5) MUST_CHECK;
+[[nodiscard]] enum check_result check_md5(const struct store_op *op,
+                                          const struct store_object *object, struct md5 *md5);
 
 /* Finishes `sums`, which must cover the whole object, and compares it with the block digest of an
  * object whose MD5 is pending. */
-enum check_result check_digest(const struct store_op *op, const struct store_object *object,
-                               struct checksums *sums) MUST_CHECK;
+[[nodiscard]] enum check_result
+check_digest(const struct store_op *op, const struct store_object *object, struct checksums *sums);
 
 /* Converts a final result to the status of a request that needed the object to be intact. */
-enum status check_status(enum check_result result) MUST_CHECK;
+[[nodiscard]] enum status check_status(enum check_result result);
 
 /* Logs why the bytes at `offset` are not sent. The message is `error` followed by `detail`. */
 void check_log(const struct store_op *op, uint64_t offset, const char *error, const char *detail);

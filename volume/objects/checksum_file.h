@@ -14,7 +14,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/block_digest.h"
 #include "volume/disk/subvolume.h"
 
@@ -42,13 +41,13 @@ void checksum_file_discard(struct checksum_draft *draft, const struct store_op *
 
 /* Opens the object's checksum file. Returns a descriptor, or -1 if there is no file that matches
  * this size and `hash`, which is the result of store_content_hash(). */
-int checksum_file_open(const struct store_op *op, const char *hash, uint64_t size) MUST_CHECK;
+[[nodiscard]] int checksum_file_open(const struct store_op *op, const char *hash, uint64_t size);
 /* Works like checksum_file_open(), for a file that checksum_file_move() has moved to `path`. */
-int checksum_file_open_moved(int root, const char *path, const char *hash,
-                             uint64_t size) MUST_CHECK;
+[[nodiscard]] int checksum_file_open_moved(int root, const char *path, const char *hash,
+                                           uint64_t size);
 /* Opens the object's checksum file if that needs no disk access, and otherwise returns -1. It does
  * not check the trailer. The caller must close the descriptor with the disk's close function. */
-int checksum_file_open_cached(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] int checksum_file_open_cached(const struct store_op *op);
 
 /* Makes a checksum file that matches `digest` match `md5` too, durably. A failure is ignored,
  * because the next read then recreates the file. `root` is the disk's open root directory. */

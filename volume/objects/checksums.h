@@ -25,7 +25,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/block_digest.h"
 
 struct buf;
@@ -43,7 +42,7 @@ enum {
 struct checksums;
 
 /* Starts computing the checksums of an object. */
-struct checksums *checksums_new(void) MUST_CHECK;
+[[nodiscard]] struct checksums *checksums_new(void);
 void checksums_free(struct checksums *sums);
 
 /* Adds the next bytes of the object, in pieces of any size. */
@@ -73,9 +72,9 @@ void checksums_parse_pending(const char *text, char digest[BLOCK_DIGEST_HEX + 1]
 
 /* These two functions verify a page and a block. Pages and blocks are numbered from 0. The last
  * block of an object may be short. */
-bool checksums_page_is_intact(const char page[CHECKSUM_PAGE], uint64_t number) MUST_CHECK;
-bool checksums_block_matches(const char page[CHECKSUM_PAGE], uint64_t block, const void *data,
-                             size_t len) MUST_CHECK;
+[[nodiscard]] bool checksums_page_is_intact(const char page[CHECKSUM_PAGE], uint64_t number);
+[[nodiscard]] bool checksums_block_matches(const char page[CHECKSUM_PAGE], uint64_t block,
+                                           const void *data, size_t len);
 
 /* Computes the name of the checksum file for the object at `path`, which is relative to the disk's
  * root. */

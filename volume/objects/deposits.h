@@ -29,17 +29,17 @@ struct deposit_counts {
     uint64_t waiting, adopted, discarded, expired;
 };
 
-struct deposits *deposits_new(void) MUST_CHECK;
+[[nodiscard]] struct deposits *deposits_new(void);
 /* Removes the remaining deposits. Accepts NULL. */
 void deposits_free(struct deposits *deposits);
 
 /* Keeps a write that `op` has begun as the deposit `id`. Takes ownership of the write, even on
  * failure. Returns ST_BUSY if there are too many deposits. */
-enum status deposits_add(struct deposits *deposits, const char *id, const struct store_op *op,
-                         const struct deposited *upload) MUST_CHECK;
+[[nodiscard]] enum status deposits_add(struct deposits *deposits, const char *id,
+                                       const struct store_op *op, const struct deposited *upload);
 /* Hands the deposit's write over to `op`. Returns false if the disk of `op` has no such deposit. */
-bool deposits_take(struct deposits *deposits, const char *id, const struct store_op *op,
-                   struct deposited *upload) MUST_CHECK;
+[[nodiscard]] bool deposits_take(struct deposits *deposits, const char *id,
+                                 const struct store_op *op, struct deposited *upload);
 
 /* These functions drop deposits, whose files the disks' threads then remove. */
 void deposits_discard(struct deposits *deposits, const char *id, unsigned subvolume);

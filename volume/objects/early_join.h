@@ -15,7 +15,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "volume/objects/store.h"
 
@@ -32,12 +31,12 @@ struct early_part {
 struct early_part early_part_of(const struct store_object *part);
 
 /* `backfills` must outlive the result. */
-struct early_joins *early_joins_new(struct backfills *backfills) MUST_CHECK;
+[[nodiscard]] struct early_joins *early_joins_new(struct backfills *backfills);
 /* Drops all early joins, and starts no new ones. */
 void early_joins_stop(struct early_joins *joins);
 /* Waits for the early joins to end. Returns false if one is still running, for example because its
  * disk hangs. */
-bool early_joins_wait(struct early_joins *joins, unsigned timeout_ms) MUST_CHECK;
+[[nodiscard]] bool early_joins_wait(struct early_joins *joins, unsigned timeout_ms);
 /* Stops the early joins, and waits without a limit until their files have been removed. Accepts
  * NULL. */
 void early_joins_free(struct early_joins *joins);
@@ -52,6 +51,6 @@ void early_joins_note_delete(struct early_joins *joins, const struct path *path)
 /* Ends the early join that began with parts[0]. If it holds a prefix of `parts`, this returns its
  * write, which now belongs to `op` and has a deferred MD5, and sets *held to the number of parts in
  * it. Otherwise it returns NULL. */
-struct writing *early_joins_take(struct early_joins *joins, const struct store_op *op,
-                                 const struct early_part *parts, size_t count,
-                                 size_t *held) MUST_CHECK;
+[[nodiscard]] struct writing *early_joins_take(struct early_joins *joins, const struct store_op *op,
+                                               const struct early_part *parts, size_t count,
+                                               size_t *held);

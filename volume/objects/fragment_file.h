@@ -15,7 +15,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/fragment.h"
 #include "volume/objects/store.h"
@@ -24,20 +23,20 @@
 #define MANIFEST_OF_DRAFT  "draft"
 
 /* Returns true if `manifest` is a valid text, and lists a fragment with these properties. */
-bool fragment_file_matches(const char *manifest, struct label label, const char *md5,
-                           uint64_t size) MUST_CHECK;
+[[nodiscard]] bool fragment_file_matches(const char *manifest, struct label label, const char *md5,
+                                         uint64_t size);
 
 /* Reads the seal of an open file into the members `manifest` and `is_draft`. The other members of
  * `attributes` must already be filled in. `manifest` is "" if it does not match the file. */
-enum status fragment_file_read_seal(struct subvolume *sub, int fd, const struct store_op *op,
-                                    struct label label,
-                                    struct store_attributes *attributes) MUST_CHECK;
+[[nodiscard]] enum status fragment_file_read_seal(struct subvolume *sub, int fd,
+                                                  const struct store_op *op, struct label label,
+                                                  struct store_attributes *attributes);
 
 /* Seals an existing fragment durably. Returns ST_DIGEST if it does not match the manifest, and
  * ST_CONFLICT if it is sealed with another. See store_update() and store_add_attribute() for
  * further errors. */
-enum status fragment_file_seal(const struct store_op *op, const char *manifest) MUST_CHECK;
+[[nodiscard]] enum status fragment_file_seal(const struct store_op *op, const char *manifest);
 
 /* Must succeed before a fragment is written to the disk `sub`. Returns ST_NOT_IMPLEMENTED if the
  * disk has no extended attributes, because the fragment could never be sealed. */
-enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status fragment_file_prepare(struct subvolume *sub, const struct store_op *op);

@@ -558,7 +558,7 @@ void in_place_supersede(const struct store_op *op)
     if (is_taken && is_earlier_generation(stub.path, op->file)) {
         struct store_op deletion = *op;
         deletion.file = stub.path;
-        (void)!store_delete(&deletion);
+        (void)store_delete(&deletion);
     }
 }
 

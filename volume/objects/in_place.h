@@ -24,9 +24,9 @@
 /* --- Rules --- */
 
 /* Returns true if a part of this size may set the part size of its upload. */
-bool in_place_sets_size(uint64_t size) MUST_CHECK;
+[[nodiscard]] bool in_place_sets_size(uint64_t size);
 /* Returns true if a part suits a shared file that takes `used` bytes on the disk. */
-bool in_place_fits(unsigned number, uint64_t size, uint64_t part_size, uint64_t used) MUST_CHECK;
+[[nodiscard]] bool in_place_fits(unsigned number, uint64_t size, uint64_t part_size, uint64_t used);
 
 /* --- Writing a part --- */
 
@@ -48,12 +48,12 @@ struct place in_place_begin_move(const struct store_op *op, int root, const char
 /* Keeps a join from taking away the place link, whose temporary file is `fd`, until
  * in_place_unpin(). Returns 0, ECANCELED if a join has already done so, or another errno. The next
  * two functions and every write to the place need the pin. */
-int in_place_pin(const struct place *place, int fd) MUST_CHECK;
+[[nodiscard]] int in_place_pin(const struct place *place, int fd);
 void in_place_unpin(int fd);
 /* Call this before writing up to byte `end` of the part. */
 void in_place_allocate(struct place *place, uint64_t end);
 /* Turns the empty file `fd` into the stub for `path`. Returns 0 or an errno. */
-int in_place_make_stub(const struct place *place, const char *path, int fd) MUST_CHECK;
+[[nodiscard]] int in_place_make_stub(const struct place *place, const char *path, int fd);
 /* Closes the shared file, and frees the place unless its stub has a name. */
 void in_place_end(const struct place *place);
 
@@ -63,11 +63,11 @@ void in_place_end(const struct place *place);
  * is still arriving will fail, and the stub of an earlier generation is deleted. */
 void in_place_supersede(const struct store_op *op);
 /* Keeps the place links of an upload from changing. Returns a descriptor to close, or -1. */
-int in_place_lock(const struct disk *disk, int root, const char *upload) MUST_CHECK;
+[[nodiscard]] int in_place_lock(const struct disk *disk, int root, const char *upload);
 /* If the locked upload has exactly `count` place links, links its shared file as `temp`, and
  * returns a descriptor for writing. Otherwise returns -1. */
-int in_place_take(const struct disk *disk, int root, int lock, size_t count,
-                  const char *temp) MUST_CHECK;
+[[nodiscard]] int in_place_take(const struct disk *disk, int root, int lock, size_t count,
+                                const char *temp);
 
 /* --- Freeing places --- */
 

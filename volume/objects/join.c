@@ -149,7 +149,7 @@ static enum status replace_with_stub(const struct join *join, struct writing *wr
         return st;
 
     /* The part was deleted during the copy, and must not come back. */
-    (void)!store_delete(op);
+    (void)store_delete(op);
     return ST_NOT_FOUND;
 }
 

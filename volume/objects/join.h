@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
@@ -42,19 +41,19 @@ struct join {
 
 /* Counts the parts and adds up their sizes, without reading them. It does not use
  * join->copy->writing. */
-enum status join_measure(struct join *join) MUST_CHECK;
+[[nodiscard]] enum status join_measure(struct join *join);
 
 /* Returns the write of an early join (early_join.h) that holds the first parts, or NULL. Call this
  * after join_measure(). */
-struct writing *join_adopt(struct join *join, struct early_joins *early) MUST_CHECK;
+[[nodiscard]] struct writing *join_adopt(struct join *join, struct early_joins *early);
 
 /* Moves the parts that are ordinary files to their places, as far as the layout allows, and
  * measures again. That costs a sync per part, but needs free space for only one part at a time. */
-enum status join_move_to_places(struct join *join) MUST_CHECK;
+[[nodiscard]] enum status join_move_to_places(struct join *join);
 
 /* Makes a new write continue the shared file of the placed parts. Call this after join_measure().
  * If all parts must be copied, it still succeeds, but sets `placed` and `placed_size` to 0. */
-enum status join_take_placed(struct join *join, struct writing *writing) MUST_CHECK;
+[[nodiscard]] enum status join_take_placed(struct join *join, struct writing *writing);
 
 /* Appends the parts to the new object, except for those that were adopted. */
-enum status join_parts(struct join *join) MUST_CHECK;
+[[nodiscard]] enum status join_parts(struct join *join);

@@ -15,7 +15,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "volume/objects/checksums.h"
 #include "volume/objects/store.h"
@@ -42,12 +41,13 @@ struct local_copy {
 /* Opens a source, like store_open(). `md5` is the MD5 that it must have, or "" if that is unknown.
  * Returns ST_DIGEST if the file's attributes contradict it. After ST_OK, the caller must call
  * local_copy_close(). */
-enum status local_copy_open(const struct local_copy *copy, const struct store_op *op,
-                            const char *md5, struct store_object *source) MUST_CHECK;
+[[nodiscard]] enum status local_copy_open(const struct local_copy *copy, const struct store_op *op,
+                                          const char *md5, struct store_object *source);
 void local_copy_close(const struct store_op *op, const struct store_object *source);
 
 /* Appends a range, which must lie inside the source. Returns ST_DIGEST if the source is corrupt.
  * After any error, the new object must be discarded. */
-enum status local_copy_append(const struct local_copy *copy, const struct store_op *op,
-                              const struct store_object *source, uint64_t offset,
-                              uint64_t length) MUST_CHECK;
+[[nodiscard]] enum status local_copy_append(const struct local_copy *copy,
+                                            const struct store_op *op,
+                                            const struct store_object *source, uint64_t offset,
+                                            uint64_t length);

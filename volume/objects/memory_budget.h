@@ -10,21 +10,19 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct memory_budget;
 
 /* Creates a budget of `bytes`. */
-struct memory_budget *memory_budget_new(size_t bytes) MUST_CHECK;
+[[nodiscard]] struct memory_budget *memory_budget_new(size_t bytes);
 void memory_budget_free(struct memory_budget *budget);
 
 /* Reserves `bytes`. Returns false, without waiting or reserving anything, if too little is left. */
-bool memory_budget_take(struct memory_budget *budget, size_t bytes) MUST_CHECK;
+[[nodiscard]] bool memory_budget_take(struct memory_budget *budget, size_t bytes);
 /* Returns true if less than three eighths of the budget are in use. Memory that only makes a
  * response faster should be taken only then, so that the rest remains for responses that need
  * it. */
-bool memory_budget_is_plentiful(const struct memory_budget *budget) MUST_CHECK;
+[[nodiscard]] bool memory_budget_is_plentiful(const struct memory_budget *budget);
 /* Returns true if less than an eighth is in use. */
-bool memory_budget_is_nearly_unused(const struct memory_budget *budget) MUST_CHECK;
+[[nodiscard]] bool memory_budget_is_nearly_unused(const struct memory_budget *budget);
 /* Releases bytes that memory_budget_take() reserved. */
 void memory_budget_release(struct memory_budget *budget, size_t bytes);

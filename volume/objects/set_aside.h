@@ -15,13 +15,12 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct store_op;
 
 /* Moves the operation's file durably. */
-enum status set_aside_file(const struct store_op *op, uint64_t number) MUST_CHECK;
+[[nodiscard]] enum status set_aside_file(const struct store_op *op, uint64_t number);
 
 /* Durably removes the mark that an UNLINK has given to the operation's file. */
-enum status set_aside_unlink(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status set_aside_unlink(const struct store_op *op);

@@ -11,7 +11,6 @@
 #include <sys/types.h>
 #include <time.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
@@ -40,7 +39,7 @@ struct store_op {
 
 /* Returns the kind of write that gives the file as much of the reserve as it may use. This computes
  * an MD5, so it is asked only after an ordinary write has been refused. */
-enum subvolume_use store_use_of_reserve(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum subvolume_use store_use_of_reserve(const struct store_op *op);
 
 /* The extended attributes of an object; see larder-files(5), 'Attributes'. */
 struct store_attributes {
@@ -106,8 +105,8 @@ struct verified_file store_identify_file(const struct stat *file);
  * subvolume_use. If the disk is not known yet, an entry for it is created in memory. Returns a
  * descriptor that the caller must close with the disk's close function, or -1 with the error in
  * *st. */
-int store_enter(const struct store_op *op, int use, struct subvolume **sub,
-                enum status *st) MUST_CHECK;
+[[nodiscard]] int store_enter(const struct store_op *op, int use, struct subvolume **sub,
+                              enum status *st);
 
 /*
  * Checks that the request may still change the disk. Call this immediately before every rename,
@@ -119,7 +118,7 @@ int store_enter(const struct store_op *op, int use, struct subvolume **sub,
  * change nothing. ST_NOT_LEADER means that the master has been replaced. ST_FORBIDDEN means that
  * only the disk's owner may change this object.
  */
-enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
+[[nodiscard]] enum status store_begin_change(const struct store_op *op, int root);
 
 /*
  * Reads the file's attributes. An attribute that is unavailable or invalid is left unset, and an
@@ -130,12 +129,14 @@ enum status store_begin_change(const struct store_op *op, int root) MUST_CHECK;
  * `headers` has room for STORED_HEADERS_MAX + 1 bytes, and receives the stored headers, which are
  * not validated. If it is NULL, neither they nor the Content-Type are read.
  */
-enum status store_read_attributes(struct subvolume *sub, int fd, const struct store_op *op,
-                                  struct store_attributes *attributes, char *headers) MUST_CHECK;
+[[nodiscard]] enum status store_read_attributes(struct subvolume *sub, int fd,
+                                                const struct store_op *op,
+                                                struct store_attributes *attributes, char *headers);
 
 /* Reads one attribute as a string, which is "" if the attribute is unavailable. */
-enum status store_read_attribute(struct subvolume *sub, int fd, const struct store_op *op,
-                                 const char *name, char *to, size_t max) MUST_CHECK;
+[[nodiscard]] enum status store_read_attribute(struct subvolume *sub, int fd,
+                                               const struct store_op *op, const char *name,
+                                               char *to, size_t max);
 
 /*
  * Sets an attribute that may be too large. Returns ST_METADATA_TOO_LARGE in that case, and
@@ -144,16 +145,18 @@ enum status store_read_attribute(struct subvolume *sub, int fd, const struct sto
  * ext4 allows at most 4 KiB for all attributes of a file, and reports ENOSPC beyond that. Here,
  * ENOSPC therefore does not mean that the disk is full. If it is, the next write detects that.
  */
-enum status store_add_attribute(struct subvolume *sub, int fd, const struct store_op *op,
-                                const char *name, const char *text) MUST_CHECK;
+[[nodiscard]] enum status store_add_attribute(struct subvolume *sub, int fd,
+                                              const struct store_op *op, const char *name,
+                                              const char *text);
 
 /* Reads the block digest if `attributes` has no MD5. An invalid digest sets `malformed`. */
-enum status store_read_digest(struct subvolume *sub, int fd, const struct store_op *op,
-                              struct store_attributes *attributes) MUST_CHECK;
+[[nodiscard]] enum status store_read_digest(struct subvolume *sub, int fd,
+                                            const struct store_op *op,
+                                            struct store_attributes *attributes);
 
 /* Adds the MD5 to a file that has only a block digest. The caller must sync the file. */
-enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op *op,
-                            const char *md5) MUST_CHECK;
+[[nodiscard]] enum status store_write_md5(struct subvolume *sub, int fd, const struct store_op *op,
+                                          const char *md5);
 
 /* Sets the file's modification time, which is the time of its object, in Unix milliseconds. Returns
  * false and sets errno on failure. */
@@ -161,7 +164,7 @@ bool store_set_time(int fd, uint64_t time_ms);
 
 /* Returns true if `text` is safe to send in an HTTP header. Attributes need this check because any
  * program may have written them. */
-bool store_is_header_value(const char *text) MUST_CHECK;
+[[nodiscard]] bool store_is_header_value(const char *text);
 
 /*
  * Opens an object and reads all of its attributes. Returns ST_CONFLICT if the path is a directory,
@@ -170,22 +173,22 @@ bool store_is_header_value(const char *text) MUST_CHECK;
  * A file of the wrong size, or a stub without its bytes, also gives ST_NOT_FOUND. In that case
  * object->corrupt is set, and `object` describes the file although it is not open.
  */
-enum status store_open(const struct store_op *op, struct store_object *object) MUST_CHECK;
+[[nodiscard]] enum status store_open(const struct store_op *op, struct store_object *object);
 
 /* Fills in `object` for the operation's file, which is open as `fd`. Does not check its size. */
-enum status store_describe(struct subvolume *sub, int fd, const struct store_op *op,
-                           struct store_object *object) MUST_CHECK;
+[[nodiscard]] enum status store_describe(struct subvolume *sub, int fd, const struct store_op *op,
+                                         struct store_object *object);
 
 /* If the described file is a stub, replaces object->fd with the shared file. Returns ST_NOT_FOUND,
  * and sets object->corrupt, if the bytes are missing. The caller closes object->fd in any case. */
-enum status store_follow_stub(const struct store_op *op, int root,
-                              struct store_object *object) MUST_CHECK;
+[[nodiscard]] enum status store_follow_stub(const struct store_op *op, int root,
+                                            struct store_object *object);
 
 /* Opens an object without waiting for the disk, so it may be called on an event loop. This works
  * only if `cache` has the object and its attributes. Otherwise it returns false and leaves nothing
  * open. */
-bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
-                       struct store_object *object) MUST_CHECK;
+[[nodiscard]] bool store_open_cached(const struct store_op *op, struct verified_cache *cache,
+                                     struct store_object *object);
 
 /* Restores the attributes of a file that lacked its MD5 attribute, using the MD5, size, time and
  * stored headers in `object`. The caller must have verified the file against that MD5. The function
@@ -196,7 +199,7 @@ void store_restore_attributes(const struct store_op *op, const struct store_obje
 /* Removes an object durably. Returns ST_NOT_FOUND if the object did not exist, and its absence is
  * then durable too. Returns ST_CONFLICT for a directory. See store_begin_change() for further
  * errors. */
-enum status store_delete(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status store_delete(const struct store_op *op);
 
 /* store_delete_many() does the same for up to STORE_DELETE_MANY objects on one file system, and
  * combines their syncs if possible. It stores the status of each in `results`. */
@@ -207,14 +210,14 @@ void store_delete_many(const struct store_op *const *ops, enum status *results, 
  * Returns ST_NOT_FOUND if there is no such file. See store_begin_change() for further errors. */
 typedef enum status store_updater(struct subvolume *sub, int fd, const struct store_op *op,
                                   const char *value);
-enum status store_update(const struct store_op *op, store_updater *update,
-                         const char *value) MUST_CHECK;
+[[nodiscard]] enum status store_update(const struct store_op *op, store_updater *update,
+                                       const char *value);
 
 /* Marks an object as unlinked, durably. The file stays, and the mark is used when an index is
  * rebuilt from the volume servers. Returns ST_NOT_FOUND if there is no such object, or
  * ST_NOT_IMPLEMENTED if the file system has no extended attributes. See store_begin_change() for
  * further errors. */
-enum status store_unlink(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status store_unlink(const struct store_op *op);
 
 /* Gives a mark to the volume, and also to the disk, which may be moved to another volume. */
-enum status store_mark_volume(const struct store_op *op, enum format_mark mark) MUST_CHECK;
+[[nodiscard]] enum status store_mark_volume(const struct store_op *op, enum format_mark mark);

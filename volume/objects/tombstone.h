@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "volume/objects/store.h"
 
@@ -19,21 +18,21 @@ struct tombstone_walk;
  * An existing tombstone with the same or a larger generation is kept, and a corrupt one is
  * replaced. After ST_OK, the tombstone is durable, even if it already existed. See
  * store_begin_change() for errors. */
-enum status tombstone_put(const struct store_op *op, const struct key *key,
-                          uint64_t generation) MUST_CHECK;
+[[nodiscard]] enum status tombstone_put(const struct store_op *op, const struct key *key,
+                                        uint64_t generation);
 
 /* Removes the key's tombstone durably, whatever its generation. Returns ST_NOT_FOUND if there was
  * none, and its absence is then durable too. See store_begin_change() for further errors. */
-enum status tombstone_drop(const struct store_op *op, const struct key *key) MUST_CHECK;
+[[nodiscard]] enum status tombstone_drop(const struct store_op *op, const struct key *key);
 
 /* Starts a walk over the tombstones of a disk. The walk is empty if the disk has never been written
  * to. `op` must outlive the walk. After an error there is nothing to free. */
-enum status tombstone_walk_begin(struct tombstone_walk **walk,
-                                 const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status tombstone_walk_begin(struct tombstone_walk **walk,
+                                               const struct store_op *op);
 /* Appends about 64 KiB of the JSON response to /admin/tombstones, and sets *more to false after the
  * last piece. A tombstone that is added or dropped during the walk may or may not appear. After an
  * error, the walk can only be freed. */
-enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out,
-                                bool *more) MUST_CHECK;
+[[nodiscard]] enum status tombstone_walk_next(struct tombstone_walk *walk, struct buf *out,
+                                              bool *more);
 /* Accepts NULL. */
 void tombstone_walk_free(struct tombstone_walk *walk);

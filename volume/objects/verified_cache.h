@@ -19,7 +19,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "volume/objects/store.h"
 
 /* The number of entries, and their lifetime in milliseconds. */
@@ -28,7 +27,7 @@ enum { VERIFIED_CACHE_ENTRIES = 64 * 1024, VERIFIED_CACHE_MS = 60 * 1000 };
 struct verified_cache;
 
 /* Creates a cache, which takes about 10 MiB. */
-struct verified_cache *verified_cache_new(void) MUST_CHECK;
+[[nodiscard]] struct verified_cache *verified_cache_new(void);
 void verified_cache_free(struct verified_cache *cache);
 
 /* Records that the file matches its MD5. `object` has the file's current attributes and headers,
@@ -36,13 +35,14 @@ void verified_cache_free(struct verified_cache *cache);
 void verified_cache_add(struct verified_cache *cache, const struct verified_file *file,
                         const struct store_object *object, uint64_t now_ms);
 /* Returns true if the file, in its current state, was verified recently. */
-bool verified_cache_has(struct verified_cache *cache, const struct verified_file *file,
-                        uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] bool verified_cache_has(struct verified_cache *cache,
+                                      const struct verified_file *file, uint64_t now_ms);
 /* Returns true if the cache has both the file and its attributes. In that case it fills in the MD5,
  * size, Content-Type and stored headers, which are all that a response needs. The other attributes
  * are not cached. */
-bool verified_cache_attributes(struct verified_cache *cache, const struct verified_file *file,
-                               struct store_object *object) MUST_CHECK;
+[[nodiscard]] bool verified_cache_attributes(struct verified_cache *cache,
+                                             const struct verified_file *file,
+                                             struct store_object *object);
 /* Adds the attributes to an entry that was created without them. This does not extend the entry's
  * lifetime. */
 void verified_cache_describe(struct verified_cache *cache, const struct verified_file *file,

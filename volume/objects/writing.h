@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/block_digest.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
@@ -21,7 +20,7 @@ struct writing;
 
 /* Starts a write by creating the temporary file on the operation's disk. `op` must outlive the
  * write. Errors include ST_UNAVAILABLE, ST_READ_ONLY, ST_NO_SPACE and ST_IO. */
-enum status writing_begin(struct writing **writing, const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status writing_begin(struct writing **writing, const struct store_op *op);
 
 /* writing_bypass_cache() makes later writes bypass the page cache, if the file system supports
  * that. It stays in effect for as long as the address and length of the data are multiples of
@@ -38,34 +37,34 @@ void writing_skip_md5(struct writing *writing);
 void writing_try_in_place(struct writing *writing, uint64_t size);
 /* Does the same for a part that exists as an ordinary file. Returns false unless the part gets the
  * place at `offset`. The caller must then abort the write. */
-bool writing_move_to_place(struct writing *writing, uint64_t size, uint64_t offset) MUST_CHECK;
+[[nodiscard]] bool writing_move_to_place(struct writing *writing, uint64_t size, uint64_t offset);
 
 /* Calls in_place_lock() on the disk of the write. */
-int writing_lock_upload(const struct writing *writing, const char *upload) MUST_CHECK;
+[[nodiscard]] int writing_lock_upload(const struct writing *writing, const char *upload);
 /* Replaces the empty file with the shared file of the locked upload, which must have `count`
  * place links, and cuts or extends that file to `size`. Appending a part that is in its place then
  * writes nothing. Returns ST_NOT_FOUND, and leaves the write as it was, if all parts must be
  * copied. */
-enum status writing_take_placed(struct writing *writing, int lock, size_t count,
-                                uint64_t size) MUST_CHECK;
+[[nodiscard]] enum status writing_take_placed(struct writing *writing, int lock, size_t count,
+                                              uint64_t size);
 /* Returns true if the bytes that were appended last took no space. */
-bool writing_has_just_shared(const struct writing *writing) MUST_CHECK;
+[[nodiscard]] bool writing_has_just_shared(const struct writing *writing);
 
 /* Appends data. Returns ST_CONFLICT if the data is a part whose place a join has taken away. After
  * a failure, the caller must call writing_abort(). */
-enum status writing_add(struct writing *writing, const void *data, size_t len) MUST_CHECK;
+[[nodiscard]] enum status writing_add(struct writing *writing, const void *data, size_t len);
 
 /* Like writing_add(), for data that was read at `offset` of the file `fd`. The two files share the
  * blocks on the disk if that is possible. */
-enum status writing_copy(struct writing *writing, int fd, uint64_t offset, const void *data,
-                         size_t len) MUST_CHECK;
+[[nodiscard]] enum status writing_copy(struct writing *writing, int fd, uint64_t offset,
+                                       const void *data, size_t len);
 
 /* Appends `blocks` checksum blocks at `offset` of the file `fd` by sharing them, without reading
  * them. `pages` holds their checksums, as for checksums_add_known(). Returns false, and appends
  * nothing, if the file system cannot share them, if the object so far does not end on a block
  * boundary, or if the MD5 is being computed. */
-bool writing_share(struct writing *writing, int fd, uint64_t offset, const char *pages,
-                   size_t blocks) MUST_CHECK;
+[[nodiscard]] bool writing_share(struct writing *writing, int fd, uint64_t offset,
+                                 const char *pages, size_t blocks);
 
 /* Like writing_skip_md5(), but the object is stored with its MD5 pending (late_md5.h). `size` is
  * the size that it will have. The call has no effect if the object is too small for block
@@ -73,7 +72,7 @@ bool writing_share(struct writing *writing, int fd, uint64_t offset, const char 
 void writing_defer_md5(struct writing *writing, uint64_t size);
 
 /* Returns true unless the file system has refused to share blocks with this write. */
-bool writing_may_share(const struct writing *writing) MUST_CHECK;
+[[nodiscard]] bool writing_may_share(const struct writing *writing);
 
 /* Makes the write continue as another operation on the same disk. `op` must outlive the write. */
 void writing_reassign(struct writing *writing, const struct store_op *op);
@@ -113,7 +112,7 @@ struct writing_end {
  * a failure to sync after the rename, or to save the checksums of an object whose MD5 is pending.
  * That leaves either the old or the new object.
  */
-enum status writing_finish(struct writing *writing, struct writing_end *end) MUST_CHECK;
+[[nodiscard]] enum status writing_finish(struct writing *writing, struct writing_end *end);
 
 /* One of the objects that writing_finish_many() finishes. */
 struct writing_item {

@@ -164,7 +164,7 @@ static void unlink_object(void *arg)
     /* A quarantined file gets the mark too. The response stays 404, because the master must not
      * take that file for a replica. */
     if (del->flow.result == ST_NOT_FOUND)
-        (void)!quarantine_unlink(&del->flow.op);
+        (void)quarantine_unlink(&del->flow.op);
 }
 
 static void undo_unlink(void *arg)

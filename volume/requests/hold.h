@@ -8,15 +8,13 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct holds;
 struct http_request;
 struct path;
 struct service;
 
 /* Creates the list of a server's holds. */
-struct holds *holds_new(void) MUST_CHECK;
+[[nodiscard]] struct holds *holds_new(void);
 void holds_free(struct holds *holds); /* Accepts NULL. */
 
 /* Begins a hold, and adds its header to the response. `ended` runs once on the request's loop, and

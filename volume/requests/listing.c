@@ -491,7 +491,7 @@ static void note_mark(struct listing *l, enum format_mark mark)
     if (l->found_marks & mark)
         return;
     l->found_marks |= mark;
-    (void)!store_mark_volume(l->op, mark);
+    (void)store_mark_volume(l->op, mark);
 }
 
 /* Writes one entry, unless it has been removed in the meantime. */

@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "volume/objects/store.h"
 
@@ -19,8 +18,8 @@ enum listing_form { LISTING_BASIC, LISTING_META, LISTING_BELOW };
 /* Opens the directory that `op` names, which stays open until listing_free(). `op` must outlive the
  * listing. Returns ST_NOT_FOUND if the path does not exist or is not a directory. Other errors
  * include ST_UNAVAILABLE and ST_IO. */
-enum status listing_begin(struct listing **listing, const struct store_op *op,
-                          enum listing_form form) MUST_CHECK;
+[[nodiscard]] enum status listing_begin(struct listing **listing, const struct store_op *op,
+                                        enum listing_form form);
 
 /* Adds the exact time and the stored headers to the attributes of each file. */
 void listing_include_headers(struct listing *listing);
@@ -31,7 +30,7 @@ void listing_use_inode_order(struct listing *listing);
 
 /* Appends about 64 KiB of the listing, and sets *more to false after the last piece. After an
  * error, the listing can only be freed. */
-enum status listing_next(struct listing *listing, struct buf *out, bool *more) MUST_CHECK;
+[[nodiscard]] enum status listing_next(struct listing *listing, struct buf *out, bool *more);
 
 /* Appends the members that a listing with headers has for an open file, from its time onwards.
  * Changes object->headers. */

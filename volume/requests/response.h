@@ -6,7 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "volume/objects/store.h"
 
@@ -46,12 +45,12 @@ void response_without_object(const struct response_plan *plan, struct http_reque
  * - The request has no Host header, or its `avoid` parameter is invalid.
  * - The client has already been redirected from this location.
  */
-bool redirect_to_replica(struct flow *flow) MUST_CHECK;
+[[nodiscard]] bool redirect_to_replica(struct flow *flow);
 
 /* Redirects a read whose ticket has expired to the object's URL at a master. That URL has no
  * ticket, so the master decides again whether the client may read. Returns false, without sending a
  * response, if no master is known or the path is not an object's. */
-bool redirect_for_new_ticket(const struct service *service, struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool redirect_for_new_ticket(const struct service *service, struct http_request *req);
 
 /* Returns false if another server has asked, which may read ciphertext. */
 bool response_is_for_client(const struct http_request *req);

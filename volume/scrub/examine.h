@@ -15,7 +15,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/base/attr.h"
 #include "volume/objects/store.h"
 
 struct lookups;
@@ -56,4 +55,4 @@ struct examine {
 
 /* Examines the object and fills in the results. Returns EXAMINE_CORRUPT only if two passes fail. If
  * only the first pass fails, that is logged as a warning. */
-enum examine_result examine_object(struct examine *examine) MUST_CHECK;
+[[nodiscard]] enum examine_result examine_object(struct examine *examine);

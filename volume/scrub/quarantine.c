@@ -361,8 +361,8 @@ static enum status mark_deleted(const struct store_op *op, struct subvolume *sub
                                              parents_name(deleted));
     int err = errno;
     if (failed && err == ENOENT && find_latest(op, root, latest))
-        (void)!durable_write(quarantine, parents_name(deleted), parents_name(latest),
-                             strlen(parents_name(latest)));
+        (void)durable_write(quarantine, parents_name(deleted), parents_name(latest),
+                            strlen(parents_name(latest)));
     owners_end_change(sub);
 
     if (failed && err != ENOENT)

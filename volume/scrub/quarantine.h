@@ -34,7 +34,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "volume/objects/store.h"
 
@@ -52,26 +51,27 @@ enum { QUARANTINE_ID = 40 }; /* The size of an ID, including the NUL. */
  * durable. The caller must still report the replica. Disk errors are recorded with
  * subvolume_error().
  */
-enum status quarantine_add(const struct store_op *op, const struct examine *examine,
-                           char id[QUARANTINE_ID]) MUST_CHECK;
+[[nodiscard]] enum status quarantine_add(const struct store_op *op, const struct examine *examine,
+                                         char id[QUARANTINE_ID]);
 
 /* Opens and describes the file that was last quarantined from the operation's path. Returns
  * ST_NOT_FOUND if there is none. After ST_OK, the caller must close object->fd. */
-enum status quarantine_open(const struct store_op *op, struct store_object *object) MUST_CHECK;
+[[nodiscard]] enum status quarantine_open(const struct store_op *op, struct store_object *object);
 /* Returns whether quarantine_open() would succeed. */
-bool quarantine_can_salvage(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] bool quarantine_can_salvage(const struct store_op *op);
 /* Works like checksum_file_open(), for the checksums of that file. */
-int quarantine_open_checksums(const struct store_op *op, const char *md5, uint64_t size) MUST_CHECK;
+[[nodiscard]] int quarantine_open_checksums(const struct store_op *op, const char *md5,
+                                            uint64_t size);
 
 /* Records durably that the operation's path has been deleted, if a file from it is in the
  * quarantine. Call this after the deletion. See store_begin_change() for errors. */
-enum status quarantine_note_delete(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status quarantine_note_delete(const struct store_op *op);
 /* Works like store_unlink(), for the file that was last quarantined from the operation's path. */
-enum status quarantine_unlink(const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status quarantine_unlink(const struct store_op *op);
 
 /* Records durably that a master has received the report, by renaming ID.untold to ID.reason.
  * Returns ST_NOT_FOUND if the note has been removed. */
-enum status quarantine_mark_reported(const struct store_op *op, const char *id) MUST_CHECK;
+[[nodiscard]] enum status quarantine_mark_reported(const struct store_op *op, const char *id);
 
 /* Calls `found` with the ID and original path of each replica that has not been reported. If a note
  * has no replica, `id` is "" and the note is removed. The caller should then examine the file at
@@ -92,11 +92,12 @@ typedef void quarantine_describer(struct store_object *object, struct buf *out);
 
 /* Starts a walk over the quarantine of a disk. `op` must outlive the walk. After an error there is
  * nothing to free. */
-enum status quarantine_walk_begin(struct quarantine_walk **walk, const struct store_op *op,
-                                  quarantine_describer *describe) MUST_CHECK;
+[[nodiscard]] enum status quarantine_walk_begin(struct quarantine_walk **walk,
+                                                const struct store_op *op,
+                                                quarantine_describer *describe);
 /* Appends about 64 KiB of the JSON response to /admin/quarantine, and sets *more to false after the
  * last piece. After an error, the walk can only be freed. */
-enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,
-                                 bool *more) MUST_CHECK;
+[[nodiscard]] enum status quarantine_walk_next(struct quarantine_walk *walk, struct buf *out,
+                                               bool *more);
 /* Accepts NULL. */
 void quarantine_walk_free(struct quarantine_walk *walk);

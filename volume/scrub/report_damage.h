@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "volume/masters/access_list.h"
 
 struct http_fetcher;
@@ -31,4 +30,5 @@ struct report_damage {
 
 /* Returns true if a master has accepted or permanently rejected the report, so that it need not be
  * sent again. Blocks for up to a few seconds per master. */
-bool report_damage(struct report_damage *reporter, unsigned subvolume, const char *path) MUST_CHECK;
+[[nodiscard]] bool report_damage(struct report_damage *reporter, unsigned subvolume,
+                                 const char *path);

@@ -23,7 +23,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/wake_hours.h"
 #include "common/protocol/reports/scrub_report.h"
 
@@ -46,12 +45,12 @@ struct scrub_options {
 
 /* Starts the scrub. A disk that subvolumes_check() has not seen yet is picked up by a later
  * scrub_update_disks(). Returns NULL if file descriptors or threads run out. */
-struct scrub *scrub_new(const struct scrub_options *options) MUST_CHECK;
+[[nodiscard]] struct scrub *scrub_new(const struct scrub_options *options);
 
 /* Stops all threads, and waits about `timeout_ms` in total for them. Each thread saves the progress
  * of its round (scrub_position.h). Returns false if a thread is still running, probably because its
  * disk hangs. Nothing may be freed in that case. Accepts NULL. */
-bool scrub_stop(struct scrub *scrub, unsigned timeout_ms) MUST_CHECK;
+[[nodiscard]] bool scrub_stop(struct scrub *scrub, unsigned timeout_ms);
 /* Frees the scrub after scrub_stop() has returned true. Accepts NULL. */
 void scrub_free(struct scrub *scrub);
 
@@ -62,7 +61,7 @@ void scrub_update_disks(struct scrub *scrub);
  * suspects are already queued, the object is left to the next round. `path` is copied. */
 void scrub_suspect(struct scrub *scrub, unsigned subvolume, const char *path);
 /* Returns true if the object was passed to scrub_suspect() and has not been examined yet. */
-bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path) MUST_CHECK;
+[[nodiscard]] bool scrub_is_suspect(struct scrub *scrub, unsigned subvolume, const char *path);
 
 /* Starts a round on every disk, at `rate` bytes per second each (UINT64_MAX for no limit). A forced
  * round that is already in progress continues at the new rate. */

@@ -18,7 +18,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "volume/disk/path.h"
 
@@ -36,18 +35,18 @@ struct scrub_position {
 };
 
 /* Returns true if a periodic round should start. Returns false if `period_ms` is 0. */
-bool scrub_position_due(const struct scrub_position *position, uint64_t period_ms,
-                        uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] bool scrub_position_due(const struct scrub_position *position, uint64_t period_ms,
+                                      uint64_t now_ms);
 
 void scrub_position_format(const struct scrub_position *position, struct buf *out);
 /* Parses the file's text. If it is invalid, returns false and zeroes the position, so the round
  * starts over. */
-bool scrub_position_parse(struct scrub_position *position, const char *text) MUST_CHECK;
+[[nodiscard]] bool scrub_position_parse(struct scrub_position *position, const char *text);
 
 /* Loads the position from the operation's disk, which blocks. A missing or invalid file gives a
  * position of all zeros. Returns an error only if the disk is unavailable or resources ran out. */
-enum status scrub_position_load(struct scrub_position *position,
-                                const struct store_op *op) MUST_CHECK;
+[[nodiscard]] enum status scrub_position_load(struct scrub_position *position,
+                                              const struct store_op *op);
 /* Saves the position, which blocks. A failure is not returned, because it only causes some files to
  * be read again after a restart. Only one thread at a time may save a disk's position. */
 void scrub_position_save(const struct scrub_position *position, const struct store_op *op);

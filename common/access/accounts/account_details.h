@@ -25,8 +25,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 
 #define ANONYMOUS "anonymous"
@@ -52,7 +50,7 @@ struct buf;
 /* This comment marks the line of the root access key of `larder server`. */
 #define ACCOUNT_ROOT_MARK "#root-user"
 
-const char *account_text_check_name(const char *name) MUST_CHECK;
+[[nodiscard]] const char *account_text_check_name(const char *name);
 
 #define DETAILS_MARK     "#+iam"
 #define GROUPS_MARK      "#+groups"
@@ -93,18 +91,19 @@ enum account_detail {
 extern const char *const account_detail_names[DETAIL_COUNT];
 
 /* Decodes the word NAME=VALUE in place. Returns false if it is unknown, malformed or repeated. */
-bool account_details_parse_word(char *details[DETAIL_COUNT], char *word) MUST_CHECK;
+[[nodiscard]] bool account_details_parse_word(char *details[DETAIL_COUNT], char *word);
 /* Appends a space and the word NAME=VALUE for each detail that is present, and any disguise. */
 void account_details_add_words(struct buf *line, const char *name,
                                char *const details[DETAIL_COUNT]);
 /* Takes the details that precede GROUPS_MARK. If they are the disguise of a group or a member, it
  * clears all but the status, and returns true. The caller then reads the real details. `name` is
  * the entry's name. */
-bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT]) MUST_CHECK;
+[[nodiscard]] bool account_details_remove_disguise(const char *name, char *details[DETAIL_COUNT]);
 /* Returns NULL, or why the entry `name` cannot have these details. */
-const char *account_details_check(const char *name, char *const details[DETAIL_COUNT]) MUST_CHECK;
+[[nodiscard]] const char *account_details_check(const char *name,
+                                                char *const details[DETAIL_COUNT]);
 /* Returns whether policies, a parent or a document take the place of the account's permissions. */
-bool account_details_replace_permissions(char *const details[DETAIL_COUNT]) MUST_CHECK;
+[[nodiscard]] bool account_details_replace_permissions(char *const details[DETAIL_COUNT]);
 
 /* Returns the name of the policy that an entry holds, or NULL if the entry is an access key. It
  * returns "group#NAME" for a group, which is not a valid name of a policy. */
@@ -114,12 +113,12 @@ const char *group_entry_name(const char *entry_name); /* Returns NULL unless it 
 enum { POLICY_ENTRY_SIZE = sizeof POLICY_ENTRY + POLICY_NAME_MAX + 1 };
 /* Writes the entry name ("policy#NAME") of the first policy in the comma-separated `*list`, and
  * advances `*list` past that policy. Returns false if `*list` is empty or NULL. */
-bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE]) MUST_CHECK;
-bool policy_list_has(const char *list, const char *name) MUST_CHECK;
+[[nodiscard]] bool policy_list_next(const char **list, char entry[POLICY_ENTRY_SIZE]);
+[[nodiscard]] bool policy_list_has(const char *list, const char *name);
 
 enum { GROUP_ENTRY_SIZE = sizeof GROUP_ENTRY + POLICY_NAME_MAX + 1 };
 /* Works like policy_list_next() for DETAIL_GROUPS. */
-bool groups_next(const char **list, char entry[GROUP_ENTRY_SIZE]) MUST_CHECK;
+[[nodiscard]] bool groups_next(const char **list, char entry[GROUP_ENTRY_SIZE]);
 
 /* The built-in policies, which are in MinIO's dialect. A stored policy with the same name overrides
  * a built-in policy. The list ends with a NULL name. */
@@ -127,4 +126,4 @@ extern const struct builtin_policy {
     const char *name, *document;
 } builtin_policies[];
 const char *builtin_policy(const char *name); /* Returns the document, or NULL. */
-bool policy_entry_has_builtin_name(const char *entry_name) MUST_CHECK;
+[[nodiscard]] bool policy_entry_has_builtin_name(const char *entry_name);

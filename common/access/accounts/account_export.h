@@ -18,14 +18,14 @@ struct wire;
 
 /* Appends the export. It omits the root access key, the sign-in secret, and the access keys of
  * `larder offsite token`. Returns false, and appends nothing, if account_links_list() fails. */
-bool account_export(const struct account_table *table, const char *guards,
-                    struct buf *out) MUST_CHECK;
+[[nodiscard]] bool account_export(const struct account_table *table, const char *guards,
+                                  struct buf *out);
 
 /* Appends an export without the access keys and groups that have expired at `now_ms`, and without
  * the service accounts of omitted access keys other than the root's. `kept` is an empty table, and
  * receives the other entries. Returns false if the text is invalid. */
-bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *out,
-                               struct account_table *kept) MUST_CHECK;
+[[nodiscard]] bool account_export_keep_valid(const char *export, uint64_t now_ms, struct buf *out,
+                                             struct account_table *kept);
 
 /* An entry is an access key, a group or a policy. */
 struct account_import_report {
@@ -48,7 +48,7 @@ struct account_import {
 
 /* Adds the file's entries to `table`, which must have all entries that are in force. If the file as
  * a whole is refused, it appends the reason to `why`. */
-enum status account_import(struct account_import *import, struct account_table *table,
-                           struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status account_import(struct account_import *import, struct account_table *table,
+                                         struct buf *why);
 /* Frees and zeroes the results. */
 void account_import_clear(struct account_import *import);

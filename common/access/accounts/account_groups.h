@@ -16,9 +16,10 @@
 
 /* Lists all groups. Returns false if the line of a group or member is invalid. In any case, the
  * caller frees `list->memory` with wire_memory_free(). */
-bool account_groups_list(const struct account_table *table, struct group_list *list) MUST_CHECK;
+[[nodiscard]] bool account_groups_list(const struct account_table *table, struct group_list *list);
 
 /* Applies a change. `others` are the entries of a credentials file, which cannot be changed. On
  * failure, it appends the reason to `why`, and the table must not be stored. */
-enum status account_groups_apply(const struct group_change *change, struct account_table *table,
-                                 const struct account_table *others, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status account_groups_apply(const struct group_change *change,
+                                               struct account_table *table,
+                                               const struct account_table *others, struct buf *why);

@@ -23,7 +23,7 @@
 /* In the response to a merge, this text is followed by the table's `refused`. */
 #define ACCOUNTS_REFUSED "#refused="
 
-bool account_line_is_root(const char *line) MUST_CHECK; /* Accepts NULL. */
+[[nodiscard]] bool account_line_is_root(const char *line); /* Accepts NULL. */
 
 /* How a credentials file relates to the stored accounts. */
 enum account_source {
@@ -41,5 +41,5 @@ enum account_source {
  * is invalid, it appends the reason to `why`. Returns ST_CORRUPT if the merge depends on a stored
  * line that is invalid, and ST_INTERNAL if OpenSSL lacks SHA-256. After any failure, the table must
  * not be used any more. */
-enum status account_merge(struct account_table *table, const struct buf *content,
-                          enum account_source source, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status account_merge(struct account_table *table, const struct buf *content,
+                                        enum account_source source, struct buf *why);

@@ -14,19 +14,19 @@ struct account_text;
  * has left its last group cannot keep that detail, so an override that is gone gets the name of a
  * missing policy, such as "readonly-removed". Returns false if a line that needs the update is
  * invalid. The table must not be stored then. */
-bool account_overrides_update(struct account_table *table) MUST_CHECK;
+[[nodiscard]] bool account_overrides_update(struct account_table *table);
 /* Copies DETAIL_OVERRIDES from the entry `name` to the account that is about to replace it.
  * Returns false if the entry's line is invalid. */
-bool account_overrides_keep(const struct account_table *table, const char *name,
-                            struct account_text *account) MUST_CHECK;
+[[nodiscard]] bool account_overrides_keep(const struct account_table *table, const char *name,
+                                          struct account_text *account);
 
 /* Returns false, and appends an explanation to `why`, if an override of the entry `name` is gone.
  * It checks only the overrides in the list `policies`, or all of them if that is NULL. */
-bool account_overrides_check(const struct account_table *table, const char *name,
-                             const char *policies, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_overrides_check(const struct account_table *table, const char *name,
+                                           const char *policies, struct buf *why);
 
 /* Returns the digest of a line without DETAIL_OVERRIDES, which is how its author wrote it. It fails
  * like account_line_digest(). */
 uint64_t account_overrides_digest(const char *line);
 /* Returns whether the lines are equal, except that `given` may lack DETAIL_OVERRIDES. */
-bool account_overrides_match(const char *stored, const char *given) MUST_CHECK;
+[[nodiscard]] bool account_overrides_match(const char *stored, const char *given);

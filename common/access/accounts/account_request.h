@@ -19,20 +19,22 @@ struct account_request {
 
 /* Parses a request into a zeroed struct. Returns NULL, or what is wrong with it. Call
  * account_request_free() in both cases. */
-const char *account_request_parse(struct account_request *request,
-                                  const struct buf *body) MUST_CHECK;
+[[nodiscard]] const char *account_request_parse(struct account_request *request,
+                                                const struct buf *body);
 void account_request_format(const struct account_request *request, struct buf *out);
 void account_request_free(struct account_request *request);
 
 /* Applies the request to the table. `others` are the accounts that exist besides the table's, and
  * cannot be changed. On failure, it appends the reason to `why`. */
-enum status account_request_apply(const struct account_request *request,
-                                  struct account_table *table, const struct account_table *others,
-                                  struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status account_request_apply(const struct account_request *request,
+                                                struct account_table *table,
+                                                const struct account_table *others,
+                                                struct buf *why);
 
 /* Checks a request to change `table`; `others` has the accounts that exist outside that table.
  * Returns false, and appends the reason to `why`, if the request names a policy, group or parent
  * that neither table has, or if it would create or remove a policy whose name is attached to a user
  * or group. */
-bool account_links_check(const struct account_request *request, const struct account_table *table,
-                         const struct account_table *others, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_links_check(const struct account_request *request,
+                                       const struct account_table *table,
+                                       const struct account_table *others, struct buf *why);

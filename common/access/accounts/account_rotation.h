@@ -27,17 +27,18 @@ struct json;
  *
  * Returns ST_CONDITION unless the request has the table's revision and exactly its other access
  * keys. After a failure, `why` may have the reason, and the table must not be stored. */
-enum status account_rotation_apply(const struct json *request, struct account_table *table,
-                                   const struct account_table *others, size_t limit,
-                                   struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status account_rotation_apply(const struct json *request,
+                                                 struct account_table *table,
+                                                 const struct account_table *others, size_t limit,
+                                                 struct buf *why);
 
 /* Returns the table's *era*, a number that is at least 1, and rises with each stored rotation. */
 uint64_t account_rotation_era(const struct account_table *table);
 
 /* Notes that the secret keys may have leaked, so that a rotation is *due* until the next one. */
 void account_rotation_demand(struct account_table *table);
-bool account_rotation_is_due(const struct account_table *table) MUST_CHECK;
+[[nodiscard]] bool account_rotation_is_due(const struct account_table *table);
 /* Returns whether the table has had such a demand, and the secret key of this line was revoked by
  * the last rotation or before it. */
-bool account_rotation_may_have_leaked(const struct account_table *table,
-                                      const char *line) MUST_CHECK;
+[[nodiscard]] bool account_rotation_may_have_leaked(const struct account_table *table,
+                                                    const char *line);

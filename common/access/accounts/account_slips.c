@@ -26,7 +26,7 @@ static void add_if_slip(void *arg, const struct account_line *given)
 void account_slips_find(struct account_slips *slips, const struct buf *content)
 {
     SCOPED_BUF why = {};
-    (void)!credentials_scan_eager(content, "", add_if_slip, slips, &why);
+    (void)credentials_scan_eager(content, "", add_if_slip, slips, &why);
 }
 
 void account_slips_free(struct account_slips *slips)

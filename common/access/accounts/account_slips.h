@@ -31,8 +31,8 @@ void account_slips_free(struct account_slips *slips);
 /* Checks a change of a file that the store does not keep (SOURCE_SEPARATE). Returns false, and
  * appends the reason to `why`, if a misleading line is new or has changed, or if the file's users
  * would get a built-in policy instead of the file's own. */
-bool account_slips_check_edit(const struct buf *before, const struct buf *after,
-                              struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_slips_check_edit(const struct buf *before, const struct buf *after,
+                                            struct buf *why);
 
 /* Returns a warning if the line, which may be NULL, limits the root access key. Otherwise returns
  * NULL. */

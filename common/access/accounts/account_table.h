@@ -8,7 +8,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 /* The purposes (secret_cipher.h) under which the bodies of ROUTE_ACCOUNTS are encrypted. */
@@ -22,7 +21,7 @@
 enum account_part { ACCOUNT_NAME, ACCOUNT_SECRET, ACCOUNT_LINE };
 
 size_t account_line_length(const char *line, enum account_part part);
-bool account_lines_match(const char *a, const char *b, enum account_part part) MUST_CHECK;
+[[nodiscard]] bool account_lines_match(const char *a, const char *b, enum account_part part);
 /* Returns 0 only if OpenSSL lacks SHA-256. */
 uint64_t account_line_digest(const char *line, enum account_part part);
 
@@ -55,7 +54,7 @@ struct account_table {
 
 /* Parses the stored form into an empty table. Returns false if it is invalid. The accounts' lines
  * are not checked, so a line from a later release may be invalid for account_request_find(). */
-bool account_table_parse(struct account_table *table, const char *text) MUST_CHECK;
+[[nodiscard]] bool account_table_parse(struct account_table *table, const char *text);
 /* Gives the changes a revision, which is normally at least `now_ms`, and appends the stored
  * form. */
 void account_table_commit(struct account_table *table, uint64_t now_ms, struct buf *out);
@@ -63,7 +62,7 @@ void account_table_free(struct account_table *table); /* Leaves an empty table. 
 
 /* Returns true if the table is empty, or has been restored from a mirror and no access key or
  * policy has changed since. A newer mirror may then replace it. */
-bool account_table_is_provisional(const struct account_table *table) MUST_CHECK;
+[[nodiscard]] bool account_table_is_provisional(const struct account_table *table);
 
 struct account_entry *account_table_find(const struct account_table *table, const char *name);
 struct account_entry *account_table_find_or_add(struct account_table *table, const char *name);

@@ -36,8 +36,8 @@ void account_text_free(struct account_text *account); /* Leaves a zeroed struct.
 void account_text_mark_permissions(struct account_text *account);
 
 /* Returns NULL, or the reason why `wanted` cannot be combined with `old`, which may be zeroed. */
-const char *account_text_check_change(const struct account_text *wanted,
-                                      const struct account_text *old) MUST_CHECK;
+[[nodiscard]] const char *account_text_check_change(const struct account_text *wanted,
+                                                    const struct account_text *old);
 /* Appends the line of the account `name`. The parts that `wanted` lacks are taken from `old`, or
  * get their defaults. */
 void account_text_compose(struct buf *line, const char *name, const struct account_text *wanted,
@@ -48,24 +48,24 @@ void account_text_compose(struct buf *line, const char *name, const struct accou
 void account_text_add_json(struct buf *out, const struct account_text *account);
 /* Reads those members and "secret_key" into a zeroed struct. Each may be missing. Returns NULL, or
  * what is wrong with them. */
-const char *account_text_parse_json(struct account_text *account,
-                                    const struct json *json) MUST_CHECK;
+[[nodiscard]] const char *account_text_parse_json(struct account_text *account,
+                                                  const struct json *json);
 
 /* Parses one line into a zeroed struct. Returns false unless it is a valid account, and then
  * appends any cause that the parser has found to `why`. */
-bool account_request_read_line(struct account_text *account, const char *line,
-                               struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_request_read_line(struct account_text *account, const char *line,
+                                             struct buf *why);
 /* Reads an entry, or a built-in policy, into a zeroed struct, which the caller frees in any case.
  * Returns ST_OK, ST_NOT_FOUND, or ST_CORRUPT if the entry's line is invalid. */
-enum status account_request_find(const struct account_table *table, const char *name,
-                                 struct account_text *found) MUST_CHECK;
+[[nodiscard]] enum status account_request_find(const struct account_table *table, const char *name,
+                                               struct account_text *found);
 
 /* Writes an expiry time, without a fraction of a second, and returns `text`. */
 const char *account_text_time(uint64_t ms, char text[ISO_TIME_TEXT]);
 
 /* These checks are stricter than the parser of the credentials file. They refuse what clients
  * cannot send, and what would add words or lines to the file. They return NULL, or the reason. */
-const char *account_text_check_secret(const char *secret) MUST_CHECK;
+[[nodiscard]] const char *account_text_check_secret(const char *secret);
 
 #define SECRET_KEY_RULE                                                                            \
     "must have 1 to 256 bytes, without line breaks or tabs, and without spaces or quotes around "  \

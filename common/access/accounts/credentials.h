@@ -19,7 +19,6 @@
 #include <stdint.h>
 
 #include "common/access/accounts/account_details.h"
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 /* RIGHT_ADMIN and RIGHT_KEYS each include all the permissions before them. */
@@ -52,11 +51,11 @@ struct account;
  *
  * If the file is being written, a reload fails with ST_LOCKED. The first read has no accounts to
  * keep, so it returns the complete lines, and appends a warning to `why` if it skips the rest. */
-enum status credentials_read(const char *path, bool is_reload, bool is_optional, struct buf *text,
-                             struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status credentials_read(const char *path, bool is_reload, bool is_optional,
+                                           struct buf *text, struct buf *why);
 /* Reads the file for the first time, and makes a set of its accounts. */
-enum status credentials_open(struct credentials **opened, const char *path,
-                             struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status credentials_open(struct credentials **opened, const char *path,
+                                           struct buf *why);
 void credentials_free(struct credentials *c); /* Accepts NULL. */
 
 /* Parses the policies of a set whenever its accounts are replaced. `parse` returns NULL on
@@ -67,21 +66,21 @@ struct policy_reader {
 };
 
 /* Makes a set without accounts. If `reader` is NULL, no policy allows anything. */
-struct credentials *credentials_new(const struct policy_reader *reader) MUST_CHECK;
+[[nodiscard]] struct credentials *credentials_new(const struct policy_reader *reader);
 /* Replaces all accounts with those in `lines`. `why_incomplete` is NULL, or a static text that says
  * why further accounts may exist. Returns false, and leaves no account, if a line is invalid. */
-bool credentials_replace(struct credentials *c, const struct buf *lines,
-                         const char *why_incomplete) MUST_CHECK;
+[[nodiscard]] bool credentials_replace(struct credentials *c, const struct buf *lines,
+                                       const char *why_incomplete);
 const char *credentials_why_incomplete(const struct credentials *c);
-bool credentials_are_empty(struct credentials *c) MUST_CHECK;
+[[nodiscard]] bool credentials_are_empty(struct credentials *c);
 
 /* Sets the time by which credentials_have_expired() judges an account, less its `ago_ms`. A
  * disabled account counts as expired. */
 void credentials_set_time(struct credentials *c, uint64_t now_ms);
-bool credentials_have_expired(const struct credentials *c, const struct account *a,
-                              uint64_t ago_ms) MUST_CHECK;
+[[nodiscard]] bool credentials_have_expired(const struct credentials *c, const struct account *a,
+                                            uint64_t ago_ms);
 /* Parses a time of ISO 8601, or a date, which stands for its start in UTC. */
-bool credentials_parse_time(const char *text, uint64_t *ms) MUST_CHECK;
+[[nodiscard]] bool credentials_parse_time(const char *text, uint64_t *ms);
 
 /* A line that defines an account. Its members are valid only during the call that receives it. */
 struct account_line {
@@ -98,12 +97,13 @@ typedef void account_visitor(void *arg, const struct account_line *line);
 /* Parses the content of a credentials file, and calls `visit` for each account in the order of the
  * lines. It fails like credentials_open(), except that it accepts a file without accounts. `path`
  * names the file in messages. If it is NULL, the message for an invalid line has only the cause. */
-enum status credentials_scan_eager(const struct buf *content, const char *path,
-                                   account_visitor *visit, void *arg, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status credentials_scan_eager(const struct buf *content, const char *path,
+                                                 account_visitor *visit, void *arg,
+                                                 struct buf *why);
 /* Returns whether a line's second word stands for a secret key with spaces. */
-bool credentials_is_encoded_secret(const char *word) MUST_CHECK;
+[[nodiscard]] bool credentials_is_encoded_secret(const char *word);
 /* Returns the secret key that a word stands for. It decodes the word in place. */
-const char *credentials_decode_secret(char *word) MUST_CHECK;
+[[nodiscard]] const char *credentials_decode_secret(char *word);
 /* Appends the word that stands for a secret key in a line. */
 void credentials_add_secret(struct buf *line, const char *secret);
 /* Returns the permissions that a word such as "read" grants, or 0 if the word is unknown. */
@@ -117,12 +117,12 @@ void credentials_take_ciphertext_mark(unsigned *permissions, struct buf *prefixe
 
 /* Finds the account of an access key, or the anonymous account if `access_key` is NULL. Returns
  * false if there is none. The caller must call account_release(). */
-bool credentials_find(struct credentials *c, const char *access_key,
-                      struct account **found) MUST_CHECK;
+[[nodiscard]] bool credentials_find(struct credentials *c, const char *access_key,
+                                    struct account **found);
 
-bool credentials_have_policy(struct credentials *c, const char *name) MUST_CHECK;
+[[nodiscard]] bool credentials_have_policy(struct credentials *c, const char *name);
 /* Works in the same way, but an unchanged built-in policy does not count. */
-bool credentials_have_own_policy(struct credentials *c, const char *name) MUST_CHECK;
+[[nodiscard]] bool credentials_have_own_policy(struct credentials *c, const char *name);
 
 /* The parts of an account that is not in the set; see web_session.h. */
 struct web_identity {
@@ -135,12 +135,12 @@ struct web_identity {
 };
 /* Makes such an account for one request. It is like a user with those of the policies that exist.
  * Returns NULL if the entry with the secret is missing. */
-struct account *credentials_new_identity(struct credentials *c,
-                                         const struct web_identity *identity) MUST_CHECK;
+[[nodiscard]] struct account *credentials_new_identity(struct credentials *c,
+                                                       const struct web_identity *identity);
 
 /* Returns whether an account that was found earlier is still in the set, and unchanged. For a web
  * identity, the complete set must be unchanged. */
-bool credentials_still_have(struct credentials *c, const struct account *a) MUST_CHECK;
+[[nodiscard]] bool credentials_still_have(struct credentials *c, const struct account *a);
 
 /* Returns an anonymous account without permissions. It stands for an unsigned request if the file
  * has no "anonymous" line, because a bucket policy may still allow that request. */
@@ -149,9 +149,9 @@ struct account *account_nobody(void);
 /* Makes the account of a session (session.h) for one request. It has the parent's name and
  * prefixes, but no permissions other than to read and write, unless the parent is a web identity.
  * It expires no later than the parent. `policy` is "" if the session has none. */
-struct account *account_new_session(struct account *parent, const char *access_key,
-                                    const char *secret, uint64_t expires_ms,
-                                    const char *policy) MUST_CHECK;
+[[nodiscard]] struct account *account_new_session(struct account *parent, const char *access_key,
+                                                  const char *secret, uint64_t expires_ms,
+                                                  const char *policy);
 /* Returns the temporary access key of a session, or NULL for any other account. */
 const char *account_session_key(const struct account *a);
 /* Returns the text of a session's policy, or NULL if the account has none. */
@@ -166,7 +166,7 @@ const struct account *account_parent(const struct account *a);
 const char *account_principal(const struct account *a);
 /* Returns whether the account's own policies must allow each request. So must those of its
  * parents. */
-bool account_is_restricted(const struct account *a) MUST_CHECK;
+[[nodiscard]] bool account_is_restricted(const struct account *a);
 /* Returns one of those policies, or NULL after the last. If one of them is missing or invalid, the
  * account has none, because that one may have had a Deny. A user's policies include those of its
  * groups. */
@@ -174,25 +174,25 @@ const void *account_policy(const struct account *a, size_t i);
 /* Returns the name of a policy that account_policy() has returned, or NULL if it has none. */
 const char *account_policy_name(const struct account *a, size_t i);
 /* Returns whether stored policies restrict the account or one of its parents. */
-bool account_has_policies(const struct account *a) MUST_CHECK;
+[[nodiscard]] bool account_has_policies(const struct account *a);
 #define ACCOUNT_DISABLED                                                                           \
     "the access key is disabled, or its parent is disabled or removed, or a group or policy that " \
     "it needs is missing"
 /* This is also true if a parent is disabled or missing, or if a member of a group lacks one of its
  * groups or policies. */
-bool account_is_disabled(const struct account *a) MUST_CHECK;
+[[nodiscard]] bool account_is_disabled(const struct account *a);
 const char *account_detail(const struct account *a, enum account_detail detail); /* Or NULL. */
 
 void account_release(struct account *a);
 const char *account_name(const struct account *a);
 /* Returns the name for logs. For a web identity, it also names the person. */
 const char *account_display_name(const struct account *a);
-bool account_is_web_identity(const struct account *a) MUST_CHECK; /* Or the session of one. */
+[[nodiscard]] bool account_is_web_identity(const struct account *a); /* Or the session of one. */
 /* Returns the claims of a web identity or its session, and "" for any other account. */
 const char *account_claims(const struct account *a);
-bool account_is_console_session(const struct account *a) MUST_CHECK;
+[[nodiscard]] bool account_is_console_session(const struct account *a);
 const char *account_secret(const struct account *a); /* `a` must not be NULL. */
-bool account_is_anonymous(const struct account *a) MUST_CHECK;
+[[nodiscard]] bool account_is_anonymous(const struct account *a);
 /* These two functions return what the account's own line grants. `previous` is NULL for the first
  * prefix, and the result is NULL after the last. `a` must not be NULL. */
 unsigned account_permissions(const struct account *a);
@@ -201,14 +201,15 @@ uint64_t account_expires_ms(const struct account *a); /* Returns 0 if it never e
 /* Returns whether the account has the permission for `key`, which includes the leading '/'.
  * Permissions are granted by prefix, so a true result also holds for every key that starts with
  * `key`. If the account has policies, they must still be asked, and it never has RIGHT_ADMIN. */
-bool account_may(const struct account *a, enum right right, const char *key, size_t len) MUST_CHECK;
+[[nodiscard]] bool account_may(const struct account *a, enum right right, const char *key,
+                               size_t len);
 /* Works like account_may() for a request that the account's policies have allowed. */
-bool account_may_by_policy(const struct account *a, enum right right, const char *key,
-                           size_t len) MUST_CHECK;
+[[nodiscard]] bool account_may_by_policy(const struct account *a, enum right right, const char *key,
+                                         size_t len);
 /* This takes the metrics permission, or the admin permission for all keys. */
-bool account_may_read_metrics(const struct account *a) MUST_CHECK;
+[[nodiscard]] bool account_may_read_metrics(const struct account *a);
 /* Returns whether the account has any permission for at least one key that starts with `prefix`. */
-bool account_may_see(const struct account *a, const char *prefix, size_t len) MUST_CHECK;
+[[nodiscard]] bool account_may_see(const struct account *a, const char *prefix, size_t len);
 /* Works like account_may_see(), but the permission to download is not enough. It decides whether a
  * list of buckets shows a name. */
-bool account_may_discover(const struct account *a, const char *prefix, size_t len) MUST_CHECK;
+[[nodiscard]] bool account_may_discover(const struct account *a, const char *prefix, size_t len);

@@ -5,16 +5,14 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct account;
 struct buf;
 
 /* Appends to `out` a copy of `content` in which `line` replaces the line with the given number. If
  * `number` is 0, `line` is added at the end. If `line` is NULL, the old line is removed. `line` is
  * UTF-8 without a line ending. Returns false if text_decode() fails. */
-bool credentials_edit_line(struct buf *out, const struct buf *content, unsigned number,
-                           const char *line) MUST_CHECK;
+[[nodiscard]] bool credentials_edit_line(struct buf *out, const struct buf *content,
+                                         unsigned number, const char *line);
 
 /* Appends the shortest list of words that grants the permissions, such as "read,write". */
 void credentials_add_permissions(struct buf *out, unsigned permissions);

@@ -13,8 +13,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* The access key of a link starts with this. No request can add another access key with a '#'. */
@@ -27,10 +25,10 @@ const char *link_entry_name(const char *entry_name);
  * For example, "shared-link#a&b" becomes "shared-link-a~26b". */
 void link_spelling_add(struct buf *out, const char *entry_name);
 /* Reverses link_spelling_add() in place. Returns false if `text` is not spelt in that way. */
-bool link_spelling_decode(char *text) MUST_CHECK;
+[[nodiscard]] bool link_spelling_decode(char *text);
 
 /* Appends a random secret key for a link. Returns false if the kernel provides no random bytes, or
  * if OpenSSL fails. */
-bool link_secret_add(struct buf *out, const char *creator_secret) MUST_CHECK;
+[[nodiscard]] bool link_secret_add(struct buf *out, const char *creator_secret);
 /* Returns whether link_secret_add() has made `secret` from this secret key of the creator. */
-bool link_secret_matches(const char *secret, const char *creator_secret) MUST_CHECK;
+[[nodiscard]] bool link_secret_matches(const char *secret, const char *creator_secret);

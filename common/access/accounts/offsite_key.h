@@ -13,4 +13,4 @@
 #define OFFSITE_KEY_PREFIXES " / " OFFSITE_KEY_MARK
 
 /* Sessions and service accounts do not inherit the mark from their parent. */
-bool account_is_offsite_key(const struct account *account) MUST_CHECK;
+[[nodiscard]] bool account_is_offsite_key(const struct account *account);

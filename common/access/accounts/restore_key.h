@@ -23,9 +23,9 @@
 #define RESTORE_MARKING_POLICY RESTORE_POLICY("Allow", "offsite-restore", "s3:GetBucketLocation")
 
 /* This is also true for the access key's sessions and service accounts. */
-bool account_is_restore_key(const struct account *account) MUST_CHECK;
+[[nodiscard]] bool account_is_restore_key(const struct account *account);
 /* Returns whether the text, which may be NULL, is one of the two policies above. */
-bool restore_policy_closes(const char *policy) MUST_CHECK;
+[[nodiscard]] bool restore_policy_closes(const char *policy);
 /* Returns whether a restore can create the bucket. A native PUT does so even if S3 would refuse the
  * name. */
-bool restore_is_bucket_name(const char *name) MUST_CHECK;
+[[nodiscard]] bool restore_is_bucket_name(const char *name);

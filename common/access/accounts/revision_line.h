@@ -24,9 +24,9 @@ uint64_t revision_line_number(const char *text);
 void revision_line_parse(struct revision_line *revision_line, const char *text);
 void revision_line_free(struct revision_line *revision_line);
 /* Returns whether an account of the base has the same part as `line`. */
-bool revision_line_has(const struct revision_line *revision_line, const char *line,
-                       enum account_part part) MUST_CHECK;
+[[nodiscard]] bool revision_line_has(const struct revision_line *revision_line, const char *line,
+                                     enum account_part part);
 /* Appends the revision line of a mirror that has the accounts of `table`. Returns false if
  * account_line_digest() fails. */
-bool revision_line_add(struct buf *out, uint64_t revision,
-                       const struct account_table *table) MUST_CHECK;
+[[nodiscard]] bool revision_line_add(struct buf *out, uint64_t revision,
+                                     const struct account_table *table);

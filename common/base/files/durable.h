@@ -10,7 +10,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -29,29 +28,29 @@ enum { IDENTITY_SIZE = 32 }; /* The number of hex digits in an identity. */
  * Only one thread at a time may write a given name, because the temporary name is fixed. A
  * temporary file that a crash has left behind is overwritten by the next write.
  */
-enum status durable_write(int dir_fd, const char *name, const void *data, size_t len) MUST_CHECK;
+[[nodiscard]] enum status durable_write(int dir_fd, const char *name, const void *data, size_t len);
 /* Writes all bytes to an open file, without a sync. A failed write() leaves its errno. */
-enum status durable_write_all(int fd, const char *data, size_t len) MUST_CHECK;
+[[nodiscard]] enum status durable_write_all(int fd, const char *data, size_t len);
 /* Appends the content of the file `name` in dir_fd to `out`. Returns ST_NOT_FOUND if the file does
  * not exist. Returns ST_CORRUPT if `out` grows beyond 1 MiB, because none of these files is that
  * large. */
-enum status durable_read(int dir_fd, const char *name, struct buf *out) MUST_CHECK;
+[[nodiscard]] enum status durable_read(int dir_fd, const char *name, struct buf *out);
 /* Works like durable_read(), with a limit of `limit` bytes. */
-enum status durable_read_limited(int dir_fd, const char *name, size_t limit,
-                                 struct buf *out) MUST_CHECK;
+[[nodiscard]] enum status durable_read_limited(int dir_fd, const char *name, size_t limit,
+                                               struct buf *out);
 /* Creates a directory in dir_fd, and syncs dir_fd. It also succeeds if the directory, or a symbolic
  * link to one, already exists. Returns ST_IO if another kind of file has that name. */
-enum status durable_mkdir(int dir_fd, const char *name) MUST_CHECK;
+[[nodiscard]] enum status durable_mkdir(int dir_fd, const char *name);
 
 /* Locks the file `name` in dir_fd exclusively and without waiting. The file is created if
  * necessary. Returns a descriptor that holds the lock until it is closed. On failure, returns -1
  * and sets *st, which is ST_LOCKED if another process holds the lock. The kernel releases the lock
  * when the process exits, so a lock is never stale. */
-int durable_lock(int dir_fd, const char *name, enum status *st) MUST_CHECK;
+[[nodiscard]] int durable_lock(int dir_fd, const char *name, enum status *st);
 
 /* Generates a random identity of 32 hex digits and a NUL. Returns ST_IO if the kernel provides no
  * random bytes. */
-enum status durable_new_identity(char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+[[nodiscard]] enum status durable_new_identity(char id[IDENTITY_SIZE + 1]);
 
 /*
  * The following functions replace a directory with a new one that was built next to it:
@@ -64,11 +63,11 @@ enum status durable_new_identity(char id[IDENTITY_SIZE + 1]) MUST_CHECK;
  */
 
 /* Syncs every entry of `dir`, without descending into subdirectories, and then `dir` itself. */
-enum status swap_sync_files(const char *dir) MUST_CHECK;
+[[nodiscard]] enum status swap_sync_files(const char *dir);
 
 /* Syncs the directory that contains `path`, so that creations, renames and removals in that
  * directory become durable. */
-enum status swap_sync_parent(const char *path) MUST_CHECK;
+[[nodiscard]] enum status swap_sync_parent(const char *path);
 
 /*
  * Replaces the directory `dir` with the new directory `path`, and keeps the previous one under the
@@ -78,4 +77,4 @@ enum status swap_sync_parent(const char *path) MUST_CHECK;
  * exist for a moment. On failure, restores the original names, sets errno and returns false. This
  * function does not sync.
  */
-bool swap_exchange(const char *dir, const char *path, const char *old) MUST_CHECK;
+[[nodiscard]] bool swap_exchange(const char *dir, const char *path, const char *old);

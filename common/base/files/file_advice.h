@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -21,5 +20,5 @@ const char *file_advice_secret_name(const char *path);
  * and the remedy. Returns false, and appends nothing, if the file system shows no cause. `subdir`
  * is the subdirectory in which the program keeps its own files, or NULL if they are in `dir`
  * itself. */
-bool file_advice_directory(const char *dir, const char *subdir, enum status st, struct buf *cause,
-                           struct buf *remedy) MUST_CHECK;
+[[nodiscard]] bool file_advice_directory(const char *dir, const char *subdir, enum status st,
+                                         struct buf *cause, struct buf *remedy);

@@ -10,8 +10,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 enum {
@@ -44,9 +42,9 @@ void file_watch_mark(struct file_watch *watch);
  * FILE_WATCH_QUIET_MS, and are not open for writing. The first call starts to track their writers
  * (see file_writers.h), so make it early. A group with a pipe is never due, because a pipe cannot
  * be read twice. */
-bool file_watch_is_due(struct file_watch *watch) MUST_CHECK;
+[[nodiscard]] bool file_watch_is_due(struct file_watch *watch);
 
 /* Checks a reload that was requested with a signal. If a process has one of the files open for
  * writing, this function logs that, appends it to `failures`, and returns false. */
-bool file_watch_may_reload(const char *const paths[FILE_WATCH_FILES],
-                           struct buf *failures) MUST_CHECK;
+[[nodiscard]] bool file_watch_may_reload(const char *const paths[FILE_WATCH_FILES],
+                                         struct buf *failures);

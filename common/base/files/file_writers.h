@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -19,11 +18,11 @@ void file_writers_track(const char *path);
 
 /* Returns whether a process is known to have the file open for writing. It is false for anything
  * but a regular file. */
-bool file_writers_exist(const char *path) MUST_CHECK;
+[[nodiscard]] bool file_writers_exist(const char *path);
 
 enum { EDITED_FILE_MAX = 16 * 1024 * 1024 };
 #define EDITED_FILE_MAX_TEXT "16 MiB"
 
 /* Works like durable_read() with a limit of EDITED_FILE_MAX, and sets *is_finished to false if the
  * file was being written. */
-enum status file_writers_read(const char *path, struct buf *out, bool *is_finished) MUST_CHECK;
+[[nodiscard]] enum status file_writers_read(const char *path, struct buf *out, bool *is_finished);

@@ -10,8 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 /* Files up to this size have no block checksums, and are verified by their MD5 only. */
 enum { CHECKSUMS_ABOVE = 1024 * 1024 };
 
@@ -24,7 +22,7 @@ enum {
 struct block_digest;
 
 /* Starts a digest. */
-struct block_digest *block_digest_new(void) MUST_CHECK;
+[[nodiscard]] struct block_digest *block_digest_new(void);
 /* Frees the digest. Accepts NULL. */
 void block_digest_free(struct block_digest *digest);
 

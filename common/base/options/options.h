@@ -18,8 +18,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 /* The kinds of options. Each comment starts with the type of the option's `target` variable. */
 enum option_kind {
     OPTION_TEXT, /* char *: an allocated string. */
@@ -90,26 +88,26 @@ enum options_result {
  * Options may follow other arguments: argv is reordered so that the options come first, and *rest
  * is set to the index of the first other argument. Call options_free() even after a failure,
  * because some targets may have been set. */
-enum options_result options_parse(const struct option_program *program, int argc, char **argv,
-                                  int *rest) MUST_CHECK;
+[[nodiscard]] enum options_result options_parse(const struct option_program *program, int argc,
+                                                char **argv, int *rest);
 
 /* Applies the text of a config file, as --config does. `origin` names the text in error messages.
  * Returns false after printing an error. */
-bool options_config(const struct option_program *program, const char *text, size_t len,
-                    const char *origin) MUST_CHECK;
+[[nodiscard]] bool options_config(const struct option_program *program, const char *text,
+                                  size_t len, const char *origin);
 
 /* Like options_config(), for the config file of another program. It ignores the lines that name
  * none of the options, and does not affect options_was_set(). */
-bool options_config_subset(const struct option_program *program, const char *text, size_t len,
-                           const char *origin) MUST_CHECK;
+[[nodiscard]] bool options_config_subset(const struct option_program *program, const char *text,
+                                         size_t len, const char *origin);
 
 /* Returns whether the option was set by the last options_parse(), or by an options_config() since
  * then. */
-bool options_was_set(const struct option_program *program, const char *name) MUST_CHECK;
+[[nodiscard]] bool options_was_set(const struct option_program *program, const char *name);
 
 /* Treats an empty text option as not given. Returns the option, which may now be NULL. */
 char *options_drop_if_empty(char **option);
-bool options_list_has(const struct option_list *list, const char *item) MUST_CHECK;
+[[nodiscard]] bool options_list_has(const struct option_list *list, const char *item);
 /* Appends the comma-separated items in `value` to the list. */
 void options_list_add(struct option_list *list, const char *value);
 /* Frees the items and leaves an empty list. */

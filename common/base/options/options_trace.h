@@ -15,8 +15,10 @@ struct option_trace {
 };
 
 /* Works like options_parse(). */
-enum options_result options_trace_parse(const struct option_program *program, int argc, char **argv,
-                                        int *rest, const struct option_trace *trace) MUST_CHECK;
+[[nodiscard]] enum options_result options_trace_parse(const struct option_program *program,
+                                                      int argc, char **argv, int *rest,
+                                                      const struct option_trace *trace);
 /* Works like options_config_subset(), but neither checks the values nor sets the targets. */
-bool options_trace_subset(const struct option_program *program, const char *text, size_t len,
-                          const char *origin, const struct option_trace *trace) MUST_CHECK;
+[[nodiscard]] bool options_trace_subset(const struct option_program *program, const char *text,
+                                        size_t len, const char *origin,
+                                        const struct option_trace *trace);

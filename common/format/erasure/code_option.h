@@ -8,4 +8,4 @@
 
 /* Parses "K+M", or "off" as NO_CODE. Letter case, and spaces around the parts, do not matter.
  * Returns NULL on success. Otherwise returns the cause, and leaves `code` unchanged. */
-const char *code_option_parse(const char *text, struct code *code) MUST_CHECK;
+[[nodiscard]] const char *code_option_parse(const char *text, struct code *code);

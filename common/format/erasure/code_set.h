@@ -12,4 +12,4 @@ static inline code_set code_set_of(struct code code)
 }
 
 /* Removes a code from *set and returns it in *code. Returns false if the set is empty. */
-bool code_set_take(code_set *set, struct code *code) MUST_CHECK;
+[[nodiscard]] bool code_set_take(code_set *set, struct code *code);

@@ -11,27 +11,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/erasure/fragment.h"
 
 #define ALL_FILES UINT64_MAX
 
 /* Returns the files of one form. NO_CODE selects the replicas. */
-uint64_t form_files(const struct label *labels, size_t count, struct code code) MUST_CHECK;
+[[nodiscard]] uint64_t form_files(const struct label *labels, size_t count, struct code code);
 
 /* Removes the files of one form from *files, returns them, and sets *code. Returns 0 if no file is
  * left. A loop over this function visits each form once. */
-uint64_t form_next(const struct label *labels, size_t count, uint64_t *files,
-                   struct code *code) MUST_CHECK;
+[[nodiscard]] uint64_t form_next(const struct label *labels, size_t count, uint64_t *files,
+                                 struct code *code);
 
 /* Counts the replicas, or the different fragments of `code`, among `files`. */
-unsigned form_count(const struct label *labels, size_t count, uint64_t files,
-                    struct code code) MUST_CHECK;
+[[nodiscard]] unsigned form_count(const struct label *labels, size_t count, uint64_t files,
+                                  struct code code);
 
 /* Returns the strength of the strongest form among `files`, which is how many of its files must be
  * lost to make it unreadable. Each replica adds 1. K different fragments have the strength 1, and
  * each further fragment adds 1. */
-unsigned form_strength(const struct label *labels, size_t count, uint64_t files) MUST_CHECK;
+[[nodiscard]] unsigned form_strength(const struct label *labels, size_t count, uint64_t files);
 
 /* Returns true if `files` include a replica, or K different fragments of one code. */
 static inline bool form_is_readable(const struct label *labels, size_t count, uint64_t files)

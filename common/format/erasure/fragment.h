@@ -10,7 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 
 struct buf;
@@ -44,7 +43,7 @@ static inline unsigned code_fragments(struct code code)
 }
 
 /* Parses exactly "K+M", within the limits above. */
-bool code_parse(const char *text, size_t len, struct code *code) MUST_CHECK;
+[[nodiscard]] bool code_parse(const char *text, size_t len, struct code *code);
 /* Writes "K+M", or "off" for NO_CODE, and returns `text`. */
 const char *code_text(struct code code, char text[CODE_TEXT]);
 
@@ -67,7 +66,7 @@ static inline bool label_equal(struct label a, struct label b)
 }
 
 /* These convert a label to and from a text such as "2of4+2", or "replica". */
-bool label_parse(const char *text, size_t len, struct label *label) MUST_CHECK;
+[[nodiscard]] bool label_parse(const char *text, size_t len, struct label *label);
 const char *label_text(struct label label, char text[LABEL_TEXT]);
 
 /* Returns the size of a parity fragment, which is the object's size divided by K, rounded up. Data
@@ -86,6 +85,6 @@ struct manifest {
 };
 
 /* These convert a manifest to and from "K+M:SIZE:MD5:MD5...", with the object's MD5 first. */
-bool manifest_parse(const char *text, size_t len, struct manifest *manifest) MUST_CHECK;
+[[nodiscard]] bool manifest_parse(const char *text, size_t len, struct manifest *manifest);
 void manifest_encode(struct buf *out, const struct manifest *manifest);
-bool manifest_equal(const struct manifest *a, const struct manifest *b) MUST_CHECK;
+[[nodiscard]] bool manifest_equal(const struct manifest *a, const struct manifest *b);

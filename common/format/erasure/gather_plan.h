@@ -31,7 +31,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/placement/placement.h"
 
@@ -71,11 +70,11 @@ struct gather_plan {
 /* Fills in the manifest of a plan whose sources are replicas. `hash` is the MD5, or else the
  * block digest. Returns false if they cannot be gathered, because `hash` is "" or because the
  * object is empty. */
-bool gather_describe_replicas(const char hash[MD5_HEX + 1], uint64_t size,
-                              struct manifest *manifest) MUST_CHECK;
+[[nodiscard]] bool gather_describe_replicas(const char hash[MD5_HEX + 1], uint64_t size,
+                                            struct manifest *manifest);
 
 /* Returns true if the block digest stands in for the object's MD5. */
-bool gather_plan_lacks_md5(const struct gather_plan *plan) MUST_CHECK;
+[[nodiscard]] bool gather_plan_lacks_md5(const struct gather_plan *plan);
 
 /* Appends a source. It is left out if its address is too long, or if it repeats a fragment and the
  * remaining space may be needed for other fragments. */
@@ -84,7 +83,7 @@ void gather_plan_add(struct gather_plan *plan, unsigned number, const char *addr
 /* Adds the plan's parameters to a URL or a path, like the functions of url.h. */
 void gather_plan_put(struct buf *url, const struct gather_plan *plan);
 /* Parses a query, without its '?'. */
-bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan) MUST_CHECK;
+[[nodiscard]] bool gather_plan_parse(const char *query, size_t len, struct gather_plan *plan);
 
 /* Copies the MD5 from the body of a proof. Returns false if the body has none. */
-bool gather_proof_parse(const char *body, size_t len, char md5[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] bool gather_proof_parse(const char *body, size_t len, char md5[MD5_HEX + 1]);

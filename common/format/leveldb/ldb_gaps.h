@@ -14,19 +14,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct ldb_gaps;
 
-struct ldb_gaps *ldb_gaps_new(void) MUST_CHECK;
+[[nodiscard]] struct ldb_gaps *ldb_gaps_new(void);
 void ldb_gaps_free(struct ldb_gaps *gaps);
 
 /* --- For iterators --- */
 
 /* Call this just before creating an iterator, and pass the result to the next two functions. It
  * tells them which writes the iterator is certain to see. */
-uint64_t ldb_gaps_horizon(struct ldb_gaps *gaps) MUST_CHECK;
+[[nodiscard]] uint64_t ldb_gaps_horizon(struct ldb_gaps *gaps);
 /* If `key` is in a gap, replaces it with the end of that gap, and returns true. Sets `next` to the
  * start of the following gap, or empties it if there is none. */
 bool ldb_gaps_skip(struct ldb_gaps *gaps, uint64_t horizon, struct buf *key, struct buf *next);
@@ -38,7 +37,7 @@ void ldb_gaps_report(struct ldb_gaps *gaps, uint64_t horizon, const struct buf *
 /* --- For writes --- */
 
 /* These two enclose every write. If the first returns false, the write needs no other calls. */
-bool ldb_gaps_begin_write(struct ldb_gaps *gaps) MUST_CHECK;
+[[nodiscard]] bool ldb_gaps_begin_write(struct ldb_gaps *gaps);
 void ldb_gaps_end_write(struct ldb_gaps *gaps);
 /* Takes a key out of the gaps. This must be called before the key is stored. */
 void ldb_gaps_put(struct ldb_gaps *gaps, const char *key, size_t len);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/tags.h"

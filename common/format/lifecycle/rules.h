@@ -7,8 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct xml;
 
 #define LIFECYCLE_ROOT  "LifecycleConfiguration"
@@ -44,10 +42,10 @@ struct lifecycle_error {
 
 /* Reads a document, and takes ownership of it. Returns NULL, and fills in `error`, if the rules are
  * invalid. Masters read stored documents with it, so it must accept whatever it once has. */
-struct lifecycle *lifecycle_read(struct xml *root, struct lifecycle_error *error) MUST_CHECK;
+[[nodiscard]] struct lifecycle *lifecycle_read(struct xml *root, struct lifecycle_error *error);
 void lifecycle_free(struct lifecycle *lifecycle); /* Accepts NULL. */
 /* Returns whether larder accepts one <Rule>, and otherwise fills in `error`. */
-bool lifecycle_check_rule(const struct xml *element, struct lifecycle_error *error) MUST_CHECK;
+[[nodiscard]] bool lifecycle_check_rule(const struct xml *element, struct lifecycle_error *error);
 
 enum lifecycle_role {
     LIFECYCLE_CURRENT,     /* A key's current object. */
@@ -70,10 +68,11 @@ struct lifecycle_subject {
 
 /* Returns the time at which the subject expires, and sets `*rule` to the rule that decides it.
  * Returns LIFECYCLE_NEVER if no rule applies. `day_ms` is the length of a day. */
-uint64_t lifecycle_due(const struct lifecycle *lifecycle, const struct lifecycle_subject *subject,
-                       uint64_t day_ms, const struct lifecycle_rule **rule) MUST_CHECK;
+[[nodiscard]] uint64_t lifecycle_due(const struct lifecycle *lifecycle,
+                                     const struct lifecycle_subject *subject, uint64_t day_ms,
+                                     const struct lifecycle_rule **rule);
 
 /* Returns the longest prefix that all enabled rules for uploads, or all those for versions, have in
  * common. It has `*len` bytes. Returns NULL if there are no such rules. */
-const char *lifecycle_common_prefix(const struct lifecycle *lifecycle, bool uploads,
-                                    size_t *len) MUST_CHECK;
+[[nodiscard]] const char *lifecycle_common_prefix(const struct lifecycle *lifecycle, bool uploads,
+                                                  size_t *len);

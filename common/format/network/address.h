@@ -13,7 +13,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/format/placement/placement.h"
 
 enum {
@@ -42,18 +41,18 @@ struct address {
 
 /* Parses an address, ignoring spaces and tabs around it. `flags` is a combination of enum
  * address_flags. */
-const char *address_parse(struct address *address, const char *text, size_t len,
-                          unsigned flags) MUST_CHECK;
+[[nodiscard]] const char *address_parse(struct address *address, const char *text, size_t len,
+                                        unsigned flags);
 
 /* Converts "[http[s]://]HOST:PORT[/PATH]" to a volume's name, which has no scheme and no trailing
  * slash. If the text has a scheme but no port, the name gets the scheme's default port. "https://"
  * is accepted only if the process uses TLS. */
-const char *address_volume_name(const char *text, size_t len,
-                                char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
+[[nodiscard]] const char *address_volume_name(const char *text, size_t len,
+                                              char name[VOLUME_NAME_MAX + 1]);
 
 /* Parses "[HOST:]PORT" of a listening socket, and sets only `host` and `port`. This is not a URL:
  * the host may be empty, "*" or an IPv6 address without brackets, and the port may be 0. */
-const char *address_parse_listener(struct address *address, const char *text) MUST_CHECK;
+[[nodiscard]] const char *address_parse_listener(struct address *address, const char *text);
 
 /* Removes surrounding spaces and brackets from the host in --listen, in place. */
 void address_trim_host(char *host);
@@ -61,27 +60,27 @@ void address_trim_host(char *host);
 /* Returns whether two names of the form "HOST:PORT[/PATH]" are equal. The comparison ignores the
  * case of the host, and a dot at the end of the host. Names that differ only in those ways reach
  * the same server, but placement treats them as different volumes. */
-bool address_same(const char *a, const char *b) MUST_CHECK;
+[[nodiscard]] bool address_same(const char *a, const char *b);
 
 /* Returns whether `host` is "localhost", "::1", or an address in 127.0.0.0/8 written as four
  * decimal numbers. `host` has no brackets and no port. No name is resolved, so the result is false
  * for any other name or spelling of the loopback interface. */
-bool address_is_loopback(const char *host) MUST_CHECK;
+[[nodiscard]] bool address_is_loopback(const char *host);
 
 /* Returns whether `host` is "0.0.0.0" or "::". A server that listens there accepts connections on
  * all addresses, but other machines cannot use it as the server's address. */
-bool address_is_wildcard(const char *host) MUST_CHECK;
+[[nodiscard]] bool address_is_wildcard(const char *host);
 
 /* Returns the length of the host in "HOST:PORT[/PATH]". */
 size_t address_host_length(const char *address);
 /* Returns whether two such addresses have the same host, in any letter case. An empty host matches
  * nothing. */
-bool address_same_host(const char *a, const char *b) MUST_CHECK;
+[[nodiscard]] bool address_same_host(const char *a, const char *b);
 /* Returns whether such an address has this host, in any letter case. If `host` is an IPv6 address,
  * its brackets are optional. */
-bool address_has_host(const char *address, const char *host) MUST_CHECK;
+[[nodiscard]] bool address_has_host(const char *address, const char *host);
 /* Returns whether two hosts without ports are equal, in any letter case. */
-bool address_hosts_equal(const char *a, const char *b) MUST_CHECK;
+[[nodiscard]] bool address_hosts_equal(const char *a, const char *b);
 
 /* Writes "HOST:PORT", with brackets around an IPv6 address. Returns what snprintf() returns. */
 int address_format(char *out, size_t size, const char *host, unsigned port);

@@ -3,8 +3,6 @@
 
 #include <netinet/in.h>
 
-#include "common/base/attr.h"
-
 /* An IPv4 network is stored as a mapped one, so 10.0.0.0/8 is the same as ::ffff:10.0.0.0/104. */
 struct network {
     struct in6_addr address;
@@ -12,6 +10,6 @@ struct network {
 };
 
 /* Parses "ADDRESS" or "ADDRESS/BITS". */
-bool network_parse(const char *text, struct network *network) MUST_CHECK;
+[[nodiscard]] bool network_parse(const char *text, struct network *network);
 /* No IPv6 network, not even ::/0, contains an IPv4 address. */
-bool network_contains(const struct network *network, const struct in6_addr *address) MUST_CHECK;
+[[nodiscard]] bool network_contains(const struct network *network, const struct in6_addr *address);

@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 /* The name and the value point into the query. They are not decoded and not NUL-terminated. */
 struct parameter {
     const char *name, *value;
@@ -16,4 +14,5 @@ struct parameter {
 
 /* Reads the parameter at offset `*at`, which starts at 0, and advances the offset. Empty parameters
  * ("a&&b") are skipped. Returns false at the end of the query. */
-bool query_next(const char *query, size_t len, size_t *at, struct parameter *parameter) MUST_CHECK;
+[[nodiscard]] bool query_next(const char *query, size_t len, size_t *at,
+                              struct parameter *parameter);

@@ -1,8 +1,6 @@
 /* Lets the command lines of the master and of `larder rebuild` separate volumes with spaces. */
 #pragma once
 
-#include "common/base/attr.h"
-
 /* Returns a copy of the arguments in which "-v URL URL" has become "-v URL -v URL". Updates `argc`.
  * The caller frees the array, but not its strings. */
-char **volumes_option_repeat(int *argc, char **argv) MUST_CHECK;
+[[nodiscard]] char **volumes_option_repeat(int *argc, char **argv);

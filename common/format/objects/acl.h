@@ -10,8 +10,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 #define ACL_EVERYONE      "*all"
@@ -53,11 +51,11 @@ void acl_add(struct buf *out, enum acl_permission permission, enum acl_grantee g
              const char *name);
 
 /* Decodes the owner's name. Returns false if there is no ACL, or if the name is malformed. */
-bool acl_owner(struct acl acl, char owner[ACL_NAME_SIZE]) MUST_CHECK;
+[[nodiscard]] bool acl_owner(struct acl acl, char owner[ACL_NAME_SIZE]);
 /* Reads the grant at offset `*at`, which starts at 0, and advances the offset. Returns false after
  * the last grant, and at a malformed one. */
-bool acl_next(struct acl acl, size_t *at, struct acl_grant *grant) MUST_CHECK;
-bool acl_is_valid(struct acl acl) MUST_CHECK;
+[[nodiscard]] bool acl_next(struct acl acl, size_t *at, struct acl_grant *grant);
+[[nodiscard]] bool acl_is_valid(struct acl acl);
 
 /* Returns the permissions that the ACL grants to an account, or to an unsigned request if `account`
  * is NULL. Grants to groups count only if `groups` is set. Grants to the owner never count, so that

@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 /* With "inline", a browser still shows the types that it can show (RFC 6266). */
 #define DOWNLOAD_NAME_PREFIX "inline; filename*=UTF-8''"
 
@@ -19,5 +17,5 @@ enum {
 /* Writes the header's value for the percent-encoded path of a request to a volume server. The name
  * is the last component of the key, with '_' for each byte that is not valid UTF-8. Returns false
  * if the path does not encode a key, or if the key ends in '/'. */
-bool download_name_header(char value[DOWNLOAD_NAME_HEADER], const char *path,
-                          size_t len) MUST_CHECK;
+[[nodiscard]] bool download_name_header(char value[DOWNLOAD_NAME_HEADER], const char *path,
+                                        size_t len);

@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 enum {
@@ -36,7 +35,7 @@ static inline bool key_is_admin(const char *bytes, size_t len)
 #define KEY_INTERNAL "/admin/s3/"
 #define KEY_UPLOADS  KEY_INTERNAL "u" /* The prefix of the keys of open multipart uploads. */
 #define KEY_PARTS    KEY_INTERNAL "p" /* The prefix of the keys of their parts. */
-bool key_is_internal(const char *bytes, size_t len) MUST_CHECK;
+[[nodiscard]] bool key_is_internal(const char *bytes, size_t len);
 
 /* Compares two byte strings in the order of the index. The result has the same meaning as that of
  * memcmp(). */
@@ -55,10 +54,10 @@ struct key {
 
 /* Decodes the path of a request, without its query, into a key. Returns ST_URI_TOO_LONG if the key
  * is too long. Returns ST_BAD_REQUEST if an escape is malformed or the key is otherwise invalid. */
-enum status key_from_path(struct key *key, const char *path, size_t len) MUST_CHECK;
+[[nodiscard]] enum status key_from_path(struct key *key, const char *path, size_t len);
 
 /* Makes a key from bytes that are not encoded. It returns the same errors as key_from_path(). */
-enum status key_from_bytes(struct key *key, const void *bytes, size_t len) MUST_CHECK;
+[[nodiscard]] enum status key_from_bytes(struct key *key, const void *bytes, size_t len);
 
 /* Appends the bytes in percent-encoded form. Everything except '/' and the unreserved characters of
  * RFC 3986 becomes %XX, so the result contains no CR, LF, space or quote. */
@@ -67,9 +66,9 @@ void key_encode(struct buf *out, const void *bytes, size_t len);
 /* Decodes percent escapes into `to`, and returns the decoded length. The result is not
  * NUL-terminated and may contain NULs. Returns -1 if an escape is malformed or the result is longer
  * than `max`. */
-long key_decode(char *to, size_t max, const char *from, size_t len) MUST_CHECK;
+[[nodiscard]] long key_decode(char *to, size_t max, const char *from, size_t len);
 /* Decodes a string. Returns false if an escape is malformed or stands for a NUL. */
-bool key_decode_in_place(char *text) MUST_CHECK;
+[[nodiscard]] bool key_decode_in_place(char *text);
 
 /*
  * Decodes the value of the first query parameter called `name` into `to`, adds a NUL, and returns
@@ -79,6 +78,6 @@ bool key_decode_in_place(char *text) MUST_CHECK;
  * Returns -1 if the parameter is absent. Returns -2 if an escape is malformed, if the value and its
  * NUL do not fit in `max` bytes, or if the encoded value is longer than 4 KiB.
  */
-long key_query(const char *query, size_t len, const char *name, char *to, size_t max) MUST_CHECK;
+[[nodiscard]] long key_query(const char *query, size_t len, const char *name, char *to, size_t max);
 /* Returns whether the query has the parameter, even if its value is missing or malformed. */
-bool key_query_has(const char *query, size_t len, const char *name) MUST_CHECK;
+[[nodiscard]] bool key_query_has(const char *query, size_t len, const char *name);

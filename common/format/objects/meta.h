@@ -13,8 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 #define META_TYPE_DEFAULT "application/octet-stream" /* The default Content-Type. */
@@ -34,10 +32,10 @@ void meta_encode(struct buf *out, const struct meta *meta, uint64_t generation, 
 void meta_add_type(struct buf *headers, const char *type);
 /* Decodes `text`, into which `meta` then points. Returns false if the text is invalid or describes
  * a different version. */
-bool meta_decode(struct meta *meta, const char *text, uint64_t generation,
-                 const char *md5) MUST_CHECK;
+[[nodiscard]] bool meta_decode(struct meta *meta, const char *text, uint64_t generation,
+                               const char *md5);
 /* Returns the size in `len` bytes of encoded metadata, whichever version it describes. Returns 0 if
  * the text is invalid. */
-int64_t meta_size(const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] int64_t meta_size(const char *text, size_t len);
 /* Writes the object's ETag, including the quotes. */
 void meta_etag(const struct meta *meta, const char *md5, char etag[META_ETAG]);

@@ -15,7 +15,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/status.h"
 #include "common/format/objects/meta.h"
@@ -45,9 +44,9 @@ void meta_votes_free(struct meta_votes *votes);
 
 /* Sets `meta`, whose headers then point into `text`, for the version that `rec` describes. Returns
  * ST_NOT_FOUND if there are no votes. */
-enum status meta_votes_count(const struct meta_votes *votes, const struct record *rec,
-                             struct buf *text, struct meta *meta,
-                             enum meta_verdict *verdict) MUST_CHECK;
+[[nodiscard]] enum status meta_votes_count(const struct meta_votes *votes, const struct record *rec,
+                                           struct buf *text, struct meta *meta,
+                                           enum meta_verdict *verdict);
 
 /* Puts a legal hold on a version whose lock is not certain. `meta` and `text` come from
  * meta_votes_count(). */

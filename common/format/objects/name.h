@@ -27,7 +27,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/objects/key.h"
@@ -54,17 +53,17 @@ static inline bool naming_is_null(enum naming naming)
 /* These convert a naming to and from the word that records and JSON use for it: "larder", "mkv",
  * "version", "marker" or "null-marker". */
 const char *naming_text(enum naming naming);
-bool naming_parse(const char *word, enum naming *naming) MUST_CHECK;
+[[nodiscard]] bool naming_parse(const char *word, enum naming *naming);
 
 /* Appends the path of one generation of the key, relative to the replica location and starting with
  * "/aa/". Generation 0 has no suffix. The path is not percent-encoded, and may contain '+' and '='.
  * Returns ST_INTERNAL if the MD5 could not be computed. */
-enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
-                      enum naming naming, struct label label) MUST_CHECK;
+[[nodiscard]] enum status name_path(struct buf *out, const struct key *key, uint64_t generation,
+                                    enum naming naming, struct label label);
 
 /* These are the two steps of name_path(), for callers that reuse the MD5. name_dirs() computes aa
  * and bb, and name_path_in() appends the path. They cannot name the tombstone of a version. */
-enum status name_dirs(const struct key *key, unsigned char dirs[2]) MUST_CHECK;
+[[nodiscard]] enum status name_dirs(const struct key *key, unsigned char dirs[2]);
 void name_path_in(struct buf *out, const unsigned char dirs[2], const struct key *key,
                   uint64_t generation, enum naming naming, struct label label);
 
@@ -87,5 +86,6 @@ bool name_is_same_in_both(const struct key *key);
  * bb. Returns ST_INTERNAL if the MD5 could not be computed, in which case the file may well belong
  * to a key.
  */
-enum status name_parse(const char *path, size_t len, struct key *key, uint64_t *generation,
-                       enum naming *naming, struct label *label) MUST_CHECK;
+[[nodiscard]] enum status name_parse(const char *path, size_t len, struct key *key,
+                                     uint64_t *generation, enum naming *naming,
+                                     struct label *label);

@@ -8,8 +8,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 #define PROPERTY_TAGS       "Larder-Tags"       /* The value is a tag set (tags.h). */
@@ -46,10 +44,10 @@ enum retention_mode retention_mode_of(const char *name);
 /* Writes the value of PROPERTY_RETENTION, which is "" for RETENTION_NONE, and returns `text`. */
 const char *retention_encode(const struct retention *retention, char text[RETENTION_TEXT]);
 /* Returns whether `old` may be replaced by `next` at `now_ms`. `bypass` overrides governance. */
-bool retention_may_change(const struct retention *old, const struct retention *next,
-                          uint64_t now_ms, bool bypass) MUST_CHECK;
+[[nodiscard]] bool retention_may_change(const struct retention *old, const struct retention *next,
+                                        uint64_t now_ms, bool bypass);
 
 /* Reads the lock from stored headers. Returns false if one of its lines is malformed. */
-bool object_lock_read(struct object_lock *lock, const char *lines) MUST_CHECK;
+[[nodiscard]] bool object_lock_read(struct object_lock *lock, const char *lines);
 /* Returns why the lock forbids deleting its version at `now_ms`, or NULL if it does not. */
 const char *object_lock_refusal(const struct object_lock *lock, uint64_t now_ms, bool bypass);

@@ -25,7 +25,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/erasure/form.h"
@@ -80,7 +79,7 @@ static inline struct object_file replica_at(const char *location)
     return (struct object_file){location, REPLICA_LABEL};
 }
 
-bool object_file_equal(struct object_file a, struct object_file b) MUST_CHECK;
+[[nodiscard]] bool object_file_equal(struct object_file a, struct object_file b);
 
 /* Identifies a file of any version, which may or may not exist. */
 struct garbage_entry {
@@ -184,8 +183,8 @@ void record_free(struct record *rec);
  *
  * Returns ST_CORRUPT if the text is invalid, and leaves the record empty.
  */
-enum status record_decode(struct record *rec, const char *value, size_t value_len, const char *work,
-                          size_t work_len) MUST_CHECK;
+[[nodiscard]] enum status record_decode(struct record *rec, const char *value, size_t value_len,
+                                        const char *work, size_t work_len);
 
 /* A read-only view of a key's current version, without its manifests. It needs no allocation. */
 struct record_view {
@@ -202,24 +201,24 @@ struct record_view {
 
 /* Decodes the entry KEY in place, by writing NULs into `value`. The buffer must have space for len
  * + 1 bytes, and must outlive the view. Returns ST_CORRUPT if the text is invalid. */
-enum status record_view_decode(struct record_view *view, char *value, size_t len) MUST_CHECK;
+[[nodiscard]] enum status record_view_decode(struct record_view *view, char *value, size_t len);
 
 /* Appends the value of the entry KEY to `out`. Returns false, and appends nothing, unless the
  * record is LIVE or UNLINKED. `key` is needed to decide whether minikeyvalue's format can be used.
  */
-bool record_encode(const struct record *rec, const struct key *key, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool record_encode(const struct record *rec, const struct key *key, struct buf *out);
 
 /* Appends the value of the entry "!w" KEY to `out`. Returns false if the key has no work, in which
  * case that entry must be removed. */
-bool record_encode_work(const struct record *rec, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool record_encode_work(const struct record *rec, struct buf *out);
 
 /* Returns the invariants that the record violates, with bit N set for invariant N, or 0 if they all
  * hold. Does not allocate. */
-unsigned record_violations(const struct record *rec, const struct key *key) MUST_CHECK;
+[[nodiscard]] unsigned record_violations(const struct record *rec, const struct key *key);
 
 /* Returns true if the record may be stored, which means that it has no violations other than
  * inherited ones. Otherwise logs an error for each new violation and returns false. */
-bool record_check(const struct record *rec, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool record_check(const struct record *rec, const struct key *key);
 
 /* Changes the record's state, and asserts that the transition is allowed. */
 void record_move(struct record *rec, enum key_state to);
@@ -246,7 +245,7 @@ static inline bool record_lacks_tombstone_file(const struct record *rec)
 
 /* Returns true if this garbage belongs to a write that was not completed, and that no later write
  * or deletion has superseded. */
-bool record_is_intent(const struct record *rec, const struct garbage_entry *file) MUST_CHECK;
+[[nodiscard]] bool record_is_intent(const struct record *rec, const struct garbage_entry *file);
 
 /* Returns the generation for a new version. That is 0 if the key is absent. Otherwise it is higher
  * than every generation in the record, and at least `now_ms`. The time is used because an index
@@ -256,11 +255,11 @@ uint64_t record_next_generation(const struct record *rec, uint64_t now_ms);
 
 /* Replaces the current files with copies of `files`, and clears `bad`. The manifests stay. Returns
  * ST_TOO_LARGE if `count` exceeds RECORD_REPLICAS_MAX. */
-enum status record_set_files(struct record *rec, const struct object_file *files,
-                             size_t count) MUST_CHECK;
+[[nodiscard]] enum status record_set_files(struct record *rec, const struct object_file *files,
+                                           size_t count);
 /* Does the same with replicas at `locations`, but also clears the manifests. */
-enum status record_set_replicas(struct record *rec, const char *const *locations,
-                                size_t count) MUST_CHECK;
+[[nodiscard]] enum status record_set_replicas(struct record *rec, const char *const *locations,
+                                              size_t count);
 /* Removes the current files and the manifests, and clears `bad`. */
 void record_clear_files(struct record *rec);
 /* Replaces the current files and the manifests with those of another record, and clears `bad`. */
@@ -270,18 +269,18 @@ void record_copy_version(struct record *to, const struct record *from);
 
 /* Appends a copy of `file` to the current files, without checking for duplicates. Returns
  * ST_TOO_LARGE if the list is full. */
-enum status record_add_file(struct record *rec, struct object_file file) MUST_CHECK;
+[[nodiscard]] enum status record_add_file(struct record *rec, struct object_file file);
 
 /* Returns the manifest for a code, or NULL. Fragments lack one only if a rebuild found all of them
  * without their attributes. */
-const struct manifest *record_manifest(const struct record *rec, struct code code) MUST_CHECK;
+[[nodiscard]] const struct manifest *record_manifest(const struct record *rec, struct code code);
 /* Sets the manifest for its code. It is stored only while a current file has that code. */
 void record_set_manifest(struct record *rec, const struct manifest *manifest);
 /* Returns the MD5 that the current version's file with this label must have, or "" if unknown. */
-const char *record_file_md5(const struct record *rec, struct label label) MUST_CHECK;
+[[nodiscard]] const char *record_file_md5(const struct record *rec, struct label label);
 /* Returns true if this is the name that the current version gives to a file with that label. */
-bool record_names_file(const struct record *rec, const struct key *key, uint64_t generation,
-                       enum naming naming, struct label label) MUST_CHECK;
+[[nodiscard]] bool record_names_file(const struct record *rec, const struct key *key,
+                                     uint64_t generation, enum naming naming, struct label label);
 
 /* Adds a file to the garbage list, for immediate removal. Does nothing if the list already has this
  * file. One location can have generation 0 under two namings. */
@@ -294,7 +293,7 @@ void record_add_late_garbage(struct record *rec, uint64_t generation, enum namin
 /* Returns true if the file may be removed at `now`, in Unix milliseconds. No file has to be kept
  * for more than a day or so. A time that is further away was set by a clock that was ahead, and
  * counts as past. The exception is UINT64_MAX, which is never due. */
-bool garbage_is_due(const struct garbage_entry *file, uint64_t now) MUST_CHECK;
+[[nodiscard]] bool garbage_is_due(const struct garbage_entry *file, uint64_t now);
 /*
  * Returns true if the janitor has something to remove at `now`, in Unix milliseconds. Only the work
  * entry needs to have been decoded.
@@ -304,7 +303,7 @@ bool garbage_is_due(const struct garbage_entry *file, uint64_t now) MUST_CHECK;
  * - Otherwise the result is true. What remains to be removed is then a tombstone and its files, or
  *   an empty work entry.
  */
-bool record_has_due(const struct record *rec, uint64_t now) MUST_CHECK;
+[[nodiscard]] bool record_has_due(const struct record *rec, uint64_t now);
 /* Records that a location has an up-to-date tombstone file, and removes it from the maybes. */
 void record_add_holder(struct record *rec, const char *location);
 
@@ -324,7 +323,7 @@ uint64_t record_file_bit(const struct record *rec, struct object_file file);
 uint64_t record_bad_bits(const struct record *rec);
 /* Returns true if the record has a version, which cannot be read without missing or corrupt
  * files. */
-bool record_is_lost(const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool record_is_lost(const struct record *rec);
 /* Returns true if `loss_acknowledged` is set and still applies. It needs both entries. */
 static inline bool record_is_acknowledged_loss(const struct record *rec)
 {
@@ -338,7 +337,7 @@ bool bad_replicas_equal(struct bad_replicas a, struct bad_replicas b);
  * followed by a fragment's label and a newline. The bits in struct bad_replicas are positions in
  * `locations`, so they are valid only as long as the fingerprint stays the same. Returns ST_OK or
  * ST_INTERNAL. */
-enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] enum status record_fingerprint(const struct record *rec, char hex[MD5_HEX + 1]);
 
 /* Returns true if the object's MD5 is not known yet, but will be. */
 static inline bool record_awaits_md5(const struct record *rec)

@@ -12,7 +12,7 @@
 #include "common/format/objects/meta.h"
 
 /* Adds a size to `match`, which is empty, "*" or one quoted tag. Returns false for other text. */
-bool size_tag_add(struct buf *match, uint64_t size) MUST_CHECK;
+[[nodiscard]] bool size_tag_add(struct buf *match, uint64_t size);
 /* Returns false unless `match` is a size tag. Otherwise sets `size`, and writes the remaining
  * condition to `rest`: a quoted tag or "*". `match` may be NULL. */
-bool size_tag_split(const char *match, uint64_t *size, char rest[META_ETAG]) MUST_CHECK;
+[[nodiscard]] bool size_tag_split(const char *match, uint64_t *size, char rest[META_ETAG]);

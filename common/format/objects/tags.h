@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* S3's limits. It measures keys and values in UTF-16 code units, each of which takes up to three
@@ -24,16 +22,17 @@ struct tag {
 };
 
 /* Returns NULL if the tag is valid, and otherwise a message for the client. */
-const char *tag_refusal(const char *key, const char *value) MUST_CHECK;
+[[nodiscard]] const char *tag_refusal(const char *key, const char *value);
 /* Adds a tag to the set in `tags`, which may hold `limit` tags. Returns NULL, or a message for the
  * client if the tag is invalid, repeated or one too many. */
-const char *tags_add(struct buf *tags, const char *key, const char *value, size_t limit) MUST_CHECK;
+[[nodiscard]] const char *tags_add(struct buf *tags, const char *key, const char *value,
+                                   size_t limit);
 /* Adds the tags of an x-amz-tagging header, and returns what tags_add() does. */
-const char *tags_add_header(struct buf *tags, const char *header) MUST_CHECK;
+[[nodiscard]] const char *tags_add_header(struct buf *tags, const char *header);
 /* Decodes the tag at the offset `*at`, which starts at 0, and advances the offset. Returns false at
  * the end, or if the text is malformed. */
-bool tags_next(const char *tags, size_t len, size_t *at, struct tag *tag) MUST_CHECK;
+[[nodiscard]] bool tags_next(const char *tags, size_t len, size_t *at, struct tag *tag);
 
 /* These two examine the tags among an object's stored headers. */
-size_t tags_count(const char *lines) MUST_CHECK;
-bool tags_have(const char *lines, const char *key, const char *value) MUST_CHECK;
+[[nodiscard]] size_t tags_count(const char *lines);
+[[nodiscard]] bool tags_have(const char *lines, const char *key, const char *value);

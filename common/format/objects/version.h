@@ -20,7 +20,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/name.h"
@@ -49,7 +48,7 @@ struct version_id {
 /* Returns the ID of the version whose record or file has this generation and naming. */
 struct version_id version_id_of(uint64_t generation, enum naming naming);
 /* Parses a version ID. Returns false unless version_id_text() could have written the text. */
-bool version_id_parse(struct version_id *id, const char *text) MUST_CHECK;
+[[nodiscard]] bool version_id_parse(struct version_id *id, const char *text);
 /* Writes the ID, or "" for VERSION_NONE, and returns `text`. */
 const char *version_id_text(struct version_id id, char text[VERSION_ID_TEXT]);
 
@@ -60,11 +59,11 @@ static inline bool version_id_equal(struct version_id a, struct version_id b)
 
 /* Builds the history key for `id`, which must not be VERSION_NONE. `to` may be `key`. Returns
  * ST_URI_TOO_LONG if the result does not fit, which happens only if `key` is internal. */
-enum status version_key(struct key *to, const struct key *key, struct version_id id) MUST_CHECK;
+[[nodiscard]] enum status version_key(struct key *to, const struct key *key, struct version_id id);
 /* Builds the key of the sidecar of the version with this generation, which may be the null version
  * or an object in a bucket without versioning. */
-enum status version_sidecar_key(struct key *to, const struct key *key,
-                                uint64_t generation) MUST_CHECK;
+[[nodiscard]] enum status version_sidecar_key(struct key *to, const struct key *key,
+                                              uint64_t generation);
 
 /* The parts of a history key. */
 struct version_parts {

@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"
@@ -37,14 +36,15 @@ struct location {
  * The ranking depends only on the names, and not on their order in the list. All masters therefore
  * compute the same ranking, and a new volume takes over only the keys for which it ranks high.
  */
-enum status placement_rank(const struct key *key, const char *const *volumes, size_t count,
-                           unsigned subvolumes, struct location *locations) MUST_CHECK;
+[[nodiscard]] enum status placement_rank(const struct key *key, const char *const *volumes,
+                                         size_t count, unsigned subvolumes,
+                                         struct location *locations);
 /* Like placement_rank(), with each volume's effective weight (shares.h) in `weights`. A volume
  * ranks first for a share of the keys that is proportional to its weight. If the weights are equal,
  * or `weights` is NULL, the result is that of placement_rank(). */
-enum status placement_rank_weighted(const struct key *key, const char *const *volumes,
-                                    const uint64_t *weights, size_t count, unsigned subvolumes,
-                                    struct location *locations) MUST_CHECK;
+[[nodiscard]] enum status placement_rank_weighted(const struct key *key, const char *const *volumes,
+                                                  const uint64_t *weights, size_t count,
+                                                  unsigned subvolumes, struct location *locations);
 
 /* What decides a volume's rank for a key. The lower cost wins, and then the higher score. */
 struct placement_rating {
@@ -74,12 +74,12 @@ struct placement_best {
 /* Adds a volume to `best` if it ranks high enough, without allocating memory. Before the first
  * call, zero `best` and set its `limit`. The name must outlive `best`. Returns ST_INTERNAL if the
  * MD5 could not be computed. */
-enum status placement_offer(struct placement_best *best, const struct key *key,
-                            const struct placement_volume *volume) MUST_CHECK;
+[[nodiscard]] enum status placement_offer(struct placement_best *best, const struct key *key,
+                                          const struct placement_volume *volume);
 /* Returns whether `location` is the replica location of entry `i` in `best`. */
-bool placement_matches(const struct placement_best *best, size_t i, unsigned subvolumes,
-                       const char *location) MUST_CHECK;
+[[nodiscard]] bool placement_matches(const struct placement_best *best, size_t i,
+                                     unsigned subvolumes, const char *location);
 
 /* Works like address_volume_name(), but returns a status: ST_OK or ST_BAD_REQUEST. */
-enum status placement_volume_name(const char *text, size_t len,
-                                  char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
+[[nodiscard]] enum status placement_volume_name(const char *text, size_t len,
+                                                char name[VOLUME_NAME_MAX + 1]);

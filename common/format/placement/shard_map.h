@@ -19,7 +19,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/base/release.h"
 #include "common/format/objects/key.h"
@@ -90,12 +89,12 @@ struct shard_map {
 
 /* These functions allocate an empty map, or a copy of `map`, with space for `capacity` shards. Free
  * a map with free(). */
-struct shard_map *shard_map_new(size_t capacity) MUST_CHECK;
-struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity) MUST_CHECK;
+[[nodiscard]] struct shard_map *shard_map_new(size_t capacity);
+[[nodiscard]] struct shard_map *shard_map_copy(const struct shard_map *map, size_t capacity);
 
 void shard_map_write(const struct shard_map *map, struct buf *out);
 /* Parses a map. Returns NULL if the JSON is not a valid map. */
-struct shard_map *shard_map_read(const struct json *json) MUST_CHECK;
+[[nodiscard]] struct shard_map *shard_map_read(const struct json *json);
 
 /* Returns the shard with this name, or NULL if there is none. As with strchr(), the caller must not
  * modify the result if the map is constant. */
@@ -124,8 +123,8 @@ static inline bool shard_map_receives(const struct shard_map *map, unsigned shar
 
 /* These functions return true if this shard has no more keys to send, or to receive, in the current
  * move. */
-bool shard_map_sent_all(const struct shard_map *map) MUST_CHECK;
-bool shard_map_received_all(const struct shard_map *map) MUST_CHECK;
+[[nodiscard]] bool shard_map_sent_all(const struct shard_map *map);
+[[nodiscard]] bool shard_map_received_all(const struct shard_map *map);
 
 /* Starts version `number` of the shard list, and resets all positions because no key has moved
  * under it yet. */
@@ -141,7 +140,7 @@ const char *shard_position_of(const char *key, size_t *len);
  * exceed KEY_CAPACITY. */
 void shard_position_after(char to[SHARD_POSITION], const char *key, size_t len);
 
-bool shard_is_before(const char *key, size_t len, const char *position) MUST_CHECK;
+[[nodiscard]] bool shard_is_before(const char *key, size_t len, const char *position);
 
 /* The owners of a key before and after the current move. The owner is the shard with the highest
  * score, which is MD5(key + name). A history key belongs to the owner of its object. */
@@ -167,13 +166,13 @@ static inline bool shard_map_holds(const struct shard_map *map, const char *key,
 
 /* Returns true if the key moves to this shard, and some of its history keys may not have arrived. A
  * long history spans several batches. Returns false if `key` is itself a history key. */
-bool shard_map_awaits_history(const struct shard_map *map, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool shard_map_awaits_history(const struct shard_map *map, const struct key *key);
 
 /* --- addresses --- */
 
-bool shard_has_master(const struct shard *shard, const char *address) MUST_CHECK;
+[[nodiscard]] bool shard_has_master(const struct shard *shard, const char *address);
 /* Copies the address of the shard's i-th master. Returns false if the shard has no such master. */
-bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRESS]) MUST_CHECK;
+[[nodiscard]] bool shard_master(const struct shard *shard, size_t i, char address[SHARD_ADDRESS]);
 /* Records the address of one of the shard's masters. `group` says whether the shard is a master
  * cluster. If it is not, the address replaces all others. If it is, a new address goes first, and
  * the oldest is dropped if the list is full. */
@@ -207,7 +206,7 @@ struct shard_report {
 void shard_report_write(const struct shard_report *report, struct buf *out);
 /* Parses a report. The caller must free report->map. Returns false, with a NULL map, if the report
  * is invalid. */
-bool shard_report_read(struct shard_report *report, const struct json *json) MUST_CHECK;
+[[nodiscard]] bool shard_report_read(struct shard_report *report, const struct json *json);
 
 /* The parts of a peer's report that concern this shard. */
 struct peer_status {
@@ -229,5 +228,5 @@ void peer_status_from_report(struct peer_status *news, const struct shard_report
  * Every other shard must report the current shard list and this shard's new incarnation. A shard
  * that sends keys to this one must also not be stale.
  */
-unsigned shard_map_recover_positions(struct shard_map *map,
-                                     const struct peer_status *news) MUST_CHECK;
+[[nodiscard]] unsigned shard_map_recover_positions(struct shard_map *map,
+                                                   const struct peer_status *news);

@@ -121,5 +121,5 @@ void zoning_read(struct zoning *zoning, const struct json *object)
     uint64_t weight = (uint64_t)json_int(json_member(object, "weight_millionths"), 0);
     *zoning = (struct zoning){.weight = weight <= weight_max ? weight : 0};
     if (zone)
-        (void)!zoning_parse_zone(zoning, zone);
+        (void)zoning_parse_zone(zoning, zone);
 }

@@ -6,8 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -26,8 +24,8 @@ struct zoning {
 /* Each of these parses one member, and leaves the other unchanged. They return NULL on success.
  * Otherwise they change nothing, and return a phrase such as "is too long", which the caller can
  * print after the quoted text. An empty zone is valid, and means that there is none. */
-const char *zoning_parse_zone(struct zoning *zoning, const char *text) MUST_CHECK;
-const char *zoning_parse_weight(struct zoning *zoning, const char *text) MUST_CHECK;
+[[nodiscard]] const char *zoning_parse_zone(struct zoning *zoning, const char *text);
+[[nodiscard]] const char *zoning_parse_weight(struct zoning *zoning, const char *text);
 
 /* Returns the weight in millionths, with the default applied. */
 uint64_t zoning_weight(const struct zoning *zoning);
@@ -37,7 +35,7 @@ const char *zoning_weight_text(const struct zoning *zoning, char text[WEIGHT_TEX
 /* Copies the members that are set in `from`, and returns true if that changed `to`. */
 bool zoning_merge(struct zoning *to, const struct zoning *from);
 /* Returns true if both have the same effect on placement. */
-bool zoning_equal(const struct zoning *a, const struct zoning *b) MUST_CHECK;
+[[nodiscard]] bool zoning_equal(const struct zoning *a, const struct zoning *b);
 
 /* Adds the members "zone" and "weight_millionths" to an open JSON object, each only if it
  * is set. zoning_read() reads them from an object, and zeroes those that are missing or invalid. */

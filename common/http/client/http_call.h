@@ -63,10 +63,10 @@ static inline uint64_t earlier_deadline(uint64_t a_ms, uint64_t b_ms)
 
 /* Returns true, and records the reason, if the server requires TLS or rejects our signature. Such a
  * server has not processed the request, so the call ends with ST_UNAVAILABLE. */
-bool http_call_is_rejected(struct http_call *call) MUST_CHECK;
+[[nodiscard]] bool http_call_is_rejected(struct http_call *call);
 /* Passes part of the response body to the caller's `write` function, or stores it if there is none.
  * An error means that the call must end with that status. */
-enum status http_call_deliver(struct http_call *call, const char *data, size_t len) MUST_CHECK;
+[[nodiscard]] enum status http_call_deliver(struct http_call *call, const char *data, size_t len);
 /* Calls `done` and frees the call, which must not have a batch or a transfer. */
 void http_call_finish(struct http_call *call, enum status st);
 
@@ -74,7 +74,7 @@ void http_call_finish(struct http_call *call, enum status st);
 
 /* Adds the call to a batch for the URL. The batch later finishes the call or starts a transfer for
  * it. Returns false if the call cannot be sent in a batch. */
-bool http_batch_add(struct http_call *call, const char *url) MUST_CHECK;
+[[nodiscard]] bool http_batch_add(struct http_call *call, const char *url);
 /* Takes the call out of its batch. The request may still reach the server. */
 void http_batch_remove(struct http_call *call);
 /* Aborts all batches and detaches their calls. */
@@ -83,7 +83,7 @@ void http_batches_free(struct http_client *client);
 /* --- http_transfer.c --- */
 
 /* Creates the libcurl state of a client. Returns NULL if libcurl cannot be set up. */
-struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
+[[nodiscard]] struct http_transfers *http_transfers_new(struct loop *loop, unsigned max_idle);
 /* Frees the libcurl state. All transfers must have ended. `all` may be NULL. */
 void http_transfers_free(struct http_transfers *all);
 
@@ -91,6 +91,6 @@ void http_transfers_free(struct http_transfers *all);
 void http_transfer_start(struct http_call *call);
 void http_transfer_resume(struct http_transfer *transfer);
 /* Returns true if the server's machine has acknowledged the whole request. */
-bool http_transfer_has_reached_server(const struct http_transfer *transfer) MUST_CHECK;
+[[nodiscard]] bool http_transfer_has_reached_server(const struct http_transfer *transfer);
 /* Aborts the transfer and detaches it from its call. */
 void http_transfer_cancel(struct http_transfer *transfer);

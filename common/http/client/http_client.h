@@ -9,7 +9,6 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
 
@@ -164,7 +163,7 @@ void http_client_limit_receive_buffers(void);
 
 /* Creates a client that keeps at most `max_idle` idle connections. Returns NULL if libcurl cannot
  * be set up, for example because descriptors have run out. */
-struct http_client *http_client_new(struct loop *loop, unsigned max_idle) MUST_CHECK;
+[[nodiscard]] struct http_client *http_client_new(struct loop *loop, unsigned max_idle);
 /* Cancels all calls in progress and frees the client. `client` may be NULL. */
 void http_client_free(struct http_client *client);
 

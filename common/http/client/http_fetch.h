@@ -7,7 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/http/client/http_client.h"
 
@@ -16,7 +15,7 @@ struct http_fetcher;
 enum { HTTP_FETCH_BODY_MAX = 256 * 1024 * 1024 };
 
 /* Creates a fetcher. Returns NULL if file descriptors run out. */
-struct http_fetcher *http_fetcher_new(void) MUST_CHECK;
+[[nodiscard]] struct http_fetcher *http_fetcher_new(void);
 /* Closes the connections and frees the fetcher. `fetcher` may be NULL. */
 void http_fetcher_free(struct http_fetcher *fetcher);
 
@@ -28,7 +27,8 @@ void http_fetcher_free(struct http_fetcher *fetcher);
  * the body is stored, and the call fails with ST_PEER if it reaches HTTP_FETCH_BODY_MAX bytes.
  * Without `timeout_ms` or `stall_ms`, the call may block forever.
  */
-enum status http_fetch(struct http_fetcher *fetcher, const struct http_call_spec *spec) MUST_CHECK;
+[[nodiscard]] enum status http_fetch(struct http_fetcher *fetcher,
+                                     const struct http_call_spec *spec);
 /* Ends the call in progress with ST_CLOSED. Any thread may call this function. Later calls fail in
  * the same way, until the fetcher's own thread calls http_fetcher_resume(). */
 void http_fetcher_interrupt(struct http_fetcher *fetcher);

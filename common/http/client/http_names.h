@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 enum { HTTP_NAMES_HOST = 256, HTTP_NAMES_ADDRESSES = 512 };
 
 enum http_name {
@@ -20,8 +18,8 @@ enum http_name {
 /* Looks up `host` without blocking. With HTTP_NAME_KNOWN, `addresses` holds its numeric addresses,
  * separated by commas. With HTTP_NAME_FAILED, *error holds an EAI_ code. Any thread may call this
  * function. */
-enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRESSES],
-                               int *error) MUST_CHECK;
+[[nodiscard]] enum http_name http_names_find(const char *host, char addresses[HTTP_NAMES_ADDRESSES],
+                                             int *error);
 /* Records that a request to `host` got no response, so that the host may have a new address. It is
  * looked up again in the background, at most once per second. */
 void http_names_expire(const char *host);

@@ -6,7 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 /* A zeroed struct is an empty response. */
@@ -20,8 +19,8 @@ struct http_response {
 /* Adds the status line, a header line or the empty line that ends the headers. The line break is
  * optional. Interim (1xx) responses and trailers are skipped. Returns false if the line is
  * malformed, or if the headers exceed 64 KiB. */
-bool http_response_add_line(struct http_response *response, const char *line,
-                            size_t len) MUST_CHECK;
+[[nodiscard]] bool http_response_add_line(struct http_response *response, const char *line,
+                                          size_t len);
 
 /* Returns the value of the first header with that name in any letter case, or NULL. */
 const char *http_response_header(const struct http_response *response, const char *name);

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct http_head;
 
@@ -38,4 +36,4 @@ void http_signing_add(struct http_signer *signer);
 struct http_signing_override http_signing_override(http_thread_signer *sign, void *arg);
 /* Adds the headers of all signers to a complete request head. Returns false if a signer has failed,
  * and the request must then not be sent. */
-bool http_signing_apply(struct buf *head) MUST_CHECK;
+[[nodiscard]] bool http_signing_apply(struct buf *head);

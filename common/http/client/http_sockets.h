@@ -9,7 +9,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 
 /* The caller sets the first three members and zeroes the others. */
@@ -23,7 +22,8 @@ struct http_sockets {
 };
 
 /* Works like socket(2). Call http_sockets_forget() before the socket is closed. */
-int http_sockets_open(struct http_sockets *sockets, int family, int type, int protocol) MUST_CHECK;
+[[nodiscard]] int http_sockets_open(struct http_sockets *sockets, int family, int type,
+                                    int protocol);
 /* Drops the watch of a socket that is about to be closed, or has been. Otherwise the watch would be
  * reused for the next socket with that descriptor and would never fire, because the kernel removes
  * a closed socket from epoll. Calling this only from libcurl's close callback is not enough,
@@ -33,8 +33,8 @@ void http_sockets_forget(struct http_sockets *sockets, int fd);
 /* Sets the events for which `ready` is called; with neither, the socket is released, and keeps
  * its user if `user` is NULL. `fd` may also be a descriptor that libcurl opened itself. Returns
  * false if the kernel refuses the watch. */
-bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable, bool writable,
-                        const void *user) MUST_CHECK;
+[[nodiscard]] bool http_sockets_watch(struct http_sockets *sockets, int fd, bool readable,
+                                      bool writable, const void *user);
 /* Returns true if the socket is open and was last watched for `user`. */
 bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const void *user);
 
@@ -44,9 +44,9 @@ bool http_sockets_is_used_by(const struct http_sockets *sockets, int fd, const v
 void http_sockets_limit_receive_buffer(int fd);
 
 /* Returns true if the server has closed this connection. */
-bool http_sockets_is_closed(int fd) MUST_CHECK;
+[[nodiscard]] bool http_sockets_is_closed(int fd);
 /* Returns true if the server has closed the idle connection that has this local port. */
-bool http_sockets_is_stale(struct http_sockets *sockets, int local_port) MUST_CHECK;
+[[nodiscard]] bool http_sockets_is_stale(struct http_sockets *sockets, int local_port);
 
 /* Frees the table, after libcurl has closed its sockets. */
 void http_sockets_free(struct http_sockets *sockets);

@@ -888,8 +888,8 @@ static int on_watch_socket(CURL *easy, curl_socket_t fd, int what, void *arg, vo
         return 0;
     }
 
-    (void)!http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN, events & CURL_POLL_OUT,
-                              NULL);
+    (void)http_sockets_watch(&all->sockets, fd, events & CURL_POLL_IN, events & CURL_POLL_OUT,
+                             NULL);
     if (!transfer || transfer->now.fd != fd)
         return 0;
 

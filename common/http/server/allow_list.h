@@ -18,19 +18,19 @@
 enum { ALLOW_NAME_SHOWN = 64 }; /* An error message repeats at most this many bytes of a name. */
 
 /* Returns whether the parameter is on the list. Names are case-sensitive. */
-bool allow_list_has(const char *list, const struct parameter *parameter) MUST_CHECK;
+[[nodiscard]] bool allow_list_has(const char *list, const struct parameter *parameter);
 
 /* Returns whether the header is on the list. Names are not case-sensitive. */
-bool allow_list_has_header(const char *list, const struct http_header *header) MUST_CHECK;
+[[nodiscard]] bool allow_list_has_header(const char *list, const struct http_header *header);
 
 /* Returns whether the parameter is on the list, or cannot change the meaning of any request. There
  * are two kinds of harmless parameter: cache busters and labels. A label's name starts with "x-"
  * but not with "x-amz-". */
-bool allow_parameter(const char *list, const struct parameter *parameter) MUST_CHECK;
+[[nodiscard]] bool allow_parameter(const char *list, const struct parameter *parameter);
 
 /* Returns whether the header is on the list, is empty, or is an x-amz- header that is harmless in
  * every request. Names are not case-sensitive. */
-bool allow_header(const char *list, const struct http_header *header) MUST_CHECK;
+[[nodiscard]] bool allow_header(const char *list, const struct http_header *header);
 
 /*
  * Checks the parameters and headers that say what a request changes, or under which condition, such
@@ -41,10 +41,10 @@ bool allow_header(const char *list, const struct http_header *header) MUST_CHECK
  *   ignoring it would change more than the client intended.
  * - The name must not be sent with two different values.
  */
-const char *allow_find_ambiguous(const struct http_head *head) MUST_CHECK;
+[[nodiscard]] const char *allow_find_ambiguous(const struct http_head *head);
 #define ALLOW_AMBIGUOUS                                                                            \
     "'%.*s' is empty or has two different values, so nothing was changed. Send it once with a "    \
     "value, or leave it out"
 
 /* Returns whether a name starts with "x-amz-", in any letter case. */
-bool allow_is_amz(const char *name, size_t len) MUST_CHECK;
+[[nodiscard]] bool allow_is_amz(const char *name, size_t len);

@@ -7,8 +7,6 @@
 
 #include <stdatomic.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct http_request;
 
@@ -36,10 +34,10 @@ struct http_latency {
 };
 
 /* Returns empty histograms, which the caller releases with free(). */
-struct http_latency *http_latency_new(void) MUST_CHECK;
+[[nodiscard]] struct http_latency *http_latency_new(void);
 /* Classifies a request by its method. The caller must recognize HTTP_KIND_LIST and HTTP_KIND_ADMIN
  * itself. */
-enum http_kind http_kind_of_method(const struct http_request *req) MUST_CHECK;
+[[nodiscard]] enum http_kind http_kind_of_method(const struct http_request *req);
 /* Records the latency of a request. Call it from the server's `on_response` callback. */
 void http_latency_record(struct http_latency *latency, enum http_kind kind,
                          const struct http_request *req);

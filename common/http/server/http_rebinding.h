@@ -5,10 +5,8 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct http_request;
 
 /* Returns the Host header if the request may come from such a page, and otherwise NULL. The caller
  * then refuses the request, unless its options name that host. */
-const char *http_rebinding_suspect(const struct http_request *req) MUST_CHECK;
+[[nodiscard]] const char *http_rebinding_suspect(const struct http_request *req);

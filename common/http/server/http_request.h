@@ -36,7 +36,7 @@ const char *http_request_path(const struct http_request *req, size_t *len);
 const char *http_request_query(const struct http_request *req, size_t *len);
 /* Returns whether the query has the parameter, even if its value is missing or malformed. Use
  * key_query() to get the value. */
-bool http_request_has(const struct http_request *req, const char *name) MUST_CHECK;
+[[nodiscard]] bool http_request_has(const struct http_request *req, const char *name);
 /* Returns the trimmed value of the first header with that name in any letter case, or NULL. */
 const char *http_request_header(const struct http_request *req, const char *name);
 /* Returns the parsed head, for callers that iterate over the headers. */
@@ -47,7 +47,7 @@ const char *http_request_id(const struct http_request *req);
 /* Returns "address:port", or only the address that a trusted proxy has named (http_proxies.h). */
 const char *http_request_peer(const struct http_request *req);
 /* Returns true if the client has closed the connection, or at least its own direction. */
-bool http_request_has_hung_up(const struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool http_request_has_hung_up(const struct http_request *req);
 /* Returns whether the request came over TLS or from a loopback address, so that it cannot have been
  * read on the network. */
 bool http_request_is_private(const struct http_request *req);
@@ -171,8 +171,8 @@ void http_reply_piece(struct http_request *req, const void *data, size_t len,
  * http_reply_start_length(). Returns the number of bytes accepted. If that is less than `len`,
  * `drained` is called when the socket has space again, and the next piece must begin with the
  * remaining bytes. */
-size_t http_reply_piece_now(struct http_request *req, const void *data, size_t len,
-                            void (*drained)(void *arg, bool alive), void *arg) MUST_CHECK;
+[[nodiscard]] size_t http_reply_piece_now(struct http_request *req, const void *data, size_t len,
+                                          void (*drained)(void *arg, bool alive), void *arg);
 /* Ends a streamed response. If `complete` is false, the connection is reset so that the client
  * notices the failure. */
 void http_reply_end(struct http_request *req, bool complete);

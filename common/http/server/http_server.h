@@ -15,7 +15,6 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "common/base/status.h"
 #include "common/http/server/http_request.h"
@@ -69,8 +68,8 @@ struct http_server_stats {
  * listen. Returns ST_NO_MEMORY if the kernel refuses to watch the socket. The options struct is
  * copied, but the loop and `name` must outlive the server. Call this function on the loop's thread,
  * or before the loop runs. */
-enum status http_server_start(struct http_server **started,
-                              const struct http_server_options *options) MUST_CHECK;
+[[nodiscard]] enum status http_server_start(struct http_server **started,
+                                            const struct http_server_options *options);
 /* Makes the server also accept connections from a socket of http_local_listen(), which it then
  * owns. They count towards the same limits. Call this at most once, before the loop runs. */
 void http_server_add_local(struct http_server *server, int socket);

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct http_request;
 
 /* The text of the response to a stranger. */
@@ -25,15 +23,15 @@ struct http_request;
     "connection. Load the module tcp_diag, or use access keys instead"
 
 /* Returns false if this kernel does not tell who has opened a connection. */
-bool own_users_can_be_checked(void) MUST_CHECK;
+[[nodiscard]] bool own_users_can_be_checked(void);
 
 /* Makes own_users_is_stranger() check connections. Call it before any server starts. Returns false,
  * and changes nothing, if connections cannot be checked. */
-bool own_users_require(void) MUST_CHECK;
+[[nodiscard]] bool own_users_require(void);
 
 /* Returns true if own_users_require() has succeeded, and the client of this accepted TCP socket is
  * not known to be an own user. It does not block, and any thread may call it. */
-bool own_users_is_stranger(int socket) MUST_CHECK;
+[[nodiscard]] bool own_users_is_stranger(int socket);
 
 /* Returns what that function has said when the request's connection was accepted. */
-bool http_request_is_from_stranger(const struct http_request *req) MUST_CHECK;
+[[nodiscard]] bool http_request_is_from_stranger(const struct http_request *req);

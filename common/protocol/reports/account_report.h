@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/protocol/wire.h"
 
 /* What the account may do with the keys that begin with a prefix. */

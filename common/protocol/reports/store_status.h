@@ -305,9 +305,9 @@ struct store_status {
 
 /* Overwrites `status` with the message in `json`, which must outlive it. Returns false if `json` is
  * NULL. Even then, the result can be used, and must be freed. */
-bool store_status_read(struct store_status *status, const struct json *json) MUST_CHECK;
+[[nodiscard]] bool store_status_read(struct store_status *status, const struct json *json);
 /* Works like store_status_read(), but `json` then belongs to the status. */
-bool store_status_take(struct store_status *status, struct json *json) MUST_CHECK;
+[[nodiscard]] bool store_status_take(struct store_status *status, struct json *json);
 /* Frees what the status owns, and zeroes it. */
 void store_status_free(struct store_status *status);
 /* Declares a local status that is freed when its scope ends, as in `SCOPED_STATUS status = {0}`. */

@@ -30,7 +30,7 @@ static void wire_minutes(struct wire *wire, struct traffic_report *report)
     size_t count = TRAFFIC_MINUTES;
 
     /* The minutes are in a fixed array, so the list that the reader allocates is not used. */
-    (void)!wire_open_list(wire, "minutes", report->minutes, &count, 1);
+    (void)wire_open_list(wire, "minutes", report->minutes, &count, 1);
     for (size_t i = 0; i < count && i < TRAFFIC_MINUTES; i++) {
         wire_open(wire, NULL);
         wire_figures(wire, report->minutes[i]);

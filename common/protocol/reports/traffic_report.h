@@ -75,7 +75,7 @@ struct traffic_report {
 
 void traffic_report_write(struct traffic_report *report, struct buf *out);
 /* Reads a report, and takes over `json`, which may be NULL. Free `memory` even after a failure. */
-bool traffic_report_take(struct traffic_report *report, struct json *json) MUST_CHECK;
+[[nodiscard]] bool traffic_report_take(struct traffic_report *report, struct json *json);
 /* Adds the counts and refusals of `part`, whose texts must outlive `sum`. */
 void traffic_report_add(struct traffic_report *sum, const struct traffic_report *part);
 
@@ -83,8 +83,8 @@ void traffic_report_add(struct traffic_report *sum, const struct traffic_report 
  * comes last. */
 void traffic_rows_rank(struct traffic_rows *rows, enum traffic_figure figure, size_t limit);
 /* Returns whether two refusals differ at most in their times and objects. */
-bool traffic_refusals_alike(const struct traffic_refusal *a,
-                            const struct traffic_refusal *b) MUST_CHECK;
+[[nodiscard]] bool traffic_refusals_alike(const struct traffic_refusal *a,
+                                          const struct traffic_refusal *b);
 /* Counts an earlier refusal that is alike as part of `latest`. */
 void traffic_refusal_add(struct traffic_refusal *latest, const struct traffic_refusal *earlier);
 

@@ -52,11 +52,12 @@ void wire_version_report(struct wire *wire, struct version_report *report);
 
 /* Parses a response's body, and checks each entry. Returns NULL, or the reason for a failure.
  * `memory` must be empty, and must be freed in both cases. */
-const char *version_report_parse(struct version_report *report, struct wire_memory *memory,
-                                 const char *body, size_t len) MUST_CHECK;
+[[nodiscard]] const char *version_report_parse(struct version_report *report,
+                                               struct wire_memory *memory, const char *body,
+                                               size_t len);
 
 /* Checks an entry that has been read, and decodes its key. */
-bool version_entry_is_valid(const struct version_entry *entry, struct key *key) MUST_CHECK;
+[[nodiscard]] bool version_entry_is_valid(const struct version_entry *entry, struct key *key);
 
 /* Appends the entry's decoded headers. Returns false if they are not complete lines. */
-bool version_entry_headers(const struct version_entry *entry, struct buf *lines) MUST_CHECK;
+[[nodiscard]] bool version_entry_headers(const struct version_entry *entry, struct buf *lines);

@@ -9,7 +9,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/roster.h"
 #include "common/protocol/reports/store_status.h"

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/base/attr.h"
 #include "master/admin/status/availability.h"
 
 #define NOT_ASSURED "another master can take over, but some requests may fail if a machine does"

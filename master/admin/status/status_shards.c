@@ -39,7 +39,7 @@ void shard_statuses_read(struct shard_statuses *shards, const struct shard_respo
 
     /* A shard that did not respond has no status, which is not an error. */
     for (size_t i = 0; i < shards->count; i++)
-        (void)!store_status_read(&shards->list[i], all->list[i].json);
+        (void)store_status_read(&shards->list[i], all->list[i].json);
 }
 
 void shard_statuses_free(struct shard_statuses *shards)

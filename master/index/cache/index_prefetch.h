@@ -28,8 +28,8 @@ struct index_lookup {
 
 /* Returns true if reads have recently been slow, and the lookup may need the disk. Reads only
  * memory. */
-bool index_should_prefetch(struct index *index, const struct index_lookup *lookup) MUST_CHECK;
+[[nodiscard]] bool index_should_prefetch(struct index *index, const struct index_lookup *lookup);
 /* Reads the entries on another thread, and then calls `done` on `loop`. The lookup and its key are
  * copied. Returns false, and never calls `done`, if too many prefetches are waiting. */
-bool index_prefetch(struct index *index, const struct index_lookup *lookup, struct loop *loop,
-                    void (*done)(void *arg), void *arg) MUST_CHECK;
+[[nodiscard]] bool index_prefetch(struct index *index, const struct index_lookup *lookup,
+                                  struct loop *loop, void (*done)(void *arg), void *arg);

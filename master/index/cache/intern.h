@@ -7,21 +7,19 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 enum { INTERN_MAX = UINT16_MAX };
 
 struct intern;
 
 /* Creates an empty table. */
-struct intern *intern_new(void) MUST_CHECK;
+[[nodiscard]] struct intern *intern_new(void);
 /* Frees the table and its strings. */
 void intern_free(struct intern *intern);
 
 /* Returns the number of `text`, which is copied into the table if it is new. Returns 0 if the table
  * is full. Thread-safe. */
-uint16_t intern_number(struct intern *intern, const char *text) MUST_CHECK;
+[[nodiscard]] uint16_t intern_number(struct intern *intern, const char *text);
 
 /* Returns the string for a number from intern_number(). To use a number in another thread, hand it
  * over under a lock. The string lives as long as the table. */
-const char *intern_text(const struct intern *intern, uint16_t number) MUST_CHECK;
+[[nodiscard]] const char *intern_text(const struct intern *intern, uint16_t number);

@@ -11,15 +11,13 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct key;
 struct key_filter;
 
 /* Creates a filter that grows to the given size. With ten bits per key, fewer than 2% of missing
  * keys are false positives. It is useful down to about 3.5 bits per key. Returns NULL if out of
  * memory. */
-struct key_filter *key_filter_new(size_t bytes) MUST_CHECK;
+[[nodiscard]] struct key_filter *key_filter_new(size_t bytes);
 /* Frees the filter, which may be NULL. */
 void key_filter_free(struct key_filter *key_filter);
 
@@ -29,11 +27,12 @@ void key_filter_add(struct key_filter *key_filter, const char *key, size_t len);
 void key_filter_complete(struct key_filter *key_filter);
 /* Disables the filter permanently, because the database may be replaced. */
 void key_filter_disable(struct key_filter *key_filter);
-bool key_filter_is_disabled(const struct key_filter *key_filter) MUST_CHECK;
+[[nodiscard]] bool key_filter_is_disabled(const struct key_filter *key_filter);
 
 /* Returns true if the key is certainly not in the index. */
-bool key_filter_lacks(const struct key_filter *key_filter, const char *key, size_t len) MUST_CHECK;
+[[nodiscard]] bool key_filter_lacks(const struct key_filter *key_filter, const char *key,
+                                    size_t len);
 /* Returns true if the index certainly has no history key (common/format/objects/version.h) for
  * `key`. */
-bool key_filter_lacks_history(const struct key_filter *key_filter,
-                              const struct key *key) MUST_CHECK;
+[[nodiscard]] bool key_filter_lacks_history(const struct key_filter *key_filter,
+                                            const struct key *key);

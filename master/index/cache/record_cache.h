@@ -19,7 +19,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/record.h"
 
@@ -37,29 +36,30 @@ struct record_cache_ticket {
 };
 
 /* Creates a cache of the given size, but at least 2 MiB. Returns NULL if out of memory. */
-struct record_cache *record_cache_new(size_t bytes) MUST_CHECK;
+[[nodiscard]] struct record_cache *record_cache_new(size_t bytes);
 /* Frees the cache, which may be NULL. */
 void record_cache_free(struct record_cache *record_cache);
 
 /* Looks up a key. On a hit, fills `view`, whose strings live as long as the cache, and returns
  * true. Always fills `ticket`. Thread-safe. */
-bool record_cache_find(struct record_cache *record_cache, const struct key *key,
-                       struct record_view *view, struct record_cache_ticket *ticket) MUST_CHECK;
+[[nodiscard]] bool record_cache_find(struct record_cache *record_cache, const struct key *key,
+                                     struct record_view *view, struct record_cache_ticket *ticket);
 
 /* Works like record_cache_find(), but returns true only if it has also filled `meta`, which points
  * into `text`. ticket->found says whether `view` has been filled. */
-bool record_cache_find_object(struct record_cache *record_cache, const struct key *key,
-                              struct record_view *view, struct buf *text, struct meta *meta,
-                              struct record_cache_ticket *ticket) MUST_CHECK;
+[[nodiscard]] bool record_cache_find_object(struct record_cache *record_cache,
+                                            const struct key *key, struct record_view *view,
+                                            struct buf *text, struct meta *meta,
+                                            struct record_cache_ticket *ticket);
 
 /* Returns whether the key's record is cached, and its metadata too if `with_meta` is set. This
  * counts as neither a hit nor a miss. Thread-safe. */
-bool record_cache_has(struct record_cache *record_cache, const struct key *key,
-                      bool with_meta) MUST_CHECK;
+[[nodiscard]] bool record_cache_has(struct record_cache *record_cache, const struct key *key,
+                                    bool with_meta);
 
 /* Returns the logical time for a ticket. This is for callers that read many records from the index
  * at once. Thread-safe. */
-uint64_t record_cache_now(const struct record_cache *record_cache) MUST_CHECK;
+[[nodiscard]] uint64_t record_cache_now(const struct record_cache *record_cache);
 
 /* Caches a record that was read from the index after ticket->time, together with ticket->memo. If
  * the key is already cached, only updates its memo. Does nothing if the key may have changed since

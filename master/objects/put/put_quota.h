@@ -3,7 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "master/index/ledger.h"
 
@@ -24,14 +23,14 @@ struct quota_check {
 /* Checks an edit before it reads any data. Its key must be locked. Returns ST_OK, ST_BUSY if the
  * caller should ask again soon, or ST_QUOTA. `why` explains ST_QUOTA, and an ST_BUSY that may
  * last. An edit that has been admitted once is always admitted. */
-enum status quota_admit(struct edit *edit, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status quota_admit(struct edit *edit, struct buf *why);
 /* Releases the space that quota_admit() has reserved, if any. Call it when the key is unlocked. */
 void quota_release(struct edit *edit);
 /* Checks a body of unknown length, of which `received` bytes have arrived. Returns false, and
  * explains that in `why`, if it has grown too large. */
-bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool quota_still_fits(struct edit *edit, uint64_t received, struct buf *why);
 
 /* Returns true if the bucket has no quota, or is known to have space for `size` more bytes. This
  * reserves nothing, and works on a follower too. */
-bool quota_has_space(const struct master *master, const struct bucket_settings *settings,
-                     uint64_t size) MUST_CHECK;
+[[nodiscard]] bool quota_has_space(const struct master *master,
+                                   const struct bucket_settings *settings, uint64_t size);

@@ -96,7 +96,7 @@ static inline bool put_has_yielded(const struct put *put)
 /* --- put.c --- */
 void put_move(struct put *put, enum put_state to);
 enum status put_set_headers(struct put *put, const char *headers);
-bool put_is_too_large(const struct put *put, uint64_t stored_size) MUST_CHECK;
+[[nodiscard]] bool put_is_too_large(const struct put *put, uint64_t stored_size);
 void put_count_if_large(struct put *put);
 void put_begin(void *arg);
 void put_end(struct put *put, enum status st);
@@ -104,16 +104,16 @@ void put_free(void *arg);
 
 /* --- put_intent.c --- */
 enum naming put_versioned_naming(const struct put *put);
-enum status put_next_generation(const struct put *put, uint64_t now_ms,
-                                uint64_t *generation) MUST_CHECK;
-enum status put_choose_candidates(struct put *put) MUST_CHECK;
+[[nodiscard]] enum status put_next_generation(const struct put *put, uint64_t now_ms,
+                                              uint64_t *generation);
+[[nodiscard]] enum status put_choose_candidates(struct put *put);
 void put_add_intent(struct put *put, uint64_t generation);
 void put_save_intent(struct put *put, enum status st);
 size_t put_set_due(struct put *put, uint64_t due);
 
 /* --- put_body.c --- */
 void put_resume(void *arg);
-enum status put_start_replicas(struct put *put) MUST_CHECK;
+[[nodiscard]] enum status put_start_replicas(struct put *put);
 enum replica_end put_result_of(const struct put *put, size_t candidate);
 size_t put_count_stored(const struct put *put);
 void put_intent_saved(void *arg, enum status st);
@@ -130,16 +130,16 @@ void put_release_intent(const struct put *put);
 
 /* --- put_hidden.c --- */
 void put_keep_staged(struct put *put);
-bool put_should_stage(const struct put *put) MUST_CHECK;
+[[nodiscard]] bool put_should_stage(const struct put *put);
 void put_staged(struct put *put);
 void put_switch_to_copy(struct put *put);
 
 /* --- put_abandoned.c --- */
-enum status put_want_abandoned(struct put *put) MUST_CHECK;
+[[nodiscard]] enum status put_want_abandoned(struct put *put);
 void put_entomb_abandoned(struct put *put);
 void put_purge_abandoned(struct put *put);
 
 /* --- put_publish.c --- */
-enum status put_update_record(struct put *put) MUST_CHECK;
+[[nodiscard]] enum status put_update_record(struct put *put);
 void put_replicated(void *arg, enum status st);
 void put_succeeded(struct put *put);

@@ -8,8 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct http_call;
 struct http_call_spec;
 struct stored;
@@ -28,16 +26,17 @@ struct volume_copy_spec {
 
 /* Returns NULL if the bytes should pass through the master instead. That is the case if they are
  * few, if the original has no MD5, or if the volumes lack the feature. */
-struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec) MUST_CHECK;
+[[nodiscard]] struct volume_copy *volume_copy_new(const struct volume_copy_spec *spec);
 /* Frees `copy`, which may be NULL. Its requests must have ended or been cancelled. */
 void volume_copy_free(struct volume_copy *copy);
 
 /* This is the `copy` callback of struct replicate_spec. */
-struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate, int failed_http,
-                                   const char *path, const struct http_call_spec *spec) MUST_CHECK;
+[[nodiscard]] struct http_call *volume_copy_call(struct volume_copy *copy, size_t candidate,
+                                                 int failed_http, const char *path,
+                                                 const struct http_call_spec *spec);
 
 /* Returns true if a candidate could not make the copy, but may accept the bytes from the master. No
  * further requests are sent after that. */
-bool volume_copy_abandoned(const struct volume_copy *copy) MUST_CHECK;
+[[nodiscard]] bool volume_copy_abandoned(const struct volume_copy *copy);
 /* Returns true if a request was sent to the candidate, which may therefore have a file. */
-bool volume_copy_asked(const struct volume_copy *copy, size_t candidate) MUST_CHECK;
+[[nodiscard]] bool volume_copy_asked(const struct volume_copy *copy, size_t candidate);

@@ -20,12 +20,12 @@ void history_lock_for_put_eager(struct edit *edit, bool versioned, uint64_t gene
                                 enum naming naming, history_locked *locked);
 /* Takes the current version out of edit->rec, for a new one with this naming. It becomes
  * noncurrent, except that a null version becomes garbage if the new version is null too. */
-enum status history_displace(struct edit *edit, enum naming naming) MUST_CHECK;
+[[nodiscard]] enum status history_displace(struct edit *edit, enum naming naming);
 /* Moves the delete marker that edit->rec has just received to its version key. */
-enum status history_file_marker(struct edit *edit, const struct meta *meta) MUST_CHECK;
+[[nodiscard]] enum status history_file_marker(struct edit *edit, const struct meta *meta);
 
 /* Makes history_lock_for_put_eager() also lock a version that the write has abandoned. */
-enum status history_want_abandoned(struct edit *edit, struct version_id id) MUST_CHECK;
+[[nodiscard]] enum status history_want_abandoned(struct edit *edit, struct version_id id);
 /* Locks only that version. */
 void history_lock_version_eager(struct edit *edit, struct version_id id, history_locked *locked);
 /* Moves that version's files from the garbage of edit->rec to its version key, and gives it a
@@ -38,7 +38,7 @@ struct edit_version *history_entomb_abandoned(struct edit *edit, struct version_
 void history_lock_for_delete_eager(struct edit *edit, history_locked *locked);
 /* Marks edit->named as deleted. If it was the newest version and the next one is an object, that
  * one moves to edit->rec, and *promoted points to its metadata or is NULL if there is none. */
-enum status history_destroy(struct edit *edit, const struct meta **promoted) MUST_CHECK;
+[[nodiscard]] enum status history_destroy(struct edit *edit, const struct meta **promoted);
 
 /* Returns the locked record number `i`, or NULL if there are not that many. */
 struct edit_version *history_record(const struct edit *edit, size_t i);

@@ -34,13 +34,15 @@ void sidecar_apply_eager(struct worker *worker, struct stored *object,
 /* Returns true if a new object must not get generation 0, because an earlier object with that
  * generation has left a sidecar whose files may still exist. After a rebuild of the index, the new
  * object would inherit it. Other generations are never used twice. */
-bool sidecar_occupies_generation_0(const struct master *master, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool sidecar_occupies_generation_0(const struct master *master,
+                                                 const struct key *key);
 
 /* Returns true if the version's lock was lost with its sidecar, and has not been set again. */
-bool sidecar_lock_is_lost(const struct stored *object) MUST_CHECK;
+[[nodiscard]] bool sidecar_lock_is_lost(const struct stored *object);
 /* Returns true if a failed write may have left a sidecar for this version on the volumes. A change
  * of its properties must then be stored even if it has no effect, so that it outranks that one. */
-bool sidecar_has_failed_write(const struct master *master, const struct stored *object) MUST_CHECK;
+[[nodiscard]] bool sidecar_has_failed_write(const struct master *master,
+                                            const struct stored *object);
 
 /* --- Changing and enforcing (sidecar_edit.c) --- */
 

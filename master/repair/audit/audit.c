@@ -151,7 +151,7 @@ static void read_position(void *arg)
 static void write_position(void *arg)
 {
     struct audit *audit = arg;
-    (void)!audit_position_save(&audit->stored, audit->worker->master->index);
+    (void)audit_position_save(&audit->stored, audit->worker->master->index);
 }
 
 static void start_job(struct audit *audit, void (*run)(void *arg), void (*done)(void *arg))

@@ -12,7 +12,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/format/wake_hours.h"
 
 struct audit;
@@ -23,7 +22,7 @@ struct worker;
 
 /* Creates the audit. A minute later, it resumes the saved pass or begins a new one. If --audit-days
  * is 0, it only resumes a pass that an operator requested. */
-struct audit *audit_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct audit *audit_new(struct worker *worker);
 /* Returns the hours, in UTC, to which background passes are limited. They are the master's
  * --wake-hours, or otherwise those of the volumes. May be called from any thread. */
 struct wake_hours audit_hours(const struct master *master);

@@ -10,7 +10,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"
 
@@ -32,5 +31,5 @@ struct audit_position {
  * all zeros, so the audit starts over. */
 void audit_position_load(struct audit_position *position, struct index *index);
 /* Saves the position, which blocks. */
-enum status audit_position_save(const struct audit_position *position,
-                                struct index *index) MUST_CHECK;
+[[nodiscard]] enum status audit_position_save(const struct audit_position *position,
+                                              struct index *index);

@@ -19,8 +19,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct json;
 struct key;
 struct orphans;
@@ -40,8 +38,8 @@ struct orphans_progress {
 
 /* Starts a scan at `slice`, which lists nothing until orphans_allow() is called. `ended` is called
  * once, and the scan is freed afterwards. */
-struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ended)(void *arg),
-                              void *arg) MUST_CHECK;
+[[nodiscard]] struct orphans *orphans_start(struct worker *worker, uint64_t slice,
+                                            void (*ended)(void *arg), void *arg);
 
 /* Takes the place of the search for orphans. Both functions get the scan's `arg`. */
 struct orphans_visitor {
@@ -56,13 +54,14 @@ struct orphans_visitor {
 
 /* Like orphans_start(), but scans one volume at full speed, and deletes nothing. A directory counts
  * as skipped even if its disk is known to be offline. */
-struct orphans *orphans_visit(struct worker *worker, const struct orphans_visitor *visitor,
-                              void (*ended)(void *arg), void *arg) MUST_CHECK;
+[[nodiscard]] struct orphans *orphans_visit(struct worker *worker,
+                                            const struct orphans_visitor *visitor,
+                                            void (*ended)(void *arg), void *arg);
 void orphans_continue(struct orphans *orphans);
 
 /* Lets the scan list this many more directories, in place of what remains from earlier calls. */
 void orphans_allow(struct orphans *orphans, uint64_t listings);
 /* Reports the progress since orphans_start(). It may also be called from `ended`. */
-struct orphans_progress orphans_progress(const struct orphans *orphans) MUST_CHECK;
+[[nodiscard]] struct orphans_progress orphans_progress(const struct orphans *orphans);
 /* Ends the scan early. `ended` is called as soon as no request is in progress. */
 void orphans_stop(struct orphans *orphans);

@@ -15,12 +15,10 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct returned;
 struct worker;
 
 /* Returns a timed job (timed_job.h). */
-struct returned *returned_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct returned *returned_new(struct worker *worker);
 void returned_stop(void *arg);
 void returned_free(void *arg);

@@ -2,8 +2,6 @@
  * takeover (returned.h). These functions do no I/O. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct record;
 struct replica_file;
 
@@ -22,9 +20,9 @@ enum returned_verdict {
     RETURNED_AGREES
 };
 
-enum returned_verdict returned_judge_file(const struct record *rec,
-                                          const struct returned_file *found) MUST_CHECK;
+[[nodiscard]] enum returned_verdict returned_judge_file(const struct record *rec,
+                                                        const struct returned_file *found);
 
 /* Returns true if the record knows of a tombstone at this location, which the janitor will then
  * remove. */
-bool returned_knows_tombstone(const struct record *rec, const char *location) MUST_CHECK;
+[[nodiscard]] bool returned_knows_tombstone(const struct record *rec, const char *location);

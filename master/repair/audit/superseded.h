@@ -18,7 +18,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct fanout_response;
@@ -30,11 +29,11 @@ struct worker;
 /* Starts to remove the file if it is superseded. `written_ms` is the later of the file's creation
  * and modification times. The result is ST_CONFLICT if the file must stay. `done` is called only if
  * this function returns ST_OK. */
-enum status superseded_remove(struct worker *worker, const struct key *key,
-                              const struct replica_file *file, uint64_t written_ms,
-                              void (*done)(void *arg, enum status st), void *arg) MUST_CHECK;
+[[nodiscard]] enum status superseded_remove(struct worker *worker, const struct key *key,
+                                            const struct replica_file *file, uint64_t written_ms,
+                                            void (*done)(void *arg, enum status st), void *arg);
 
 /* Returns whether the responses to evidence_ask() for the files `asked` show that the record's
  * version is readable. */
-bool superseded_confirms_current(const struct record *rec, uint64_t asked,
-                                 const struct fanout_response *response) MUST_CHECK;
+[[nodiscard]] bool superseded_confirms_current(const struct record *rec, uint64_t asked,
+                                               const struct fanout_response *response);

@@ -28,7 +28,7 @@ struct unlisted {
 /* Returns true if the record lists the file as current or as garbage. The naming (name.h) is not
  * compared. Generation 0 may have a file under each of two namings, and keeping both is safer than
  * deleting the wrong file. */
-bool unlisted_is_known(const struct record *rec, const struct replica_file *file) MUST_CHECK;
+[[nodiscard]] bool unlisted_is_known(const struct record *rec, const struct replica_file *file);
 
 enum unlisted_case {
     UNLISTED_STARTED,   /* Only in this case is `done` called. */
@@ -36,4 +36,4 @@ enum unlisted_case {
     UNLISTED_NO_VERSION /* No live or unlinked version was found, so the file may be an orphan. */
 };
 
-enum unlisted_case unlisted_start(struct unlisted *job) MUST_CHECK;
+[[nodiscard]] enum unlisted_case unlisted_start(struct unlisted *job);

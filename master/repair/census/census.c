@@ -187,7 +187,7 @@ static struct record read_work(struct census *census, const struct index_cursor 
 {
     struct record work = {};
     if (seek_entry(census, &census->work, INDEX_WORK, entry))
-        (void)!record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
+        (void)record_decode(&work, NULL, 0, census->work.value, census->work.value_len);
     return work;
 }
 
@@ -412,8 +412,8 @@ static void count_finished(void *arg, enum status st)
     struct census *census = arg;
     uint64_t now = loop_now_ms();
     uint64_t took = now - census->latest.ms;
-    (void)!index_cursor_end(&census->metas); /* On error, the affected sizes count as unknown. */
-    (void)!index_cursor_end(&census->work);
+    (void)index_cursor_end(&census->metas); /* On error, the affected sizes count as unknown. */
+    (void)index_cursor_end(&census->work);
 
     if (!census->walk.stopped && !census->tally.lost) {
         census->next_ms = now + (took > INTERVAL_MIN_MS ? took : INTERVAL_MIN_MS);
@@ -563,8 +563,8 @@ void census_free(void *job)
         return;
 
     if (census->walk.running) {
-        (void)!index_cursor_end(&census->metas);
-        (void)!index_cursor_end(&census->work);
+        (void)index_cursor_end(&census->metas);
+        (void)index_cursor_end(&census->work);
     }
 
     tally_free(&census->tally);

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/erasure/code_set.h"
 #include "master/volumes/placement/redundancy.h"
 
@@ -78,7 +77,7 @@ static inline uint64_t census_confined(const struct census_report *report)
 }
 
 /* Creates the census, which runs on `worker`'s event loop and on the thread pool. */
-struct census *census_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct census *census_new(struct worker *worker);
 /* Stops counting after the current page. Call it on the worker's event loop. */
 void census_stop(void *job);
 /* Returns true if no count is in progress. */
@@ -102,10 +101,10 @@ void census_get_report(struct census *census, struct census_report *report);
  * none. May be called from any thread. */
 void census_get_totals(struct census *census, struct totals_page *page);
 /* Returns the number of keys that have neither `wanted` available replicas nor all fragments. */
-uint64_t census_below(const struct census_count *count, unsigned wanted) MUST_CHECK;
+[[nodiscard]] uint64_t census_below(const struct census_count *count, unsigned wanted);
 
 /* Returns index_version(). May be called from any thread. */
-uint64_t census_index_version(struct index *index) MUST_CHECK;
+[[nodiscard]] uint64_t census_index_version(struct index *index);
 
 /* Sets `census`. */
 void census_fill_status(const struct census_report *report, unsigned wanted,

@@ -13,7 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/protocol/reports/totals_report.h"
 
 struct folder_totals;
@@ -51,7 +50,7 @@ struct totals_page {
     uint64_t age_ms; /* The time since the figures were last known to be accurate. */
 };
 
-struct folder_totals *folder_totals_new(void) MUST_CHECK;
+[[nodiscard]] struct folder_totals *folder_totals_new(void);
 /* Accepts NULL. */
 void folder_totals_free(struct folder_totals *totals);
 

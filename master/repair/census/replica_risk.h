@@ -26,7 +26,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "master/repair/key_walk.h"
 
 /* An object that is already lost is not at risk, because waiting would not bring it back. */

@@ -19,7 +19,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "master/repair/census/census.h"
 
 struct record;
@@ -32,8 +31,8 @@ enum key_kind { KEYS_OF_CLIENTS, KEYS_INTERNAL, KEY_KINDS };
 
 /* Creates an empty table, whose sets take at most `max_bytes`. A set of three takes 28 bytes.
  * `wanted` is --replicas. */
-struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted,
-                                      size_t max_bytes) MUST_CHECK;
+[[nodiscard]] struct replica_sets *replica_sets_new(struct volumes *volumes, unsigned wanted,
+                                                    size_t max_bytes);
 /* Accepts NULL. */
 void replica_sets_free(struct replica_sets *sets);
 
@@ -46,5 +45,5 @@ void replica_sets_add(struct replica_sets *sets, const struct record_view *view,
 
 /* Brings those members up to date with the volumes. Returns false if that is not possible, in which
  * case the keys must be counted again with a new table. */
-bool replica_sets_update(struct replica_sets *sets,
-                         struct census_count counts[KEY_KINDS]) MUST_CHECK;
+[[nodiscard]] bool replica_sets_update(struct replica_sets *sets,
+                                       struct census_count counts[KEY_KINDS]);

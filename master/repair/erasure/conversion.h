@@ -10,8 +10,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct conversion;
 struct key;
 struct master;
@@ -54,18 +52,18 @@ struct conversion_report {
     uint64_t converted, written_bytes, failures, failed_proofs;
 };
 
-struct conversion *conversion_new(struct master *master) MUST_CHECK;
+[[nodiscard]] struct conversion *conversion_new(struct master *master);
 void conversion_free(struct conversion *conversion);
 
 /* Returns true if the volumes allow the form that --erasure asks for. Otherwise, `why`
  * gets the cause. */
-bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT]) MUST_CHECK;
+[[nodiscard]] bool conversion_is_possible(const struct master *master, char why[CONVERSION_TEXT]);
 /* Returns true if fragments on working disks await repair, or if that is not known yet. */
-bool conversion_repairs_wait(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool conversion_repairs_wait(const struct master *master);
 /* Returns true if objects await coding, and uploads may soon need the space that it will free. */
-bool conversion_is_urgent(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool conversion_is_urgent(const struct master *master);
 /* Returns true if conversion is freeing space, so that a refused upload may soon fit. */
-bool conversion_frees_space(const struct master *master) MUST_CHECK;
+[[nodiscard]] bool conversion_frees_space(const struct master *master);
 void conversion_report(const struct master *master, struct conversion_report *report);
 
 /* These update the report. conversion_note() also logs a failure. */
@@ -78,4 +76,4 @@ void conversion_clear_failure(struct conversion *conversion);
 
 /* Makes all conversions end with CONVERSION_YIELDED from now on. Call it when the master stops. */
 void conversion_stop(struct conversion *conversion);
-bool conversion_is_stopped(const struct conversion *conversion) MUST_CHECK;
+[[nodiscard]] bool conversion_is_stopped(const struct conversion *conversion);

@@ -293,7 +293,7 @@ void conversion_job_free(void *arg)
 {
     struct conversion_job *job = arg;
     if (job->timed.running)
-        (void)!index_cursor_end(&job->metas);
+        (void)index_cursor_end(&job->metas);
     key_walk_free(&job->walk);
     buf_free(&job->meta_key);
     timed_job_free(job);

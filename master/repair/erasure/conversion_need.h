@@ -12,13 +12,14 @@ struct master;
 struct meta;
 
 /* Returns true if the object awaits conversion. `meta` is NULL if the index has none. */
-bool conversion_wants_view(const struct config *config, const char *key, size_t key_len,
-                           const struct record_view *view, const struct meta *meta) MUST_CHECK;
+[[nodiscard]] bool conversion_wants_view(const struct config *config, const char *key,
+                                         size_t key_len, const struct record_view *view,
+                                         const struct meta *meta);
 /* Does the same for a full record. An object whose MD5 is pending counts too, because a REBALANCE
  * waits for the MD5. */
-bool conversion_wants_record(const struct config *config, const struct key *key,
-                             const struct record *rec, const struct meta *meta) MUST_CHECK;
+[[nodiscard]] bool conversion_wants_record(const struct config *config, const struct key *key,
+                                           const struct record *rec, const struct meta *meta);
 /* Works like conversion_wants_record(), but reads the metadata from the index. If the read fails,
  * this returns true, so that the conversion reports the error. */
-bool conversion_wants(const struct master *master, const struct key *key,
-                      const struct record *rec) MUST_CHECK;
+[[nodiscard]] bool conversion_wants(const struct master *master, const struct key *key,
+                                    const struct record *rec);

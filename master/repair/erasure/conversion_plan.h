@@ -26,8 +26,9 @@ struct conversion_plan {
 /* Plans a complete form. `size` is the object's size, and is needed only if the object has no
  * fragments. If the object cannot be converted now, this returns false and sets the result's
  * outcome and cause. */
-bool conversion_plan_make(struct conversion_plan *plan, const struct locked_record *entry,
-                          uint64_t size, struct conversion_result *result) MUST_CHECK;
+[[nodiscard]] bool conversion_plan_make(struct conversion_plan *plan,
+                                        const struct locked_record *entry, uint64_t size,
+                                        struct conversion_result *result);
 
 static inline struct object_file conversion_plan_file(const struct conversion_plan *plan, size_t i)
 {

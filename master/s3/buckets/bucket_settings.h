@@ -15,7 +15,7 @@ enum setting s3_setting_of(const struct s3 *s3);
 enum { POLICY_ETAG_SIZE = MD5_HEX + 3 };
 
 /* Writes the ETag of a policy, which is its MD5 in quotes. */
-enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]) MUST_CHECK;
+[[nodiscard]] enum status policy_etag(const char *text, char etag[POLICY_ETAG_SIZE]);
 
 /* The operation that stores the request's body as the setting that the query names. */
 void s3_put_setting(struct s3 *s3);
@@ -32,7 +32,7 @@ void s3_read_setting(struct s3 *s3, enum setting setting,
 const char *s3_quota_denial(const struct s3 *s3, const struct settings_change *change);
 /* Returns false if it has refused the request with that message. The next two functions call this
  * one. */
-bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change) MUST_CHECK;
+[[nodiscard]] bool s3_check_quota_change(struct s3 *s3, const struct settings_change *change);
 /* Applies a change, which is copied, and responds with `status` or the error. If the change stores
  * a document, or removes the policy on condition, this goes through s3_change_guarded(). */
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status);
@@ -44,11 +44,11 @@ void s3_change_settings_then(struct s3 *s3, const struct settings_change *change
 void s3_start_settings_change(struct s3 *s3, const struct settings_change *change,
                               settings_changed *done, void *arg);
 /* Returns false if it has refused the request, because a change has ended with an error. */
-bool s3_check_settings_change(struct s3 *s3, enum status st,
-                              const struct setting_error *error) MUST_CHECK;
+[[nodiscard]] bool s3_check_settings_change(struct s3 *s3, enum status st,
+                                            const struct setting_error *error);
 /* Returns bucket_settings_keep_bucket() for the request's bucket. */
 bool s3_settings_keep_bucket(const struct s3 *s3);
 /* Returns false if it has refused the request, because the bucket may not get this policy. */
-bool s3_check_policy(struct s3 *s3, const char *text) MUST_CHECK;
+[[nodiscard]] bool s3_check_policy(struct s3 *s3, const char *text);
 /* Refuses the request with the error that a kind of setting has reported. */
 void s3_refuse_setting(struct s3 *s3, const struct setting_error *error);

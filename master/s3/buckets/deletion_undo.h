@@ -4,9 +4,7 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct worker;
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. */
-struct deletion_undo *deletion_undo_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct deletion_undo *deletion_undo_new(struct worker *worker);

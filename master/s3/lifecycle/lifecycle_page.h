@@ -40,10 +40,10 @@ struct lifecycle_page {
 };
 
 /* Returns whether this master may act on lifecycle rules now. */
-bool lifecycle_page_may_work(const struct lifecycle_page *page) MUST_CHECK;
+[[nodiscard]] bool lifecycle_page_may_work(const struct lifecycle_page *page);
 /* Returns the bucket's rules, or NULL if it has none or they must not be used now. They are valid
  * until the event loop's current callback returns. */
-const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page) MUST_CHECK;
+[[nodiscard]] const struct lifecycle *lifecycle_page_rules(const struct lifecycle_page *page);
 /* Processes the page, and calls `done` once. `catalog.next` is then empty if the listing has ended
  * or has failed. */
 void lifecycle_page_start(struct lifecycle_page *page);

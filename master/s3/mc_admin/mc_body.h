@@ -33,8 +33,8 @@ struct mc_body {
 /* Fills in a zeroed struct. Returns false and appends to `why` if the text is malformed, or sets a
  * member that is unknown for this kind of body. Such a member is not ignored, because it might be a
  * restriction. Call mc_body_free() in both cases. */
-bool mc_body_parse(struct mc_body *body, enum mc_body_kind kind, const struct buf *text,
-                   struct buf *why) MUST_CHECK;
+[[nodiscard]] bool mc_body_parse(struct mc_body *body, enum mc_body_kind kind,
+                                 const struct buf *text, struct buf *why);
 void mc_body_free(struct mc_body *body);
 
 /* Returns STATUS_ENABLED for "enabled" or "on", STATUS_DISABLED for "disabled" or "off", and

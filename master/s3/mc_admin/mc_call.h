@@ -71,20 +71,20 @@ enum mc_kind { MC_MISSING, MC_USER, MC_SERVICE, MC_KEY_WITH_PERMISSIONS };
 /* These functions set call->found: to any entry of the table, to an access key, or to a user. */
 bool mc_find_entry(struct mc_call *call, const char *name);
 enum mc_kind mc_find_key(struct mc_call *call, const char *name);
-enum s3_error mc_find_user(struct mc_call *call, const char *name) MUST_CHECK;
+[[nodiscard]] enum s3_error mc_find_user(struct mc_call *call, const char *name);
 /* Begins call->change for an access key, with the secret key and the status of the body. */
-enum s3_error mc_change_key(struct mc_call *call, enum account_action action,
-                            const char *name) MUST_CHECK;
+[[nodiscard]] enum s3_error mc_change_key(struct mc_call *call, enum account_action action,
+                                          const char *name);
 mc_translation mc_add_user, mc_remove_user, mc_set_user_status, mc_show_user, mc_list_users;
 
 /* --- mc_groups.c --- */
 
 /* Sets call->found. */
-enum s3_error mc_find_group(struct mc_call *call, const char *name) MUST_CHECK;
+[[nodiscard]] enum s3_error mc_find_group(struct mc_call *call, const char *name);
 /* Fills in call->groups, and returns it. A translation may call this only once. */
 const struct group_list *mc_read_groups(struct mc_call *call);
 /* Gives a group the policies in call->change.wanted. */
-enum s3_error mc_change_group_policies(struct mc_call *call, const char *group) MUST_CHECK;
+[[nodiscard]] enum s3_error mc_change_group_policies(struct mc_call *call, const char *group);
 mc_translation mc_change_members, mc_set_group_status, mc_show_group, mc_list_groups;
 
 /* --- mc_policies.c --- */

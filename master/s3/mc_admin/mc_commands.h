@@ -6,14 +6,13 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "master/s3/dispatch.h"
 
 struct http_head;
 
 /* Returns whether the method, the path and the parameters are those of a supported command. */
-bool mc_is_command(const struct http_head *head) MUST_CHECK;
+[[nodiscard]] bool mc_is_command(const struct http_head *head);
 
 /* Sets the operation and the target of a request for which s3_is_minio_admin() holds. Returns false
  * if the request was refused. */
-bool mc_dispatch(struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool mc_dispatch(struct s3 *s3);

@@ -4,14 +4,12 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct expiry;
 struct key;
 struct worker;
 
 /* Creates the job (timed_job.h) on `worker`'s event loop. */
-struct expiry *expiry_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct expiry *expiry_new(struct worker *worker);
 /* Schedules the deletion of an upload's parts. `upload` is the key of the upload marker, which
  * exists while the upload is open (names.h). The parts are deleted only if that marker is gone. May
  * be called from any thread. */

@@ -14,8 +14,6 @@
 
 #include <inttypes.h>
 
-#include "common/base/attr.h"
-
 #define PART_RUN_FORMAT " %zux%" PRIu64
 
 struct meta;
@@ -34,4 +32,4 @@ struct part_cursor {
 struct part_cursor part_cursor_begin(const struct meta *meta);
 /* Advances the cursor to the given part. Returns false if there is no such part, or if the sizes
  * were not stored. */
-bool part_cursor_seek(struct part_cursor *parts, uint64_t number) MUST_CHECK;
+[[nodiscard]] bool part_cursor_seek(struct part_cursor *parts, uint64_t number);

@@ -17,14 +17,14 @@
 struct s3;
 
 /* Returns whether the request gets the stored bytes and size of `key`, if that is encrypted. */
-bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len) MUST_CHECK;
+[[nodiscard]] bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len);
 
 /* Returns why the request cannot have this object's ciphertext, or NULL. */
 const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta);
 /* Returns the name under which a stored header accompanies the ciphertext. */
 const char *ciphertext_header_name(const char *name);
 /* Returns whether a request's header is a label, which the limit on user metadata ignores. */
-bool ciphertext_is_label(const char *name, const char *value) MUST_CHECK;
+[[nodiscard]] bool ciphertext_is_label(const char *name, const char *value);
 
 /* The verdict on a write. `why` explains `error`. A zeroed struct means an ordinary write. */
 struct restore {

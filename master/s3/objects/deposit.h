@@ -9,8 +9,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct deposit;
 struct key;
@@ -18,9 +16,9 @@ struct put_operation;
 struct s3;
 
 /* Returns whether the request is a PutObject or an UploadPart with a body of its own. */
-bool s3_is_upload(const struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_is_upload(const struct s3 *s3);
 /* Returns whether this master is a follower that should try to deposit the request's body. */
-bool s3_may_deposit(const struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_may_deposit(const struct s3 *s3);
 /* Continues an authorized upload to `key`, whose payload is open but unread.
  * `put` supplies the body. If that is encrypted, `object_id` is the ID in its frames. */
 void s3_deposit(struct s3 *s3, const struct key *key, const struct put_operation *put,

@@ -18,14 +18,14 @@ struct encrypting {
 
 /* Makes the label of an object or a part, and appends it to `headers`. `upload` is the marker of a
  * part's upload. Both functions return false if they have refused the request. */
-bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3, const struct meta *upload,
-                      struct buf *headers) MUST_CHECK;
+[[nodiscard]] bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3,
+                                    const struct meta *upload, struct buf *headers);
 /* Appends the label of a new upload's marker. */
-bool encrypting_begin_upload(struct s3 *s3, struct buf *headers) MUST_CHECK;
+[[nodiscard]] bool encrypting_begin_upload(struct s3 *s3, struct buf *headers);
 /* Makes the PUT store its source encrypted. The MD5 that it expects then applies to the plain
  * text. */
-enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3,
-                            struct put_operation *put) MUST_CHECK;
+[[nodiscard]] enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3,
+                                          struct put_operation *put);
 
 /* Returns what to store of a checksum, which would identify the plain text. An object stores none.
  * A part stores its checksum masked, because the completion of the upload needs it. */

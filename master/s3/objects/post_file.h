@@ -27,5 +27,5 @@ void post_file_open(struct post_file *file, struct http_request *req);
 void post_file_explain(struct post_file *file, enum multipart_result result);
 /* Returns whether a file of at least `size` bytes is too large, and sets `error` and `why` if
  * so. */
-bool post_file_exceeds(struct post_file *file, uint64_t size) MUST_CHECK;
+[[nodiscard]] bool post_file_exceeds(struct post_file *file, uint64_t size);
 void post_file_free(struct post_file *file);

@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "master/s3/errors.h"
 
 struct post_object;
@@ -13,7 +12,7 @@ struct s3;
 
 /* Returns whether the request is a POST with a form's Content-Type, and a query that selects no
  * operation. It is an upload form if its target is a bucket. */
-bool s3_may_be_post_object(const struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_may_be_post_object(const struct s3 *s3);
 /*
  * Reads the fields, and checks their signature and their policy. Unless it refuses the request, it
  * then calls `ready` with the struct s3, in which it has set these members:

@@ -2,8 +2,6 @@
  * (common/format/objects/properties.h). */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct s3;
 struct settings_change;
@@ -36,8 +34,8 @@ void s3_read_optional_property(struct s3 *s3, const char *root,
 /* Adds the lock and ACL that the request gives a new object to its stored headers, and its tags to
  * `tags`. `original` is the object that is copied, or NULL. Returns false if it has refused the
  * request. */
-bool s3_collect_properties(struct s3 *s3, const struct stored *original, struct buf *lines,
-                           struct buf *tags) MUST_CHECK;
+[[nodiscard]] bool s3_collect_properties(struct s3 *s3, const struct stored *original,
+                                         struct buf *lines, struct buf *tags);
 /* Adds the headers that describe the properties among `lines` to a GET's or HEAD's response. */
 void s3_property_headers(const struct s3 *s3, const char *lines);
 void s3_list_annotations(struct s3 *s3);
@@ -47,7 +45,7 @@ void s3_get_object_tagging(struct s3 *s3);
 void s3_put_object_tagging(struct s3 *s3);
 void s3_delete_object_tagging(struct s3 *s3);
 /* This is the part of s3_collect_properties() that concerns tags. */
-bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *tags) MUST_CHECK;
+[[nodiscard]] bool s3_collect_tags(struct s3 *s3, const struct stored *original, struct buf *tags);
 
 /* --- retention.c --- */
 void s3_get_retention(struct s3 *s3);
@@ -55,10 +53,10 @@ void s3_put_retention(struct s3 *s3);
 void s3_get_legal_hold(struct s3 *s3);
 void s3_put_legal_hold(struct s3 *s3);
 /* This is the part of s3_collect_properties() that concerns the lock. */
-bool s3_collect_lock(struct s3 *s3, struct buf *lines) MUST_CHECK;
+[[nodiscard]] bool s3_collect_lock(struct s3 *s3, struct buf *lines);
 /* Only CreateMultipartUpload can lock an upload, but some clients repeat its headers when they
  * complete it. Refuses the request and returns false if it asks for more than `upload` has. */
-bool s3_check_repeated_lock(struct s3 *s3, const struct stored *upload) MUST_CHECK;
+[[nodiscard]] bool s3_check_repeated_lock(struct s3 *s3, const struct stored *upload);
 /* Enables versioning and object lock in `settings`, if a CreateBucket request asks for that.
  * Returns false if it has refused the request. */
-bool s3_initial_lock(struct s3 *s3, struct settings_change *settings) MUST_CHECK;
+[[nodiscard]] bool s3_initial_lock(struct s3 *s3, struct settings_change *settings);

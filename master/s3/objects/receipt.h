@@ -23,7 +23,7 @@ struct receipt {
 /* Appends the value of HEADER_RECEIPT. */
 void receipt_encode(struct buf *out, const struct receipt *receipt);
 /* Returns NULL if the text is malformed. */
-struct receipt *receipt_parse(const char *text) MUST_CHECK;
+[[nodiscard]] struct receipt *receipt_parse(const char *text);
 /* Frees the result of receipt_parse(). Accepts NULL. */
 void receipt_free(struct receipt *receipt);
 

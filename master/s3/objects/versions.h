@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/version.h"
 
@@ -13,7 +12,7 @@ struct stored;
 #define S3_INVALID_VERSION "Invalid version id specified. Use one that ListObjectVersions returns"
 
 /* Checks the request's versionId, if it has one. Returns false if it has refused the request. */
-bool s3_check_version(struct s3 *s3) MUST_CHECK;
+[[nodiscard]] bool s3_check_version(struct s3 *s3);
 /* Returns the version that the request's versionId names, or VERSION_NONE. */
 struct version_id s3_version(const struct s3 *s3);
 /* Returns whether versioning is enabled or suspended in the bucket of `key`. */

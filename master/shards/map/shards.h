@@ -32,30 +32,30 @@ bool shards_load_map(void *arg, const char *text, bool restored);
  * `shards`. They then answer as for a store without shards. The exception is shards_keep_volumes(),
  * which does not accept NULL.
  */
-bool shards_active(struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool shards_active(struct shards *shards);
 /* Returns the name of this shard, which is a number. It is 1 in a store without shards, and 0 if
  * this shard has not joined yet or has left. */
 unsigned shards_self(struct shards *shards);
 /* Returns true if this index currently serves the key. Check before reading the key, and again if
  * it was not found, because it may have moved in between. A locked key does not move, and keys of
  * other shards cannot be locked. */
-bool shards_is_here(struct shards *shards, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool shards_is_here(struct shards *shards, const struct key *key);
 /* Returns true if this index has the key and all its history keys. While a long history arrives
  * from another shard, a version that is not found may still exist. Check before and after the
  * lookup. */
-bool shards_has_history(struct shards *shards, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool shards_has_history(struct shards *shards, const struct key *key);
 /* Returns true if the key has arrived from another shard, but part of its history has not. */
-bool shards_awaits_history(struct shards *shards, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool shards_awaits_history(struct shards *shards, const struct key *key);
 /* Returns true if the key belongs to this shard, has arrived with its entire history, and is not
  * about to move away. */
-bool shards_may_change(struct shards *shards, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool shards_may_change(struct shards *shards, const struct key *key);
 /* Returns the shard to ask for the key. Returns 0 if that is this shard, or if it cannot be
  * determined now. */
 unsigned shards_other(struct shards *shards, const struct key *key);
 /* Sets *other to the shard to ask for the key, or to 0 if this shard serves it. Returns false if
  * this shard can neither serve the key nor name another shard now, for example because the key is
  * in flight (being handed over to another shard). */
-bool shards_find(struct shards *shards, const struct key *key, unsigned *other) MUST_CHECK;
+[[nodiscard]] bool shards_find(struct shards *shards, const struct key *key, unsigned *other);
 /*
  * Returns a Unix time in milliseconds. A file that was created before that time must not be removed
  * as an orphan (a file that no record refers to).
@@ -72,7 +72,7 @@ uint64_t shards_since_ms(struct shards *shards);
  * shards_are_unknown() returns true, and no key is served until this master has contacted the other
  * shards. */
 void shards_note_unknown(struct shards *shards);
-bool shards_are_unknown(struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool shards_are_unknown(struct shards *shards);
 #define SHARDS_UNKNOWN "the store has shards, but this index has no record of them"
 #define SHARDS_UNKNOWN_ADVICE                                                                      \
     "Start this master with --join URL, naming any shard. If all their indexes are lost, run "     \
@@ -86,10 +86,10 @@ bool shards_are_unknown(struct shards *shards) MUST_CHECK;
  * The removal cannot end before the shard's own index records that it has no keys. The refusal
  * therefore begins in time, even if this master never learns that the removal has ended.
  */
-bool shards_refuse_clients(struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool shards_refuse_clients(struct shards *shards);
 
 /* Returns true if this is the first shard, which maintains the volume list for all shards. */
-bool shards_keep_volumes(struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool shards_keep_volumes(struct shards *shards);
 
 /* These functions lock and unlock the map for reading. While the lock is held, do not block or call
  * other functions in this header. */
@@ -98,7 +98,8 @@ void shards_release(struct shards *shards);
 
 /* Copies the address of the shard's master, or of its leader if it has several. Returns false if
  * the shard is down or has no known address. */
-bool shards_address(struct shards *shards, unsigned name, char address[SHARD_ADDRESS]) MUST_CHECK;
+[[nodiscard]] bool shards_address(struct shards *shards, unsigned name,
+                                  char address[SHARD_ADDRESS]);
 
 /* shards_why() explains to a client why a shard is unavailable. A `shard` of 0 means this one. It
  * writes the message to `text` and returns `text`. */
@@ -147,4 +148,4 @@ struct http_call *shards_call(struct worker *worker, unsigned shard,
 
 /* Returns the version of the list that the shard had when it began its response. Returns 0 if the
  * response did not come from that shard. */
-uint64_t shards_response_version(const struct http_call *call, unsigned shard) MUST_CHECK;
+[[nodiscard]] uint64_t shards_response_version(const struct http_call *call, unsigned shard);

@@ -72,10 +72,10 @@ struct shards {
 /* Returns the state of a shard, or NULL if the map has no such shard. The lock must be held. */
 struct peer *shards_peer(const struct shards *shards, unsigned name);
 /* Returns true if the map and the records can be trusted. The lock must be held. */
-bool shards_serves(const struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool shards_serves(const struct shards *shards);
 /* Returns true if this shard has keys to receive but too little free space. The lock must be
  * held. */
-bool shards_lack_space(const struct shards *shards) MUST_CHECK;
+[[nodiscard]] bool shards_lack_space(const struct shards *shards);
 /* Returns another shard that is not ready to move keys under the current list, or 0 if all are
  * ready. The lock must be held. */
 unsigned shards_laggard(const struct shards *shards);

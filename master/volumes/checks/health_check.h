@@ -5,12 +5,10 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct health_check;
 struct worker;
 
-struct health_check *health_check_new(struct worker *worker) MUST_CHECK;
+[[nodiscard]] struct health_check *health_check_new(struct worker *worker);
 void health_check_free(void *job);
 
 /*
@@ -22,4 +20,4 @@ void health_check_free(void *job);
  * health_check_idle() returns true once every release has completed or failed.
  */
 void health_check_release_disks(struct health_check *health);
-bool health_check_idle(const void *job) MUST_CHECK;
+[[nodiscard]] bool health_check_idle(const void *job);

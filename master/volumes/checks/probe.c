@@ -85,7 +85,7 @@ static void copy_owner(struct disk_owner *to, const struct disk_health *disk)
     to->active = disk->heard;
     to->other_shard = disk->other[0] != 0;
     /* `store` stays "" if there is no owner. */
-    (void)!owner_parse(&to->owner, to->other_shard ? disk->other : disk->owner);
+    (void)owner_parse(&to->owner, to->other_shard ? disk->other : disk->owner);
 }
 
 /* A volume server reports owners either for all of its disks or for none. */

@@ -6,7 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct http_call;
@@ -20,9 +19,9 @@ struct worker;
  * `id` is the identity of the volume that is expected at `address`, or NULL if any server may
  * respond. The request carries this master's epoch only if `id` is set.
  */
-struct http_call *probe_start(struct worker *worker, const char *address, const char *id,
-                              void (*done)(void *arg, struct http_call *call, enum status st),
-                              void *arg) MUST_CHECK;
+[[nodiscard]] struct http_call *
+probe_start(struct worker *worker, const char *address, const char *id,
+            void (*done)(void *arg, struct http_call *call, enum status st), void *arg);
 
 /* Makes the health checks of the next few seconds wake the disks that sleep, so that the volume
  * servers test them. May be called from any thread. */

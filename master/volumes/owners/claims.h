@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "master/volumes/owners/votes.h"
 
 struct claims;
@@ -15,8 +14,8 @@ struct worker;
 /* Creates the claim state for one volume. `webdav` belongs to the caller, and is used to write the
  * owner if the volume is a WebDAV volume. `settled(arg)` is called when the volume should be
  * checked again, because claims have succeeded or the volume has accepted the shard list. */
-struct claims *claims_new(struct worker *worker, struct webdav_owner *webdav,
-                          void (*settled)(void *arg), void *arg) MUST_CHECK;
+[[nodiscard]] struct claims *claims_new(struct worker *worker, struct webdav_owner *webdav,
+                                        void (*settled)(void *arg), void *arg);
 /* Cancels the requests in progress and frees `claims`. */
 void claims_free(struct claims *claims);
 
@@ -42,12 +41,12 @@ void claims_hold(struct claims *claims, const char *why);
 enum vote claims_vote(const struct claims *claims);
 /* Returns true if the last report showed that this master owns the volume's top directory (its
  * --dir), which has an owner just as each disk does. */
-bool claims_owns(const struct claims *claims) MUST_CHECK;
+[[nodiscard]] bool claims_owns(const struct claims *claims);
 
 /* Returns true if the last report showed a disk to which a newer copy of this index has written. */
-bool claims_found_newer(const struct claims *claims) MUST_CHECK;
+[[nodiscard]] bool claims_found_newer(const struct claims *claims);
 /* Returns true if no claim or release is in progress. */
-bool claims_idle(const struct claims *claims) MUST_CHECK;
+[[nodiscard]] bool claims_idle(const struct claims *claims);
 
 /* Starts releasing this master's disks, which still belong to the store afterwards. claims_idle()
  * returns true when that has finished. */

@@ -47,4 +47,4 @@ enum ownership sharing_judge(struct master *master, const char *name, struct vol
 
 /* Returns true if the volume's list says that this shard has left the store, although the shard's
  * own map still includes it. */
-bool sharing_is_gone(struct master *master, const struct volume_report *report) MUST_CHECK;
+[[nodiscard]] bool sharing_is_gone(struct master *master, const struct volume_report *report);

@@ -15,7 +15,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "master/volumes/volumes.h"
 
 struct master;
@@ -41,20 +40,20 @@ bool stale_has_unknown_changes(struct master *master, const struct volume_report
  * the advice for the operator to `why`. */
 
 /* Returns true if the server has the files of a volume that has left the store. */
-bool stale_was_given_up(struct master *master, const struct volume_report *report,
-                        char why[VOLUMES_WHY]) MUST_CHECK;
+[[nodiscard]] bool stale_was_given_up(struct master *master, const struct volume_report *report,
+                                      char why[VOLUMES_WHY]);
 /* Returns true if the server has the files of a volume whose place another one has taken. If the
  * operator wants to put it back (`replaces`), that is allowed if its files can undo nothing. */
-bool stale_was_replaced(struct master *master, const struct volume_report *report, bool replaces,
-                        char why[VOLUMES_WHY]) MUST_CHECK;
+[[nodiscard]] bool stale_was_replaced(struct master *master, const struct volume_report *report,
+                                      bool replaces, char why[VOLUMES_WHY]);
 /* Returns true if the member `name` is stale. */
-bool stale_member(struct master *master, const char *name, const struct volume_report *report,
-                  char why[VOLUMES_WHY]) MUST_CHECK;
+[[nodiscard]] bool stale_member(struct master *master, const char *name,
+                                const struct volume_report *report, char why[VOLUMES_WHY]);
 
 /* Returns true, and explains it in `why`, if the name had a disk that was given up or replaced. A
  * replacement must then respond at once, because later health checks could not tell the
  * old disk from the member's own. */
-bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_WHY]) MUST_CHECK;
+[[nodiscard]] bool stale_may_appear(struct master *master, const char *name, char why[VOLUMES_WHY]);
 
 /* Changes the report of the member `name`, so that a single disk which was given up stays down if
  * it returns with its old files. */

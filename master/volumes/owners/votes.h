@@ -8,8 +8,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct master;
 struct votes;
 
@@ -28,12 +26,12 @@ enum vote {
     VOTES
 };
 
-struct votes *votes_new(struct master *master) MUST_CHECK;
+[[nodiscard]] struct votes *votes_new(struct master *master);
 void votes_free(struct votes *votes);
 
 /* Records the vote of the volume at this position in the table. Returns true if this vote completed
  * the quorum, in which case the volumes should be checked again at once. */
-bool votes_record(struct votes *votes, size_t volume, enum vote vote) MUST_CHECK;
+[[nodiscard]] bool votes_record(struct votes *votes, size_t volume, enum vote vote);
 /* Reevaluates the votes, to account for elapsed time and for volumes that were added, removed or
  * lost. Call it regularly. */
 void votes_update(struct votes *votes);

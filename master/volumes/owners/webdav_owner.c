@@ -379,7 +379,7 @@ static void report_owner(const struct webdav_owner *webdav, struct volume_report
     report->subvolume_count = 1;
     report->subvolumes->state = VOLUME_UP;
     /* Without an owner, `store` stays "". */
-    (void)!owner_parse(&report->owners->owner, buf_text(&webdav->text));
+    (void)owner_parse(&report->owners->owner, buf_text(&webdav->text));
     report->owners->active = loop_now_ms() - webdav->changed_ms < WEBDAV_INACTIVE_MS;
     webdav_shards_report(&webdav->shards, report);
 }

@@ -32,7 +32,7 @@ static unsigned next_listed(const struct buf *text, unsigned after)
 {
     struct owner_list list;
     unsigned next = 0;
-    (void)!owner_parse_list(&list, buf_text(text));
+    (void)owner_parse_list(&list, buf_text(text));
     for (size_t i = 0; i < list.count; i++)
         if (list.shards[i].name > after && (!next || list.shards[i].name < next))
             next = list.shards[i].name;
@@ -51,7 +51,7 @@ static unsigned next_listed(const struct buf *text, unsigned after)
 static void remove_next(struct webdav_shards *shards)
 {
     struct owner_list list;
-    (void)!owner_parse_list(&list, buf_text(&shards->new_list));
+    (void)owner_parse_list(&list, buf_text(&shards->new_list));
     if (list.number) {
         do
             shards->current = next_listed(&shards->found.list, shards->current);

@@ -21,20 +21,20 @@ struct zone_sizes code_fit_zones(struct volumes *volumes, enum fragment_volumes 
 
 /* Returns true if some volume has responded without FEATURE_FRAGMENTS, and then writes the volume's
  * name and what to do to `why`. */
-bool code_fit_has_webdav(struct volumes *volumes, char why[CODE_FIT_WHY]) MUST_CHECK;
+[[nodiscard]] bool code_fit_has_webdav(struct volumes *volumes, char why[CODE_FIT_WHY]);
 
 /* Returns true if the store could hold `code` with all its volumes up. Otherwise, it writes the
  * reason and what to do. */
-bool code_fit_is_possible(struct volumes *volumes, struct code code, unsigned replicas,
-                          char why[CODE_FIT_WHY]) MUST_CHECK;
+[[nodiscard]] bool code_fit_is_possible(struct volumes *volumes, struct code code,
+                                        unsigned replicas, char why[CODE_FIT_WHY]);
 /* Works like code_fit_is_possible(), but returns true only if objects can be converted now. */
-bool code_fit_check(struct volumes *volumes, struct code code, unsigned replicas,
-                    char why[CODE_FIT_WHY]) MUST_CHECK;
+[[nodiscard]] bool code_fit_check(struct volumes *volumes, struct code code, unsigned replicas,
+                                  char why[CODE_FIT_WHY]);
 
 /* Returns true if less than a tenth of the location's disk is free. */
-bool code_fit_is_nearly_full(struct volumes *volumes, const char *location) MUST_CHECK;
+[[nodiscard]] bool code_fit_is_nearly_full(struct volumes *volumes, const char *location);
 /* Returns true if the usable space of the disks that keep objects is less than `bytes`, and less
  * than half of their size. */
-bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes) MUST_CHECK;
+[[nodiscard]] bool code_fit_is_short_of_space(struct volumes *volumes, uint64_t bytes);
 /* Returns true if the location's disk, or its whole volume, has ever been replaced. */
-bool code_fit_was_replaced(struct volumes *volumes, const char *location) MUST_CHECK;
+[[nodiscard]] bool code_fit_was_replaced(struct volumes *volumes, const char *location);

@@ -7,8 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct code;
 struct volumes;
 
@@ -25,9 +23,9 @@ struct forecast {
 /* `replicas` and `min_replicas` are the master's options of those names. Returns false if a volume
  * that accepts objects has not reported its file systems. The function does its own locking, and
  * may be called on any thread. */
-bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_replicas,
-                    struct forecast *forecast) MUST_CHECK;
+[[nodiscard]] bool forecast_space(struct volumes *volumes, unsigned replicas, unsigned min_replicas,
+                                  struct forecast *forecast);
 
 /* Returns the total size of the large objects that still fit if as many as possible are converted.
  * Returns 0 if that is not known, or if no more fragments fit. */
-uint64_t forecast_coded_space(struct volumes *volumes, const struct code *code) MUST_CHECK;
+[[nodiscard]] uint64_t forecast_coded_space(struct volumes *volumes, const struct code *code);

@@ -2,8 +2,6 @@
 #include <errno.h>
 #include <sys/xattr.h>
 
-#include "common/base/attr.h"
-
 int fsetxattr(int, const char *, const void *, size_t, int)
 {
     errno = EOPNOTSUPP;

@@ -1,7 +1,6 @@
 /* A fake of the health summary, in which the store's state never causes a refusal. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "master/health/health.h"
 
 const char *health_explain(struct master *, enum status, char[HEALTH_TEXT])

@@ -16,6 +16,7 @@
 
 #include <stdarg.h>
 
+#include "common/base/attr.h"
 #include "tests/fuzz/users_export_checks.h"
 #include "tests/unit/policy_fixture.h"
 #include "tools/larder/api/accounts.h"

@@ -52,6 +52,7 @@
 #include <signal.h>
 #include <stdarg.h>
 
+#include "common/base/attr.h"
 #include "common/base/log.h"
 #include "tests/flow/tool/follow_fixture.h"
 #include "tests/unit/fake.h"

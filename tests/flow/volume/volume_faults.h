@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/attr.h"
 #include "tests/unit/suite.h"
 #include "volume/disk/disk.h"
 

@@ -5,6 +5,7 @@
  * The store has four volumes on the machines "a", "b" and "c", and the question is always whether
  * "a" may stop. A zone is a group of volumes that may fail together.
  */
+#include "common/base/attr.h"
 #include "tools/larder/commands/maintenance/stop_rules.h"
 
 #include <stdarg.h>

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/base/attr.h"
 #include "common/base/log.h"
 #include "tests/unit/suite.h"
 #include "volume/disk/disk.h"

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "common/base/attr.h"
 #include "common/base/loop.h"
 #include "tests/unit/rows.h"
 #include "volume/objects/memory_budget.h"

@@ -10,8 +10,8 @@ struct client;
 
 /* Fills in a zeroed report with every bucket, and ANY_BUCKET last. On failure, it appends the
  * reason to `why`. In any case, the caller frees `report->memory`. */
-bool access_fetch(struct client *client, const char *name, bool retries,
-                  struct access_report *report, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool access_fetch(struct client *client, const char *name, bool retries,
+                                struct access_report *report, struct buf *why);
 /* Appends a sentence such as "The access key 'ann' works until 2030-01-31T00:00:00Z." */
 void access_add_state(struct buf *out, const struct access_report *report);
 /* Calls `add` with the label and the text of each fact that applies to the access key. */
@@ -19,7 +19,8 @@ void access_add_facts(struct buf *out, const struct access_report *report,
                       void (*add)(struct buf *out, const char *label, const char *text));
 /* Returns whether a table should have a row for this bucket. It omits those in which nothing is
  * allowed, if that is also true for ANY_BUCKET. */
-bool access_is_shown(const struct access_report *report, const struct bucket_uses *uses) MUST_CHECK;
+[[nodiscard]] bool access_is_shown(const struct access_report *report,
+                                   const struct bucket_uses *uses);
 const char *access_row_name(const struct access_report *report, const struct bucket_uses *uses);
 
 /* What an edit would gain; see `preview` in struct accounts_call. */

@@ -7,29 +7,27 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct account_text;
 struct buf;
 struct option_list;
 
 /* Adds the permissions that the words name to *permissions. */
-bool account_options_permissions(const struct option_list *words, unsigned *permissions,
-                                 struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_options_permissions(const struct option_list *words,
+                                               unsigned *permissions, struct buf *why);
 /* Appends each prefix, or the prefix of each bucket, percent-encoded and preceded by a space. */
-bool account_options_prefixes(const struct option_list *items, bool are_buckets, struct buf *out,
-                              struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_options_prefixes(const struct option_list *items, bool are_buckets,
+                                            struct buf *out, struct buf *why);
 /* Appends the secret key in the file. If `path` is "-", it reads standard input, without echo if
  * that is a terminal. */
-bool account_options_secret(const char *path, struct buf *out, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_options_secret(const char *path, struct buf *out, struct buf *why);
 /* Parses a time in the future, a duration, or "never", which yields EXPIRES_NEVER. `label` names
  * the option or field in the message. */
-bool account_options_expiry(const char *label, const char *text, uint64_t *ms,
-                            struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_options_expiry(const char *label, const char *text, uint64_t *ms,
+                                          struct buf *why);
 /* Sets the account's policies, if there are names. NO_POLICIES alone stands for an empty list. */
 #define NO_POLICIES "none"
-bool account_options_policies(const struct option_list *names, struct account_text *account,
-                              struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_options_policies(const struct option_list *names,
+                                            struct account_text *account, struct buf *why);
 /* Likewise for the groups. */
-bool account_options_groups(const struct option_list *names, struct account_text *account,
-                            struct buf *why) MUST_CHECK;
+[[nodiscard]] bool account_options_groups(const struct option_list *names,
+                                          struct account_text *account, struct buf *why);

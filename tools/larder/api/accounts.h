@@ -2,7 +2,6 @@
 #pragma once
 
 #include "common/access/accounts/account_request.h"
-#include "common/base/attr.h"
 
 struct buf;
 struct client;
@@ -25,20 +24,21 @@ struct accounts_call {
 
 /* Returns the JSON response, which the caller frees. Both bodies are encrypted if the client has
  * the cluster secret. On failure, it appends the reason to `why` and returns NULL. */
-struct json *accounts_call(struct client *client, struct accounts_call *call,
-                           struct buf *why) MUST_CHECK;
+[[nodiscard]] struct json *accounts_call(struct client *client, struct accounts_call *call,
+                                         struct buf *why);
 
 /* Ends all sessions of single sign-on. On failure, it appends the reason to `why`. */
-bool accounts_end_sessions(struct client *client, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool accounts_end_sessions(struct client *client, struct buf *why);
 
 /* Gives the account a random secret key. The client generates it, so that repeating a request
  * changes nothing more. */
-bool accounts_generate_secret(struct account_text *wanted, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool accounts_generate_secret(struct account_text *wanted, struct buf *why);
 
 /* Appends the names of the buckets that the account's prefixes lie in but that do not exist,
  * percent-encoded and separated by commas. Returns false if the master could not be asked. */
-bool accounts_add_missing_buckets(struct client *client, const struct account_text *account,
-                                  struct buf *names) MUST_CHECK;
+[[nodiscard]] bool accounts_add_missing_buckets(struct client *client,
+                                                const struct account_text *account,
+                                                struct buf *names);
 
 struct account_change {
     enum account_action action;
@@ -51,18 +51,19 @@ struct account_change {
 /* Adds, updates or removes an account, and reads what was stored into the zeroed `stored`. Of
  * `call`, the caller sets only `retries`, `preview` and `warning`. On failure, it appends the
  * reason to `why`. */
-bool accounts_apply(struct client *client, const struct account_change *change,
-                    struct accounts_call *call, struct account_text *stored,
-                    struct buf *why) MUST_CHECK;
+[[nodiscard]] bool accounts_apply(struct client *client, const struct account_change *change,
+                                  struct accounts_call *call, struct account_text *stored,
+                                  struct buf *why);
 
 /* Returns the dialect of a stored policy in the master's list, or NULL. A change should keep it,
  * because the policy's Deny would otherwise cover less. */
 const char *accounts_policy_dialect(const struct json *list, const char *name);
 /* Adds, replaces or removes a policy. `document` and `dialect` may be NULL. Returns like
  * accounts_call(). */
-struct json *accounts_change_policy(struct client *client, enum account_action action,
-                                    const char *name, const char *document, const char *dialect,
-                                    struct accounts_call *call, struct buf *why) MUST_CHECK;
+[[nodiscard]] struct json *accounts_change_policy(struct client *client, enum account_action action,
+                                                  const char *name, const char *document,
+                                                  const char *dialect, struct accounts_call *call,
+                                                  struct buf *why);
 /* Returns the named policy in the master's list of accounts, or NULL. */
 const struct json *accounts_find_policy(const struct json *list, const char *name);
 /* Appends what an account with RIGHT_POLICY has instead of prefixes, such as "policies: a,b". */
@@ -70,9 +71,9 @@ void accounts_describe_policies(struct buf *out, const struct account_text *acco
 
 /* Appends the master's list as the lines of a credentials file, with a dummy for each secret
  * key. Returns false if the list is invalid. */
-bool accounts_add_lines(struct buf *lines, const struct json *list) MUST_CHECK;
+[[nodiscard]] bool accounts_add_lines(struct buf *lines, const struct json *list);
 /* Links such lines to their parents. Returns NULL if a line is invalid. Call credentials_free() on
  * the set. */
-struct credentials *accounts_link(const struct buf *lines) MUST_CHECK;
+[[nodiscard]] struct credentials *accounts_link(const struct buf *lines);
 /* Gives the named account the expiry time and the status that it inherits in that set. */
 void accounts_inherit(struct account_text *account, const char *name, struct credentials *linked);

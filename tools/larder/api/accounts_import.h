@@ -1,8 +1,6 @@
 /* Has a store import an export of access keys (common/access/accounts/account_export.h). */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct client;
 
@@ -14,5 +12,5 @@ enum import_mode {
 
 /* Prints the store's report. Unless the import is complete, it appends the reason to `why`, and
  * returns false. */
-bool accounts_import_export(struct client *client, const struct buf *export, enum import_mode mode,
-                            struct buf *why) MUST_CHECK;
+[[nodiscard]] bool accounts_import_export(struct client *client, const struct buf *export,
+                                          enum import_mode mode, struct buf *why);

@@ -7,7 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/protocol/refusals.h"
 
@@ -29,9 +28,9 @@ struct key;
  * A master of an old release (old_release.h) gets only probes, so no caller has to allow for such a
  * release. If no other master responds, this function prints the upgrade step and returns NULL.
  */
-struct client *client_new(const char *masters) MUST_CHECK;
+[[nodiscard]] struct client *client_new(const char *masters);
 /* Works like client_new(), and sets *is_old to whether an old release has made it fail. */
-struct client *client_new_unless_old(const char *masters, bool *is_old) MUST_CHECK;
+[[nodiscard]] struct client *client_new_unless_old(const char *masters, bool *is_old);
 
 /* What a client signs with, and what it trusts. Each member may be NULL or empty. A client that has
  * neither an access key nor a cluster secret sends unsigned requests. */
@@ -46,8 +45,8 @@ struct client_credentials {
 /* Works like client_new(), but the client has a copy of `credentials`, and uses TLS if `masters`
  * has an https:// URL. Such clients of different stores work side by side. If `credentials` is
  * NULL, this is the same as client_new(). */
-struct client *client_new_as(const char *masters,
-                             const struct client_credentials *credentials) MUST_CHECK;
+[[nodiscard]] struct client *client_new_as(const char *masters,
+                                           const struct client_credentials *credentials);
 void client_free(struct client *client);
 
 /* Returns the cluster secret that the client has, or NULL. */
@@ -66,7 +65,7 @@ static inline void client_free_at(struct client **client)
 /* Raises the limit on open files to its maximum, for commands that open many connections. */
 void client_raise_fd_limit(void);
 /* Raises that limit, and returns how many of the wanted threads can then have their own clients. */
-unsigned client_affordable_threads(unsigned wanted) MUST_CHECK;
+[[nodiscard]] unsigned client_affordable_threads(unsigned wanted);
 
 /* Returns the masters' URLs, followed by NULL. The master that responded most recently comes
  * first. */
@@ -84,33 +83,35 @@ const char *const *client_masters(struct client *client);
  * - ST_INTERNAL: the request could not be signed, and was not sent.
  * - ST_NO_MEMORY: the kernel or libcurl lacked memory.
  */
-enum status client_request(struct client *client, const char *method, const char *path) MUST_CHECK;
+[[nodiscard]] enum status client_request(struct client *client, const char *method,
+                                         const char *path);
 /* Like client_request(), for the path of `key`. `query` is "" or begins with '?'. */
-enum status client_key_request(struct client *client, const char *method, const struct key *key,
-                               const char *query) MUST_CHECK;
+[[nodiscard]] enum status client_key_request(struct client *client, const char *method,
+                                             const struct key *key, const char *query);
 /* Sends a GET, and returns the parsed body, which the caller frees with json_free(). Returns NULL
  * if the request fails, the HTTP status is not 200, or the body is not JSON. It prints nothing.
  * Unless `st` is NULL, *st receives the result of client_request(), for client_explain(). */
-struct json *client_get_json(struct client *client, const char *path, enum status *st) MUST_CHECK;
+[[nodiscard]] struct json *client_get_json(struct client *client, const char *path,
+                                           enum status *st);
 /* Calls client_get_json() for the path of `key`. `query` is "" or begins with '?'. */
-struct json *client_key_get_json(struct client *client, const struct key *key, const char *query,
-                                 enum status *st) MUST_CHECK;
+[[nodiscard]] struct json *client_key_get_json(struct client *client, const struct key *key,
+                                               const char *query, enum status *st);
 /* Calls client_get_json(). If that returns NULL, it prints "could not ACTION" with the reason.
  * Unless `st` is NULL, *st receives ST_OK or the result of client_explain(). */
-struct json *client_expect_json(struct client *client, const char *path, const char *action,
-                                enum status *st) MUST_CHECK;
+[[nodiscard]] struct json *client_expect_json(struct client *client, const char *path,
+                                              const char *action, enum status *st);
 /* Sends a POST with a short text as its body. If `text` is NULL, the request has no body, which the
  * master distinguishes from an empty one. */
-enum status client_post(struct client *client, const char *path, const char *text) MUST_CHECK;
+[[nodiscard]] enum status client_post(struct client *client, const char *path, const char *text);
 /* Adds a header ("Name: value") to all later calls of client_post(). The string is not copied. */
 void client_set_post_header(struct client *client, const char *header);
 /* Like client_request(), but the method, headers, body and timeouts come from `spec`. Its URL is
  * ignored. A streamed body is sent only once and cannot follow a redirect to the leader, so call
  * client_find_leader() before sending one. */
-enum status client_send(struct client *client, const struct http_call_spec *spec,
-                        const char *path) MUST_CHECK;
-enum status client_key_send(struct client *client, const struct http_call_spec *spec,
-                            const struct key *key, const char *query) MUST_CHECK;
+[[nodiscard]] enum status client_send(struct client *client, const struct http_call_spec *spec,
+                                      const char *path);
+[[nodiscard]] enum status client_key_send(struct client *client, const struct http_call_spec *spec,
+                                          const struct key *key, const char *query);
 
 /* Records that the last request cannot have been carried out, because part of its body was never
  * sent. */
@@ -119,17 +120,19 @@ void client_note_incomplete(struct client *client);
  * (such as 409, 503 or a lost connection), it pauses and returns true. The pauses double, and add
  * up to about 25 seconds. Set *tries to 0 before the first call. A change that may have been
  * carried out is not retried, unless its spec is `repeatable`. */
-bool client_should_retry(const struct client *client, enum status st, unsigned *tries) MUST_CHECK;
+[[nodiscard]] bool client_should_retry(const struct client *client, enum status st,
+                                       unsigned *tries);
 /* Calls client_key_send(), and retries as long as client_should_retry() allows. */
-enum status client_send_retrying(struct client *client, const struct http_call_spec *spec,
-                                 const struct key *key, const char *query) MUST_CHECK;
+[[nodiscard]] enum status client_send_retrying(struct client *client,
+                                               const struct http_call_spec *spec,
+                                               const struct key *key, const char *query);
 
 /* Finds the leader, so that the next request goes directly to it. Changes nothing if the master is
  * not part of a cluster. */
 void client_find_leader(struct client *client);
 /* Works like client_find_leader(), but keeps an address that already leads to the leader, such as a
  * tunnel's. The result is that of client_request(), and is also ST_OK if there is no leader. */
-enum status client_follow_to_leader(struct client *client) MUST_CHECK;
+[[nodiscard]] enum status client_follow_to_leader(struct client *client);
 /* Makes the next request start with the next master in the list. */
 void client_skip_master(struct client *client);
 
@@ -146,11 +149,11 @@ void client_each_header(const struct client *client,
 const char *client_body(const struct client *client, size_t *len);
 
 /* Returns whether the last response, which must be an error, is this refusal. */
-bool client_refused(const struct client *client, enum refusal refusal) MUST_CHECK;
+[[nodiscard]] bool client_refused(const struct client *client, enum refusal refusal);
 
 /* Parses the body as JSON, or returns NULL if it is not valid JSON. Free the result with
  * json_free(). */
-struct json *client_json(const struct client *client) MUST_CHECK;
+[[nodiscard]] struct json *client_json(const struct client *client);
 
 /* Appends the first line of the last response's body. Returns false if that line is empty, or looks
  * like HTML or JSON. */

@@ -4,14 +4,12 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct client;
 
 /* Wakes the disks that sleep, and waits until every volume has been checked, and every disk has
  * been read or is down. Returns false after a signal, or if a disk is still untested after a
  * minute. In the latter case, it appends the reason to `why`. */
-bool disk_checks_await(struct client *client, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool disk_checks_await(struct client *client, struct buf *why);
 /* Returns whether the store's status says that its disks may sleep. */
-bool disk_checks_may_sleep(struct client *client) MUST_CHECK;
+[[nodiscard]] bool disk_checks_may_sleep(struct client *client);

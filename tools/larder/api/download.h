@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/format/objects/version.h"
 
 struct download {
@@ -36,4 +35,4 @@ struct download {
 enum download_result { DOWNLOAD_DONE, DOWNLOAD_FAILED, DOWNLOAD_DISK_FULL };
 
 /* Runs the download, and prints an error if it fails. Call interrupt_watch() first. */
-enum download_result download_run(const struct download *download) MUST_CHECK;
+[[nodiscard]] enum download_result download_run(const struct download *download);

@@ -5,5 +5,5 @@
 #include "tools/larder/api/accounts.h"
 
 /* Returns like accounts_call(). Of `call`, the caller sets only `retries`. */
-struct json *groups_change(struct client *client, const struct group_change *change,
-                           struct accounts_call *call, struct buf *why) MUST_CHECK;
+[[nodiscard]] struct json *groups_change(struct client *client, const struct group_change *change,
+                                         struct accounts_call *call, struct buf *why);

@@ -6,7 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/record.h"
@@ -34,16 +33,17 @@ void info_free(struct info *info);
 
 /* Fetches a key's record into an initialized, empty `info`. Pending and deleted keys have records
  * too. Returns ST_NOT_FOUND if there is no record, and prints an error for any other failure. */
-enum status info_fetch(struct client *client, const struct key *key, struct info *info) MUST_CHECK;
+[[nodiscard]] enum status info_fetch(struct client *client, const struct key *key,
+                                     struct info *info);
 /* Like info_fetch(), but prints nothing, and returns whether it got the record. If it returns false
  * and `*st` is ST_OK, the master responded with an HTTP error; see client_status(). */
-bool info_fetch_quietly(struct client *client, const struct key *key, struct info *info,
-                        enum status *st) MUST_CHECK;
+[[nodiscard]] bool info_fetch_quietly(struct client *client, const struct key *key,
+                                      struct info *info, enum status *st);
 
 /* Call this after finding no keys in the index, to check that the store is really empty. It asks
  * the master to list keys, which the master refuses if it may have the wrong index. If the request
  * fails, this function prints "could not ACTION" with the reason, and returns false. */
-bool info_confirm_empty(struct client *client, const char *action) MUST_CHECK;
+[[nodiscard]] bool info_confirm_empty(struct client *client, const char *action);
 
 /* Returns whether the record describes a stored object, which may be live or unlinked. `record` may
  * be NULL. */
@@ -68,11 +68,11 @@ struct keylist;
 
 /* Starts a listing at the first key that is not less than `start` (`len` bytes). The client must
  * outlive the listing, and may be used for other requests in the meantime. */
-struct keylist *keylist_new(struct client *client, const void *start, size_t len) MUST_CHECK;
+[[nodiscard]] struct keylist *keylist_new(struct client *client, const void *start, size_t len);
 /* Starts a listing of the current master's own index, without the other shards. It works even if
  * the index was restored from a backup and is not trusted yet. If `work` is set, the listing
  * contains the keys for which the janitor has work, including keys that clients cannot see. */
-struct keylist *keylist_new_restored(struct client *client, bool work) MUST_CHECK;
+[[nodiscard]] struct keylist *keylist_new_restored(struct client *client, bool work);
 /* Continues the listing at the first key that is not less than `start`. */
 void keylist_seek(struct keylist *list, const char *start);
 void keylist_free(struct keylist *list);
@@ -80,4 +80,4 @@ void keylist_free(struct keylist *list);
 /* Frees the contents of `info`, which must be initialized, and reads the next record into it. Call
  * info_free() after the last call. Returns ST_NOT_FOUND after the last record, and prints an error
  * for any other failure. */
-enum status keylist_next(struct keylist *list, struct info *info) MUST_CHECK;
+[[nodiscard]] enum status keylist_next(struct keylist *list, struct info *info);

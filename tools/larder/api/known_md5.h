@@ -14,7 +14,6 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 
 struct upload;
@@ -26,10 +25,10 @@ struct upload;
 /* clang-format on */
 
 /* Returns true if the file is unchanged since it was found to have this MD5. */
-bool known_md5_matches(const struct upload *file, const char md5[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] bool known_md5_matches(const struct upload *file, const char md5[MD5_HEX + 1]);
 
 /* Works like upload_digest(), and remembers the result. */
-bool known_md5_compute(struct upload *file) MUST_CHECK;
+[[nodiscard]] bool known_md5_compute(struct upload *file);
 
 /* Removes the entries that have not been used for five weeks. It does nothing if the command has
  * not used the cache, or if the cache was pruned within a day. Call it last, when the other threads
@@ -37,7 +36,7 @@ bool known_md5_compute(struct upload *file) MUST_CHECK;
 void known_md5_prune(void);
 
 /* Returns true if the symbolic link at `path` is in a cache of MD5s. */
-bool known_md5_is_entry(const char *path) MUST_CHECK;
+[[nodiscard]] bool known_md5_is_entry(const char *path);
 
 /* The rule for which files get an entry. `file_system` is the f_type of statfs(2). */
-bool known_md5_suits(const struct stat *file, long file_system, time_t now) MUST_CHECK;
+[[nodiscard]] bool known_md5_suits(const struct stat *file, long file_system, time_t now);

@@ -7,8 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct client;
 struct json;
 
@@ -20,14 +18,14 @@ struct lineage_source {
 };
 
 /* Returns the master's response, which the caller frees, or NULL. */
-struct json *lineage_fetch(const struct lineage_source *source) MUST_CHECK;
+[[nodiscard]] struct json *lineage_fetch(const struct lineage_source *source);
 /* Returns the lineage in such a response. */
 const struct json *lineage_in(const struct json *response);
 
 /* Returns the store's ID, or "". */
 const char *lineage_store(const struct json *lineage);
 /* Returns whether an index awaits reconciliation, so that it may lack keys. */
-bool lineage_is_restored(const struct json *lineage) MUST_CHECK;
+[[nodiscard]] bool lineage_is_restored(const struct json *lineage);
 
 struct lineage_step {
     bool is_broken; /* The store was replaced, restored, rebuilt, taken over or rolled back. */
@@ -36,5 +34,5 @@ struct lineage_step {
 };
 
 /* Compares two lineages. `before` may be NULL. Returns false if the master cannot be asked. */
-bool lineage_compare(const struct lineage_source *source, const struct json *before,
-                     const struct json *now, struct lineage_step *step) MUST_CHECK;
+[[nodiscard]] bool lineage_compare(const struct lineage_source *source, const struct json *before,
+                                   const struct json *now, struct lineage_step *step);

@@ -50,21 +50,21 @@ static inline bool object_is_folder_marker(const struct listed_object *object)
 struct json;
 
 /* Parses an entry of a page that the caller has fetched. Returns false if it is invalid. */
-bool object_list_parse(const struct json *item, struct listed_object *object) MUST_CHECK;
+[[nodiscard]] bool object_list_parse(const struct json *item, struct listed_object *object);
 
 /* Reads the next object in key order. Returns ST_NOT_FOUND after the last one, and prints an error
  * for any other failure (but see `quiet`). */
-enum status object_list_next(struct object_list *list, struct listed_object *object) MUST_CHECK;
+[[nodiscard]] enum status object_list_next(struct object_list *list, struct listed_object *object);
 /* Returns whether object_list_next() would have to send a request. */
-bool object_list_needs_page(const struct object_list *list) MUST_CHECK;
+[[nodiscard]] bool object_list_needs_page(const struct object_list *list);
 void object_list_free(struct object_list *list);
 
 enum object_lookup { OBJECT_FOUND, OBJECT_ABSENT, OBJECT_UNKNOWN };
 
 /* Looks up one object with a single request, whose result it stores in *st. Returns OBJECT_UNKNOWN
  * if the master sent no listing. Prints nothing. */
-enum object_lookup object_list_find(struct client *client, const struct key *key,
-                                    struct listed_object *object, enum status *st) MUST_CHECK;
+[[nodiscard]] enum object_lookup object_list_find(struct client *client, const struct key *key,
+                                                  struct listed_object *object, enum status *st);
 /* Looks for any object in the folder whose name is `path` and a slash, in the same way. */
-enum object_lookup object_list_find_folder(struct client *client, const char *path,
-                                           size_t len) MUST_CHECK;
+[[nodiscard]] enum object_lookup object_list_find_folder(struct client *client, const char *path,
+                                                         size_t len);

@@ -27,8 +27,8 @@ const char *object_properties_part(const struct xml *parent, const char *name);
 
 /* Replaces the tags of the current version with a set from tags_add(). On failure, it sets `why` as
  * client_why() does. */
-bool object_properties_set_tags(struct client *client, const struct key *key,
-                                const struct buf *tags, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool object_properties_set_tags(struct client *client, const struct key *key,
+                                              const struct buf *tags, struct buf *why);
 
 /* Appends a 'NAME: VALUE' line for each property, in the layout of `larder stat`. */
 void object_properties_text(const struct object_properties *properties, struct buf *out);

@@ -13,20 +13,21 @@
 struct client;
 
 /* Makes the store expect this copy. A known copy keeps its last success. */
-enum status offsite_register(struct client *client, const char *name,
-                             enum offsite_schedule schedule, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status offsite_register(struct client *client, const char *name,
+                                           enum offsite_schedule schedule, struct buf *why);
 /* Records that the copy was complete `age_seconds` ago, and registers it if necessary. Each call
  * writes to the index, so a continuous copy calls it only every OFFSITE_REPORT_SECONDS. */
-enum status offsite_report(struct client *client, const char *name, enum offsite_schedule schedule,
-                           uint64_t age_seconds, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status offsite_report(struct client *client, const char *name,
+                                         enum offsite_schedule schedule, uint64_t age_seconds,
+                                         struct buf *why);
 /* Records whether the last attempt has failed. */
-enum status offsite_report_failing(struct client *client, const char *name,
-                                   enum offsite_schedule schedule, bool is_failing,
-                                   struct buf *why) MUST_CHECK;
-enum status offsite_list(struct client *client, struct offsite_copies *copies,
-                         struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status offsite_report_failing(struct client *client, const char *name,
+                                                 enum offsite_schedule schedule, bool is_failing,
+                                                 struct buf *why);
+[[nodiscard]] enum status offsite_list(struct client *client, struct offsite_copies *copies,
+                                       struct buf *why);
 /* This also succeeds if the store does not know the name. */
-enum status offsite_forget(struct client *client, const char *name, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum status offsite_forget(struct client *client, const char *name, struct buf *why);
 
 /* Appends a line's worth, such as "usb (nightly) last succeeded 5 hours ago", without a period. */
 void offsite_describe(struct buf *out, const struct offsite_copy *copy);

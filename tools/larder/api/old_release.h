@@ -1,8 +1,6 @@
 /* Recognizes a master or volume server whose release is too early for this command (release.h). */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct http_fetcher;
 
 enum { OLD_RELEASE_WHY = 200 };
@@ -14,5 +12,5 @@ enum { OLD_RELEASE_WHY = 200 };
  * Every release names itself in the Server header. A server that has not responded, or that is not
  * larder's, therefore never counts as old.
  */
-bool old_release_responded(const struct http_fetcher *fetcher,
-                           char why[OLD_RELEASE_WHY]) MUST_CHECK;
+[[nodiscard]] bool old_release_responded(const struct http_fetcher *fetcher,
+                                         char why[OLD_RELEASE_WHY]);

@@ -20,6 +20,6 @@ struct readable_objects {
 
 /* Returns the object if the master has listed it as readable, and otherwise NULL. The result is
  * valid until the next call. A failed request prints nothing. */
-const struct listed_object *readable_objects_find(struct readable_objects *objects,
-                                                  const struct key *key) MUST_CHECK;
+[[nodiscard]] const struct listed_object *readable_objects_find(struct readable_objects *objects,
+                                                                const struct key *key);
 void readable_objects_free(struct readable_objects *objects);

@@ -23,7 +23,7 @@ struct restore {
 /* Restores keys for about `ms` milliseconds, and adds to the counts. Call it again, in this or in
  * another struct, while `position` is not empty. Returns false, and sets `why`, if it cannot
  * continue. That includes a bucket without versioning, unless it has unlinked keys to restore. */
-bool restore_step(struct restore *restore, unsigned ms) MUST_CHECK;
+[[nodiscard]] bool restore_step(struct restore *restore, unsigned ms);
 void restore_free(struct restore *restore);
 
 /* --- The parts of a step, for a caller that restores keys in parallel --- */
@@ -42,12 +42,13 @@ struct restore_walk {
 /* Starts at the position of `restore`, which must not change before restore_walk_end(). */
 void restore_walk_begin(struct restore_walk *walk, const struct restore *restore);
 /* Reads the newest version of the next key. Returns ST_NOT_FOUND after the last key. */
-enum status restore_walk_next(struct restore_walk *walk, struct listed_object *newest) MUST_CHECK;
+[[nodiscard]] enum status restore_walk_next(struct restore_walk *walk,
+                                            struct listed_object *newest);
 /* Frees a walk whose last result was `st`. Returns false, and appends the reason, if the listing
  * has failed, or if it has covered the whole folder and found no history to restore from. */
-bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool restore_walk_end(struct restore_walk *walk, enum status st, struct buf *why);
 
 /* Returns whether a key from the walk may have to be restored. */
-bool restore_concerns(const struct listed_object *newest, uint64_t at_ms) MUST_CHECK;
+[[nodiscard]] bool restore_concerns(const struct listed_object *newest, uint64_t at_ms);
 /* Restores such a key. The caller sets `client`, `at_ms` and `dry_run`, and frees `why`. */
-enum undo_result restore_key(struct undo *undo, const struct listed_object *newest) MUST_CHECK;
+[[nodiscard]] enum undo_result restore_key(struct undo *undo, const struct listed_object *newest);

@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/terminal/arguments.h"
 
 struct buf;
@@ -42,8 +41,9 @@ void s3_url_convert(const char *url, bool encode, struct buf *out);
 
 /* Looks up the meaning of a URL, and appends it to `out` as an ordinary argument. That is a URL
  * again only for S3_URL_LITERAL. `encoded` says whether the command percent-decodes arguments. */
-enum s3_url_meaning s3_url_resolve(struct client *client, const char *url, enum s3_url_use use,
-                                   bool encoded, struct buf *out) MUST_CHECK;
+[[nodiscard]] enum s3_url_meaning s3_url_resolve(struct client *client, const char *url,
+                                                 enum s3_url_use use, bool encoded,
+                                                 struct buf *out);
 
 /* These return what the master says of a bucket, or false if it does not say. They print
  * nothing. */

@@ -37,18 +37,18 @@ struct share {
 
 /* Returns whether the URL is to be a *lasting link*, which the master stores and signs
  * (common/access/accounts/link_entry.h). The cluster secret may then replace the access key. */
-bool share_is_lasting(const struct share *share) MUST_CHECK;
+[[nodiscard]] bool share_is_lasting(const struct share *share);
 
 /* Returns whether the URL serves whichever object has the key at the time of a download. */
-bool share_follows_name(const struct share *share) MUST_CHECK;
+[[nodiscard]] bool share_follows_name(const struct share *share);
 
 /* Checks that the object exists and that the access key may read it, and sets `url`. The caller
  * must call share_free() even if this returns false. */
-bool share_make(struct share *share) MUST_CHECK;
+[[nodiscard]] bool share_make(struct share *share);
 void share_free(struct share *share);
 
 /* On failure, these append the reason to `why`. The caller frees `list->memory` in any case. For
  * `expires_ms`, see struct link_change. */
-bool share_list(struct client *client, struct link_list *list, struct buf *why) MUST_CHECK;
-bool share_revoke(struct client *client, const char *name, uint64_t expires_ms,
-                  struct buf *why) MUST_CHECK;
+[[nodiscard]] bool share_list(struct client *client, struct link_list *list, struct buf *why);
+[[nodiscard]] bool share_revoke(struct client *client, const char *name, uint64_t expires_ms,
+                                struct buf *why);

@@ -29,18 +29,19 @@ struct upload {
 
 /* Opens `file` relative to `dir`, with additional `flags` for openat(). If `file` is NULL, it uses
  * standard input. Call upload_close() even if this fails. */
-bool upload_open(struct upload *upload, int dir, const char *file, int flags) MUST_CHECK;
+[[nodiscard]] bool upload_open(struct upload *upload, int dir, const char *file, int flags);
 void upload_close(struct upload *upload);
 
 /* Returns whether the input is empty, and then sets its length to 0. Otherwise a stream has lost a
  * byte, and must not be sent. A terminal is not read, and does not count as empty. */
-bool upload_expect_empty(struct upload *upload) MUST_CHECK;
+[[nodiscard]] bool upload_expect_empty(struct upload *upload);
 
 /* Computes the MD5, unless it is already set or the input is a stream. Returns false on an error or
  * a signal. `share` may be NULL. */
-bool upload_digest(struct upload *upload, struct progress_share *share) MUST_CHECK;
+[[nodiscard]] bool upload_digest(struct upload *upload, struct progress_share *share);
 
 /* Sends the PUT, and returns the result of client_send(). A file can be sent again, but a stream
  * cannot. `type` is the Content-Type, or NULL or "" for none. */
-enum status upload_send(struct upload *upload, struct client *client, const struct key *key,
-                        const char *type, struct progress_share *share) MUST_CHECK;
+[[nodiscard]] enum status upload_send(struct upload *upload, struct client *client,
+                                      const struct key *key, const char *type,
+                                      struct progress_share *share);

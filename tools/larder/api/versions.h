@@ -22,15 +22,16 @@ const char *versions_query(struct version_id version, char query[VERSIONS_QUERY]
 /* Sends a HEAD request for a version, and sets the size and MD5 in `object`. The client's last
  * response then has the version's headers. If there is no such object, it returns false and appends
  * the reason to `why`, as client_why() does. */
-bool versions_find(struct client *client, const struct key *key, struct version_id version,
-                   struct listed_object *object, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool versions_find(struct client *client, const struct key *key,
+                                 struct version_id version, struct listed_object *object,
+                                 struct buf *why);
 
 /* Returns whether the client's last response says that a DELETE has added a delete marker. */
-bool versions_added_marker(const struct client *client) MUST_CHECK;
+[[nodiscard]] bool versions_added_marker(const struct client *client);
 
 /* In a listing of versions whose prefix is a key of `len` bytes, returns whether the entry `listed`
  * comes after all of that key's versions. */
-bool versions_is_past(size_t len, const struct key *listed) MUST_CHECK;
+[[nodiscard]] bool versions_is_past(size_t len, const struct key *listed);
 
 /* A listing of the versions and delete markers of one key, newest first. It must not be moved. */
 struct version_list {
@@ -40,7 +41,7 @@ struct version_list {
 
 void versions_begin(struct version_list *list, struct client *client, const struct key *key);
 /* Reads the next entry. Returns ST_NOT_FOUND after the last one. */
-enum status versions_next(struct version_list *list, struct listed_object *entry) MUST_CHECK;
+[[nodiscard]] enum status versions_next(struct version_list *list, struct listed_object *entry);
 void versions_end(struct version_list *list);
 
 /* Appends why a listing of versions has failed with `st`, as client_why() does. */
@@ -81,6 +82,6 @@ struct undo {
 /* Makes a version's content current. If only delete markers are newer, it removes them. Otherwise
  * it copies the version onto its key. It destroys no data, and it refuses to replace an object that
  * another client stores meanwhile. A key without versions is brought back if it is unlinked. */
-enum undo_result versions_undo(struct undo *undo) MUST_CHECK;
+[[nodiscard]] enum undo_result versions_undo(struct undo *undo);
 /* Brings back a key that is known to be unlinked. */
-enum undo_result versions_undo_unlink(struct undo *undo) MUST_CHECK;
+[[nodiscard]] enum undo_result versions_undo_unlink(struct undo *undo);

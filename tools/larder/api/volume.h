@@ -13,7 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/objects/name.h"
@@ -66,15 +65,16 @@ enum {
  * Returns ST_NOT_FOUND if the directory does not exist. Other errors are ST_UNAVAILABLE,
  * ST_PEER_TIMEOUT, ST_PEER and a local failure of http_fetch().
  */
-enum status volume_list(struct http_fetcher *fetcher, const char *base, const char *directory,
-                        unsigned extras, struct listing **listing, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_list(struct http_fetcher *fetcher, const char *base,
+                                      const char *directory, unsigned extras,
+                                      struct listing **listing, char *why);
 /* Frees a result of volume_list(), including the listings of its subdirectories. */
 void listing_free(struct listing *listing);
 size_t listing_count(const struct listing *listing);
 
 /* Reads entry `i`. Returns false if it is neither a file nor a directory, or if its name is
  * invalid. */
-bool listing_item(const struct listing *listing, size_t i, struct listing_item *item) MUST_CHECK;
+[[nodiscard]] bool listing_item(const struct listing *listing, size_t i, struct listing_item *item);
 
 /* Reads the size, times and attributes of a file from its entry in the list of a quarantine. */
 void listing_item_of_quarantine(const struct json *entry, struct listing_item *item);
@@ -89,19 +89,20 @@ void listing_item_of_quarantine(const struct json *entry, struct listing_item *i
  * Returns ST_NOT_FOUND, and leaves `health` zeroed, if the server is not larder-volume or responds
  * with an HTTP error.
  */
-enum status volume_get_health(struct http_fetcher *fetcher, const char *volume, unsigned shard,
-                              struct volume_health *health, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_get_health(struct http_fetcher *fetcher, const char *volume,
+                                            unsigned shard, struct volume_health *health,
+                                            char *why);
 
 /* Starts a scrub on a larder-volume. */
-enum status volume_start_scrub(struct http_fetcher *fetcher, const char *volume,
-                               char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_start_scrub(struct http_fetcher *fetcher, const char *volume,
+                                             char *why);
 /* Fetches the scrub's progress. */
-enum status volume_get_scrub(struct http_fetcher *fetcher, const char *volume,
-                             struct scrub_report *report, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_get_scrub(struct http_fetcher *fetcher, const char *volume,
+                                           struct scrub_report *report, char *why);
 /* Fetches the scrub's progress with a single request that takes at most `ms`. Returns false on any
  * failure, and the report is then zeroed. */
-bool volume_get_scrub_within(struct http_fetcher *fetcher, const char *volume, unsigned ms,
-                             struct scrub_report *report) MUST_CHECK;
+[[nodiscard]] bool volume_get_scrub_within(struct http_fetcher *fetcher, const char *volume,
+                                           unsigned ms, struct scrub_report *report);
 
 /* Receives a response body as it arrives. */
 struct volume_sink {
@@ -113,15 +114,16 @@ struct volume_sink {
 
 /* Fetches an admin route, and passes the response body to `sink`. The body may have any length. The
  * sink also receives the bodies of error responses. A 404 is not an error. */
-enum status volume_stream(struct http_fetcher *fetcher, const char *volume, const char *path,
-                          const struct volume_sink *sink, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_stream(struct http_fetcher *fetcher, const char *volume,
+                                        const char *path, const struct volume_sink *sink,
+                                        char *why);
 
 /* Fetches the list of quarantined files, {"quarantine": […]}, for one disk. `subvolume` is "svXX",
  * or "" if the store does not use subvolumes. Sets *quarantine to NULL if the server has no such
  * route. Free it with json_free(). */
-enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
-                              const char *subvolume, struct json **quarantine,
-                              char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_quarantine(struct http_fetcher *fetcher, const char *volume,
+                                            const char *subvolume, struct json **quarantine,
+                                            char *why);
 
 /* --- Single replicas and fragments --- */
 
@@ -142,17 +144,20 @@ struct volume_copy {
 
 /* Sends a HEAD request for a file. A missing file is not an error; `exists` is then false. If
  * `promptly` is set, the server has only ten seconds to respond. */
-enum status volume_file_head(struct http_fetcher *fetcher, const struct volume_file *file,
-                             bool promptly, struct volume_copy *copy, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_file_head(struct http_fetcher *fetcher,
+                                           const struct volume_file *file, bool promptly,
+                                           struct volume_copy *copy, char *why);
 
 /* Reads a small file into `body`, and verifies it unless `md5` is "". That needs no master, even if
  * the file has lost its attributes. Returns ST_NOT_FOUND if it is missing or corrupt. */
-enum status volume_file_get(struct http_fetcher *fetcher, const struct volume_file *file,
-                            const char *md5, struct buf *body, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_file_get(struct http_fetcher *fetcher,
+                                          const struct volume_file *file, const char *md5,
+                                          struct buf *body, char *why);
 
 /* Like volume_file_head(), but reads the entire file, and computes the size and MD5 from the data.
  * `on_read`, which may be NULL, is called for each part that arrives, and may sleep to limit the
  * rate. Returns ST_CLOSED after a signal. */
-enum status volume_file_read(struct http_fetcher *fetcher, const struct volume_file *file,
-                             struct volume_copy *copy, void (*on_read)(void *arg, size_t bytes),
-                             void *arg, char *why) MUST_CHECK;
+[[nodiscard]] enum status volume_file_read(struct http_fetcher *fetcher,
+                                           const struct volume_file *file, struct volume_copy *copy,
+                                           void (*on_read)(void *arg, size_t bytes), void *arg,
+                                           char *why);

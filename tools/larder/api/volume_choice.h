@@ -11,7 +11,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/format/placement/placement.h"
 
 struct listed_volume;
@@ -31,19 +30,20 @@ struct volume_choice {
 };
 
 /* Returns whether the text has the form HOST:PORT[/PATH], which needs no list of volumes. */
-bool volume_choice_is_address(const char *text) MUST_CHECK;
+[[nodiscard]] bool volume_choice_is_address(const char *text);
 /* Returns whether the text has the form MACHINE. */
-bool volume_choice_is_machine(const char *text) MUST_CHECK;
+[[nodiscard]] bool volume_choice_is_machine(const char *text);
 
 /* Finds at least one volume in `volumes`, which must outlive the
  * choice. If the text is unknown or ambiguous, prints the candidates and returns false. Call
  * volume_choice_free() in either case. */
-bool volume_choice_find(struct volume_choice *choice, const struct volume_list *volumes,
-                        const char *text) MUST_CHECK;
+[[nodiscard]] bool volume_choice_find(struct volume_choice *choice,
+                                      const struct volume_list *volumes, const char *text);
 /* Does the same for a command that accepts only a MACHINE. */
-bool volume_choice_find_machine(struct volume_choice *choice, const struct volume_list *volumes,
-                                const char *text) MUST_CHECK;
+[[nodiscard]] bool volume_choice_find_machine(struct volume_choice *choice,
+                                              const struct volume_list *volumes, const char *text);
 void volume_choice_free(struct volume_choice *choice);
 
 /* Replaces each item of `list` with the names of its volumes. Prints an error on failure. */
-bool volume_choice_resolve(struct option_list *list, const struct volume_list *volumes) MUST_CHECK;
+[[nodiscard]] bool volume_choice_resolve(struct option_list *list,
+                                         const struct volume_list *volumes);

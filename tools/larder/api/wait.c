@@ -70,7 +70,7 @@ enum status wait_fetch_status(struct client *client, struct store_status *status
     struct json *json;
     store_status_free(status);
     enum status st = fetch_json(client, ROUTE_STATUS, &json);
-    (void)!store_status_take(status, json);
+    (void)store_status_take(status, json);
     return st;
 }
 
@@ -366,7 +366,7 @@ enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit
 
     /* The caller prints the master's list of problems next. That list includes these keys only
      * after the master has counted the replicas. */
-    (void)!wait_for_count(client, VOLUME_CHECK_MS);
+    (void)wait_for_count(client, VOLUME_CHECK_MS);
     return WAIT_STUCK;
 }
 

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/placement/shard_map.h"
 #include "tools/larder/api/client.h"
@@ -56,8 +55,8 @@ struct wait_state {
 /* These fetch a message from the master, and retry for up to a minute. They print an error on
  * failure, unless they return ST_CLOSED because of a signal. `status` or `list` must be zeroed or
  * hold an earlier result, and the caller frees it even after a failure. */
-enum status wait_fetch_status(struct client *client, struct store_status *status) MUST_CHECK;
-enum status wait_fetch_volumes(struct client *client, struct volume_list *list) MUST_CHECK;
+[[nodiscard]] enum status wait_fetch_status(struct client *client, struct store_status *status);
+[[nodiscard]] enum status wait_fetch_volumes(struct client *client, struct volume_list *list);
 
 enum wait_result {
     WAIT_DONE,
@@ -86,21 +85,21 @@ struct wait_job {
 /* Waits until no work is left, and stores the last state in *state. An unresponsive master is
  * retried for up to a minute. If `client` is NULL, the master is not polled, and job->left() must
  * get the progress from another source. */
-enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
-                              struct wait_state *state) MUST_CHECK;
+[[nodiscard]] enum wait_result wait_for_job(struct client *client, const struct wait_job *job,
+                                            struct wait_state *state);
 
 /* Waits until no key needs repair, and shows the progress. Returns WAIT_STUCK if the queue has not
  * shrunk for `stall_limit_ms`, if there are too few writable volumes, or if the remaining keys have
  * no intact replica. */
-enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit_ms) MUST_CHECK;
+[[nodiscard]] enum wait_result wait_until_repaired(struct client *client, uint64_t stall_limit_ms);
 
 /* Waits until the master has tried all the work that is due now. */
-enum wait_result wait_for_round(struct client *client) MUST_CHECK;
+[[nodiscard]] enum wait_result wait_for_round(struct client *client);
 
 /* Waits up to `timeout_ms` for the master to count the replicas of all keys. Returns false if it is
  * still counting, or if the wait failed. */
-bool wait_for_count(struct client *client, uint64_t timeout_ms) MUST_CHECK;
+[[nodiscard]] bool wait_for_count(struct client *client, uint64_t timeout_ms);
 
 /* Waits until the master has no work left. By then, it has finished deleting old replicas. Also
  * returns WAIT_DONE if `timeout_ms` passes first. */
-enum wait_result wait_until_idle(struct client *client, uint64_t timeout_ms) MUST_CHECK;
+[[nodiscard]] enum wait_result wait_until_idle(struct client *client, uint64_t timeout_ms);

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/watch_id.h"
 
@@ -53,7 +52,7 @@ enum watch_end {
 
 /* Watches and reconnects until the watch ends. Each outage is reported only once, however long it
  * lasts. After WATCH_MISSED, the caller may clear `last_id` and call this again. */
-enum watch_end watch_stream_run(struct watch_stream *stream) MUST_CHECK;
+[[nodiscard]] enum watch_end watch_stream_run(struct watch_stream *stream);
 
 /* Frees the buffers, but not the client. */
 void watch_stream_free(struct watch_stream *stream);

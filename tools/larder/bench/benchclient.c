@@ -33,6 +33,7 @@
 #include <unistd.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/nanoseconds.h"

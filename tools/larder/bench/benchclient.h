@@ -8,7 +8,6 @@
 #include <stdint.h>
 #include <sys/socket.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/bench/benchplan.h"
 
 struct benchclient;
@@ -27,11 +26,11 @@ struct benchserver {
 
 /* Resolves "host[:port]" (`len` bytes) to its first address. This blocks. Returns NULL on success,
  * or the reason for the failure as a static string. */
-const char *benchserver_resolve(struct benchserver *server, const char *name,
-                                size_t len) MUST_CHECK;
+[[nodiscard]] const char *benchserver_resolve(struct benchserver *server, const char *name,
+                                              size_t len);
 /* Opens and closes a test connection. Each step blocks for up to `timeout_ms`. Returns NULL on
  * success, or the reason for the failure. */
-const char *benchserver_try(const struct benchserver *server, uint64_t timeout_ms) MUST_CHECK;
+[[nodiscard]] const char *benchserver_try(const struct benchserver *server, uint64_t timeout_ms);
 
 /* Returns the time of CLOCK_MONOTONIC in nanoseconds. */
 uint64_t bench_now(void);
@@ -54,7 +53,7 @@ struct benchthread {
 
 /* Creates the clients. Returns false if memory or file descriptors run out. Call
  * benchthread_clear() in either case. */
-bool benchthread_begin(struct benchthread *thread, unsigned clients) MUST_CHECK;
+[[nodiscard]] bool benchthread_begin(struct benchthread *thread, unsigned clients);
 /* Closes all connections and frees the clients. Operations in progress are not counted. */
 void benchthread_clear(struct benchthread *thread);
 

@@ -9,7 +9,6 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 
 struct buf;
@@ -65,10 +64,10 @@ struct benchsize {
 };
 
 /* Parses the value of --size. Returns NULL on success, or an error message as a static string. */
-const char *benchsize_parse(struct benchsize *size, const char *text) MUST_CHECK;
+[[nodiscard]] const char *benchsize_parse(struct benchsize *size, const char *text);
 
 /* Maps 64 random bits to a size. The same bits always give the same size. */
-uint64_t benchsize_of(const struct benchsize *size, uint64_t random) MUST_CHECK;
+[[nodiscard]] uint64_t benchsize_of(const struct benchsize *size, uint64_t random);
 
 /* The longest prefix is half of KEY_MAX, which leaves space for the key's number and a suffix.
  * BENCHPLAN_HOST is the size of a buffer for "host:port", including the NUL. */
@@ -101,7 +100,7 @@ struct benchplan {
 
 /* Parses "[http://]host[:port][/path]" into `host` and `base`, which points into `url`. Returns
  * NULL on success, or an error message as a static string. */
-const char *benchplan_url(struct benchplan *plan, const char *url) MUST_CHECK;
+[[nodiscard]] const char *benchplan_url(struct benchplan *plan, const char *url);
 
 /* Allocates `sequence` and fills it from the seed. The caller frees it. */
 void benchplan_fill(struct benchplan *plan);
@@ -130,13 +129,15 @@ void benchobject_of(const struct benchplan *plan, const void *key, size_t len,
 /* Returns the longest contiguous part of the object that starts at `offset` and ends no later than
  * `end`. `offset` must be less than `end`. The bytes belong to the plan or the object, and must not
  * be modified. */
-struct iovec benchobject_piece(const struct benchplan *plan, const struct benchobject *object,
-                               uint64_t offset, uint64_t end) MUST_CHECK;
+[[nodiscard]] struct iovec benchobject_piece(const struct benchplan *plan,
+                                             const struct benchobject *object, uint64_t offset,
+                                             uint64_t end);
 
 /* Returns whether `data` matches the object's contents at `offset`. */
-bool benchobject_matches(const struct benchplan *plan, const struct benchobject *object,
-                         uint64_t offset, const void *data, size_t len) MUST_CHECK;
+[[nodiscard]] bool benchobject_matches(const struct benchplan *plan,
+                                       const struct benchobject *object, uint64_t offset,
+                                       const void *data, size_t len);
 
 /* Computes the MD5 of the first `size` bytes, in lower-case hex. Returns false on failure. */
-bool benchobject_md5(const struct benchplan *plan, const struct benchobject *object, uint64_t size,
-                     char hex[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] bool benchobject_md5(const struct benchplan *plan, const struct benchobject *object,
+                                   uint64_t size, char hex[MD5_HEX + 1]);

@@ -6,8 +6,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct benchplan;
 struct buf;
 
@@ -33,10 +31,10 @@ void benchhist_add(struct benchhist *hist, uint64_t ns);
 
 /* Returns the quantile for `part`, which is between 0 and 1. The result is the upper bound of a
  * bucket, but never more than the maximum. Returns 0 if the histogram is empty. */
-uint64_t benchhist_quantile(const struct benchhist *hist, double part) MUST_CHECK;
+[[nodiscard]] uint64_t benchhist_quantile(const struct benchhist *hist, double part);
 
 /* Returns the mean, or 0 if the histogram is empty. */
-uint64_t benchhist_mean(const struct benchhist *hist) MUST_CHECK;
+[[nodiscard]] uint64_t benchhist_mean(const struct benchhist *hist);
 
 /* The reasons why an operation can fail, as X(enum name, name in the report). Scripts depend on the
  * names in the report. */

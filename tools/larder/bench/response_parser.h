@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/http/http_chunk.h"
 
@@ -57,7 +56,7 @@ size_t response_parser_feed(struct response_parser *parser, const char *data, si
 
 /* Returns the number of body bytes that remain. Returns 0 if that is unknown, as for a chunked
  * body. */
-uint64_t response_parser_left(const struct response_parser *parser) MUST_CHECK;
+[[nodiscard]] uint64_t response_parser_left(const struct response_parser *parser);
 
 /* Records that the caller has discarded `len` bytes of the body. `len` must not exceed
  * response_parser_left(). */

@@ -258,7 +258,7 @@ static int unset_line(struct settings_report *report, const struct setting_spec 
     if (!settings_report_is_running(report) && spec->memory != BY_DISKS)
         return EXIT_OK;
 
-    (void)!settings_report_reload(report);
+    (void)settings_report_reload(report);
     row = settings_report_row(report, spec->name);
     if (spec->memory != BY_DISKS || row.origin == FROM_DEFAULT)
         return await_server(report, spec->name);

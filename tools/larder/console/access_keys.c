@@ -88,7 +88,7 @@ static void describe_settings(struct buf *out, const struct json *list, const ch
     if (!account)
         return;
 
-    (void)!access_stored_values(account, values); /* An invalid access key can be removed too. */
+    (void)access_stored_values(account, values); /* An invalid access key can be removed too. */
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         buf_addf(out, "%s\n", buf_text(&values[field]));
         buf_free(&values[field]);
@@ -142,7 +142,7 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     /* Fetch the S3 endpoint for the result page first, because the change may end the user's own
      * access. */
     if (sets_secret)
-        (void)!store_permissions(&visit->session, "/", &may);
+        (void)store_permissions(&visit->session, "/", &may);
 
     bool ok = true;
     if (change.generated)
@@ -150,7 +150,7 @@ static bool apply(struct visit *visit, enum account_action action, const char *n
     if (ok)
         ok = accounts_apply(visit->session.client, &change, &call, &stored, why);
     if (ok && sets_secret)
-        (void)!accounts_add_missing_buckets(visit->session.client, wanted, &missing);
+        (void)accounts_add_missing_buckets(visit->session.client, wanted, &missing);
 
     if (ok && sets_secret && warning.len)
         visit->page.problem = visit_sentence(&warning);

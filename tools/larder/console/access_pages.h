@@ -29,7 +29,8 @@ struct access_edit {
 
 /* Appends the value that each field has for one of the master's accounts. Returns false if the
  * account is invalid. */
-bool access_stored_values(const struct json *account, struct buf values[ACCESS_FIELDS]) MUST_CHECK;
+[[nodiscard]] bool access_stored_values(const struct json *account,
+                                        struct buf values[ACCESS_FIELDS]);
 
 void page_access(struct console_page *page, const struct access_report *report);
 

@@ -21,5 +21,5 @@ struct callback {
 /* Fills in the zeroed `callback`, whose `uri` the caller frees in any case. `setting` is the
  * master's redirect URI, which is "", a path or a URL. `host` is the browser's Host header, and
  * `secure` says that the browser uses TLS. Returns NULL, or the reason why the URI is invalid. */
-const char *callback_locate(struct callback *callback, const char *setting, const char *host,
-                            bool secure) MUST_CHECK;
+[[nodiscard]] const char *callback_locate(struct callback *callback, const char *setting,
+                                          const char *host, bool secure);

@@ -1,8 +1,6 @@
 /* This header declares the console's handlers, which routes.c calls. They are listed by file. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct console;
 struct json;
@@ -38,7 +36,7 @@ void route_change_bucket_policy(struct visit *visit);
 /* --- access_keys.c --- */
 
 /* Returns the master's list of accounts. Otherwise, it renders the reason and returns NULL. */
-struct json *access_keys_fetch(struct visit *visit) MUST_CHECK;
+[[nodiscard]] struct json *access_keys_fetch(struct visit *visit);
 /* GET /access-keys lists them, or asks for confirmation if `rotate` or `remove` names one. With
  * `edit`, it shows the form for POST /edit-access-key. */
 void route_access_keys(struct visit *visit);
@@ -167,14 +165,14 @@ void sign_out(struct visit *visit);
 
 /* Returns whether the browser has the cookie of a console whose URL has a token. Otherwise it
  * responds itself: with that cookie if the request is for that URL, or else with a refusal. */
-bool sign_in_check_url_token(struct visit *visit) MUST_CHECK;
+[[nodiscard]] bool sign_in_check_url_token(struct visit *visit);
 
 /* Sets visit->login from the request's cookie. If the user has not signed in, it renders the
  * sign-in page and returns false. */
-bool sign_in_find(struct visit *visit) MUST_CHECK;
+[[nodiscard]] bool sign_in_find(struct visit *visit);
 /* Asks the master whether the login's access key is still valid, and whether it is an admin's.
  * Renders a page and returns false if the request must not continue. */
-bool sign_in_confirm(struct visit *visit) MUST_CHECK;
+[[nodiscard]] bool sign_in_confirm(struct visit *visit);
 
 /* Appends the path and query of the page that the user has asked for before signing in, if any. */
 void sign_in_requested_page(const struct visit *visit, struct buf *next);
@@ -184,7 +182,7 @@ const char *sign_in_destination(const char *next, bool is_admin);
 /* Renders the sign-in page. `problem` may be NULL. */
 void sign_in_ask(struct visit *visit, int status, const char *problem);
 /* Stores visit->login, and sets its cookie. On failure, it renders a page and returns false. */
-bool sign_in_add(struct visit *visit) MUST_CHECK;
+[[nodiscard]] bool sign_in_add(struct visit *visit);
 /* Returns the SHA256_HEX characters of the cookie "PREFIX-PORT", or NULL. They have no NUL, and
  * may be followed by a '.' and more text. */
 const char *sign_in_cookie(const struct visit *visit, const char *prefix);

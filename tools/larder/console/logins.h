@@ -25,17 +25,17 @@ struct login {
     char person[USER_KEY_SIZE], principal[USER_KEY_SIZE];
 };
 
-struct logins *logins_new(void) MUST_CHECK;
+[[nodiscard]] struct logins *logins_new(void);
 void logins_free(struct logins *logins); /* Accepts NULL. */
 
 /* Fills in the ID and token of `login`, and stores a copy of it. At either limit, the oldest login
  * ends. `now_ms` is the wall clock. Returns false if no random bytes are available. */
-bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms);
 /* Copies the login with this ID to `found`. Returns false if there is none, or if it has
  * expired. */
-bool logins_find(struct logins *logins, const char id[SHA256_HEX], uint64_t now_ms,
-                 struct login *found) MUST_CHECK;
+[[nodiscard]] bool logins_find(struct logins *logins, const char id[SHA256_HEX], uint64_t now_ms,
+                               struct login *found);
 void logins_remove(struct logins *logins, const char id[SHA256_HEX]);
 
 /* Generates a random token. Returns false and sets errno on failure. */
-bool login_random_token(char token[SHA256_HEX + 1]) MUST_CHECK;
+[[nodiscard]] bool login_random_token(char token[SHA256_HEX + 1]);

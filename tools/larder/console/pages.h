@@ -78,7 +78,7 @@ void page_add_status(struct buf *out, bool is_disabled);
 void page_add_checkbox(struct buf *out, const char *name, const char *value, const char *label,
                        bool checked);
 /* Writes the SHA-256 of `text`. Returns false if OpenSSL lacks that algorithm. */
-bool page_digest(const char *text, char hex[SHA256_HEX + 1]) MUST_CHECK;
+[[nodiscard]] bool page_digest(const char *text, char hex[SHA256_HEX + 1]);
 /* Appends a hidden field with the digest of `text`, for visit_differs(). */
 void page_add_digest(struct console_page *page, const char *name, const char *text);
 /* Appends the hidden field "was", with the digest of the stored text that the form replaces. */
@@ -294,4 +294,4 @@ void page_confirm_bucket_policy(struct console_page *page, const struct bucket_p
  * folder", which has its own. */
 void page_policy_trim_folder(struct buf *document, const char *bucket);
 /* Returns false, and appends the reason to `why`, if a template's placeholder is left. */
-bool page_policy_is_complete(const char *document, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool page_policy_is_complete(const char *document, struct buf *why);

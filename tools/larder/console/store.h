@@ -38,7 +38,7 @@ static inline unsigned user_key_limit(const struct user_key *key, unsigned secon
 /* Creates a struct store, which holds the console's clients. `masters` is passed to client_new()
  * and must outlive the struct. Returns NULL if threads or descriptors run out, or after printing an
  * error if `masters` is invalid. */
-struct store *store_new(const char *masters) MUST_CHECK;
+[[nodiscard]] struct store *store_new(const char *masters);
 void store_free(struct store *store);
 
 /* A series of requests from one thread, and the result of the latest one. */
@@ -54,8 +54,8 @@ struct session {
 /* Starts a session. Until it ends, this thread signs its requests to masters only with `key`, and
  * says that they are for `browser`. If `key` is NULL, it uses the credentials of the process. The
  * caller must call session_end() even if this returns false. */
-bool session_begin(struct store *store, struct user_key *key, const char *browser,
-                   struct session *session) MUST_CHECK;
+[[nodiscard]] bool session_begin(struct store *store, struct user_key *key, const char *browser,
+                                 struct session *session);
 /* Keeps the cluster secret from signing the rest of the session. A session without a user then has
  * only the access key of the process, if there is one. */
 void session_drop_secret(struct session *session);
@@ -70,13 +70,13 @@ bool store_request(struct session *session, const char *method, const char *path
 /* Like store_request(), but the method, headers, body and timeouts come from `spec`. */
 bool store_send(struct session *session, const struct http_call_spec *spec, const char *path);
 /* Sends a GET and returns the parsed response, or NULL on failure. Free it with json_free(). */
-struct json *store_json(struct session *session, const char *path) MUST_CHECK;
+[[nodiscard]] struct json *store_json(struct session *session, const char *path);
 /* Returns whether the master says that the bucket of `key`, whose name it writes, does not exist.
  * Storing the key would then create that bucket. */
 bool store_lacks_bucket(struct session *session, const char *key, char bucket[KEY_BUCKET_MAX + 1]);
 /* Starts a scrub on each available volume server, and the master's audit, which compares the index
  * with the files on the volumes. Returns false if any of them failed to start. */
-bool store_scrub(struct session *session) MUST_CHECK;
+[[nodiscard]] bool store_scrub(struct session *session);
 
 /* What the session may do with the keys that start with some prefix. It only shapes the pages,
  * because the master checks every request itself. */
@@ -92,8 +92,8 @@ struct permissions {
 };
 
 /* Fills in `may`. The caller must call permissions_free() even if this returns false. */
-bool store_permissions(struct session *session, const char *prefix,
-                       struct permissions *may) MUST_CHECK;
+[[nodiscard]] bool store_permissions(struct session *session, const char *prefix,
+                                     struct permissions *may);
 void permissions_free(struct permissions *may);
 
 struct drain_count {
@@ -121,7 +121,7 @@ struct survey {
 };
 
 /* Fills in `survey`. The caller must call survey_free() even if this returns false. */
-bool store_survey(struct session *session, struct survey *survey) MUST_CHECK;
+[[nodiscard]] bool store_survey(struct session *session, struct survey *survey);
 /* Fills in only `traffic` and `has_traffic`. */
 void store_survey_traffic(struct session *session, struct survey *survey);
 void survey_free(struct survey *survey);

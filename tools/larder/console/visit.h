@@ -94,7 +94,7 @@ void visit_add_conflict(struct buf *problem, const char *what, const char *prese
 
 /* Counts a stream in `count`, which the caller decrements at the stream's end. If there are too
  * many, renders an error page and returns false instead. */
-bool visit_begin_stream(struct visit *visit, atomic_uint *count) MUST_CHECK;
+[[nodiscard]] bool visit_begin_stream(struct visit *visit, atomic_uint *count);
 /* Returns false if the visitor's login has ended since the request arrived. */
 bool visit_is_signed_in(const struct visit *visit);
 

@@ -63,7 +63,7 @@ struct web_options {
 };
 
 /* Creates a server. On failure, appends the reason to `why` and returns NULL. */
-struct web *web_new(const struct web_options *options, struct buf *why) MUST_CHECK;
+[[nodiscard]] struct web *web_new(const struct web_options *options, struct buf *why);
 unsigned web_port(const struct web *web);
 /* Serves requests until a signal arrives (see interrupt.h) and all handlers have returned. */
 void web_run(struct web *web);

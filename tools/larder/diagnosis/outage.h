@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct listed_disk;
 struct listed_volume;
@@ -49,8 +47,8 @@ struct outage {
 };
 
 /* Returns true if it has found a cause. The outage must be freed in either case. */
-bool outage_find(struct outage *outage, const struct store_status *status,
-                 const struct volume_list *volumes) MUST_CHECK;
+[[nodiscard]] bool outage_find(struct outage *outage, const struct store_status *status,
+                               const struct volume_list *volumes);
 void outage_free(struct outage *outage);
 
 size_t outage_count(const struct outage *outage, enum cause_kind kind);

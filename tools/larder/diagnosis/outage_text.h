@@ -7,7 +7,6 @@
 #include <stddef.h>
 #include <time.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct status_problem;
@@ -29,8 +28,9 @@ struct outage_text {
 
 /* Returns false if there is no outage. The caller then shows the problems as they are. The text
  * must be freed in either case. */
-bool outage_text_compose(struct outage_text *outage_text, const struct store_status *status,
-                         const struct volume_list *volumes, time_t now) MUST_CHECK;
+[[nodiscard]] bool outage_text_compose(struct outage_text *outage_text,
+                                       const struct store_status *status,
+                                       const struct volume_list *volumes, time_t now);
 void outage_text_free(struct outage_text *outage_text);
 
 /* Returns the advice for one of the status's problems that fits how the store is run. */

@@ -9,7 +9,6 @@
 #include <limits.h>
 #include <sys/stat.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct edited_file {
@@ -22,13 +21,13 @@ struct edited_file {
 
 /* Reads the file, which need not exist. With `lock`, it first waits until no other process edits
  * the file. Call edited_file_close() even after a failure. */
-bool edited_file_open(struct edited_file *file, const char *path, bool lock,
-                      struct buf *why) MUST_CHECK;
+[[nodiscard]] bool edited_file_open(struct edited_file *file, const char *path, bool lock,
+                                    struct buf *why);
 
 /* Replaces a locked file atomically and durably, and keeps its owner, group, mode and ACL. A new
  * file can be read only by the user, or by the larder service if root creates it for the
  * service. */
-bool edited_file_replace(const struct edited_file *file, const struct buf *content,
-                         struct buf *why) MUST_CHECK;
+[[nodiscard]] bool edited_file_replace(const struct edited_file *file, const struct buf *content,
+                                       struct buf *why);
 
 void edited_file_close(struct edited_file *file);

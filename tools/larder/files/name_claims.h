@@ -5,16 +5,15 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/objects/name_filter.h"
 
 /* Returns true if two different keys can get the same file. */
-bool name_rules_ignore_any(struct name_rules rules) MUST_CHECK;
+[[nodiscard]] bool name_rules_ignore_any(struct name_rules rules);
 
 /* Finds out the rules of a directory by creating temporary files. For a missing directory, it uses
  * the nearest parent that exists. If it cannot create them, nothing counts as ignored. */
-struct name_rules name_rules_probe(const char *directory) MUST_CHECK;
+[[nodiscard]] struct name_rules name_rules_probe(const char *directory);
 
 /* The caller sets `rules`, and zeroes the rest. The keys are kept in memory, but only if the file
  * system ignores any difference. */
@@ -25,10 +24,10 @@ struct name_claims {
 
 /* Claims the file of a key, and returns true unless another key has claimed it. In that case, it
  * appends the reason to `why`. A key that ends in '/' needs no file. */
-bool name_claims_add(struct name_claims *claims, const char *key, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool name_claims_add(struct name_claims *claims, const char *key, struct buf *why);
 
 /* Returns the key that has claimed the file of `key`, or NULL. */
-const char *name_claims_find(struct name_claims *claims, const char *key) MUST_CHECK;
+[[nodiscard]] const char *name_claims_find(struct name_claims *claims, const char *key);
 
 /* Forgets all claims, and keeps the rules. */
 void name_claims_clear(struct name_claims *claims);

@@ -6,8 +6,6 @@
 
 #include <sys/stat.h>
 
-#include "common/base/attr.h"
-
 struct tree_entry {
     const char *path; /* The entry's path, which begins with the directory being walked. */
     /* The part of `path` after that directory, or NULL if that directory itself cannot be
@@ -29,7 +27,7 @@ void tree_walk(const char *top, tree_visit *visit, void *arg);
 
 /* Creates a directory and its parents, like `mkdir -p`. Returns its descriptor, or -1 with errno
  * set. */
-int tree_make(const char *path) MUST_CHECK;
+[[nodiscard]] int tree_make(const char *path);
 
 /*
  * Opens the parent directory of `path`, relative to `top`, and creates any missing directories.
@@ -38,7 +36,7 @@ int tree_make(const char *path) MUST_CHECK;
  * Returns a descriptor, or -1 with errno set. The error is EINVAL if tree_is_normalized() rejects
  * the path, and ENOTDIR if a file or a symbolic link is in the way.
  */
-int tree_enter(int top, const char *path, const char **name) MUST_CHECK;
+[[nodiscard]] int tree_enter(int top, const char *path, const char **name);
 
 /* Returns the part of the path after the last '/', or the entire path if it has none. */
 const char *tree_name(const char *path);

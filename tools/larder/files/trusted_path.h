@@ -1,8 +1,6 @@
 /* Lets root open a directory without following a link that another user has planted. */
 #pragma once
 
-#include "common/base/attr.h"
-
 /* Opens a directory, and follows only the links of root and of this user. Returns 0 or an errno,
  * which is ELOOP for any other link. */
-int trusted_path_open(const char *typed, int *dir) MUST_CHECK;
+[[nodiscard]] int trusted_path_open(const char *typed, int *dir);

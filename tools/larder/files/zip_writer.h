@@ -36,10 +36,10 @@ void zip_writer_begin(struct zip_writer *zip, const char *path, bool is_taken, u
                       time_t modified);
 
 /* These functions return false on failure, after which the archive can only be abandoned. */
-bool zip_writer_add(struct zip_writer *zip, const char *data, size_t len) MUST_CHECK;
-bool zip_writer_end(struct zip_writer *zip) MUST_CHECK;
+[[nodiscard]] bool zip_writer_add(struct zip_writer *zip, const char *data, size_t len);
+[[nodiscard]] bool zip_writer_end(struct zip_writer *zip);
 /* Completes the archive after its last entry. */
-bool zip_writer_finish(struct zip_writer *zip) MUST_CHECK;
+[[nodiscard]] bool zip_writer_finish(struct zip_writer *zip);
 
 /* Makes sure that the bytes sent so far, if there are any, cannot be opened as an archive. */
 void zip_writer_abandon(struct zip_writer *zip);

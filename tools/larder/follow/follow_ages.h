@@ -7,8 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct rclone_remotes;
 
 struct age_evidence {
@@ -22,5 +20,5 @@ struct age_evidence {
 
 /* Counts the objects in the target that differ and are not merely stale. Prints an error and
  * returns false on failure. */
-bool ages_count_suspects(const struct rclone_remotes *remotes, const struct age_evidence *evidence,
-                         size_t *count) MUST_CHECK;
+[[nodiscard]] bool ages_count_suspects(const struct rclone_remotes *remotes,
+                                       const struct age_evidence *evidence, size_t *count);

@@ -618,7 +618,7 @@ static bool add_missing(struct follower *follower, struct extras *extras)
 
     SCOPED_BUF differing = {};
     if (!is_same && !interrupt_seen())
-        (void)!extras_list_differing(extras, &follower->remotes, &differing);
+        (void)extras_list_differing(extras, &follower->remotes, &differing);
     extras_log_names(&differing, &follower->prefix, "differs");
     if (!is_same && !count && !interrupt_seen())
         log_event(
@@ -731,7 +731,7 @@ static bool replace_differing(struct follower *follower, struct extras *extras)
 
     /* One such file must not keep new objects out of the target. */
     if (!is_replaced && !interrupt_seen())
-        (void)!rclone_copy_all(&follower->remotes, RCLONE_KEEP);
+        (void)rclone_copy_all(&follower->remotes, RCLONE_KEEP);
     return is_replaced;
 }
 

@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct rclone_remotes;
@@ -37,17 +36,17 @@ struct extras {
 int hash_order(const void *a, const void *b);
 
 /* Call these in this order. They print an error and return false on failure. */
-bool extras_list_source(struct extras *extras, const char *source) MUST_CHECK;
-bool extras_list_target(struct extras *extras, const struct rclone_remotes *remotes) MUST_CHECK;
+[[nodiscard]] bool extras_list_source(struct extras *extras, const char *source);
+[[nodiscard]] bool extras_list_target(struct extras *extras, const struct rclone_remotes *remotes);
 
 /* Returns whether extras_list_source() has found this name. */
-bool extras_source_has(const struct extras *extras, const char *name) MUST_CHECK;
+[[nodiscard]] bool extras_source_has(const struct extras *extras, const char *name);
 /* Returns whether both listings have this name. extras_list_differing() makes that unreliable. */
-bool extras_both_have(const struct extras *extras, const char *name) MUST_CHECK;
+[[nodiscard]] bool extras_both_have(const struct extras *extras, const char *name);
 /* Appends a line for each object that differs between the two sides. After a failure, `names` has
  * those that were found. */
-bool extras_list_differing(struct extras *extras, const struct rclone_remotes *remotes,
-                           struct buf *names) MUST_CHECK;
+[[nodiscard]] bool extras_list_differing(struct extras *extras,
+                                         const struct rclone_remotes *remotes, struct buf *names);
 
 /* These log the first 100 keys of some lines, or of the unseen extras. `prefix` is that of the
  * source's keys. */

@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 /* The verdict only moves down this list, until follow_history_accept(). */
@@ -50,28 +49,29 @@ struct follow_history {
 
 /* Loads what is remembered about the copy of `prefix` in `target`. `history` must be zeroed, except
  * for the options. Prints an error and returns false on failure. */
-bool follow_history_open(struct follow_history *history, const char *masters,
-                         const struct buf *prefix, const char *target) MUST_CHECK;
+[[nodiscard]] bool follow_history_open(struct follow_history *history, const char *masters,
+                                       const struct buf *prefix, const char *target);
 void follow_history_close(struct follow_history *history);
 /* Appends the path of the file that has this history. Returns false if OpenSSL lacks MD5. */
-bool follow_history_path(struct buf *path, const struct buf *prefix, const char *target) MUST_CHECK;
+[[nodiscard]] bool follow_history_path(struct buf *path, const struct buf *prefix,
+                                       const char *target);
 /* Appends the kernel's boot ID, as that file has it. */
 void follow_history_boot_id(struct buf *boot);
 
 /* Updates the verdict. Returns false if the master cannot be asked, or its index awaits
  * reconciliation, and prints why unless `is_quiet`. */
-bool follow_history_check(struct follow_history *history, bool is_quiet) MUST_CHECK;
+[[nodiscard]] bool follow_history_check(struct follow_history *history, bool is_quiet);
 
 /* Fills `out` with the epochs of the last check, each after a space, unless a shard has none. */
 void follow_history_add_epochs(const struct follow_history *history, struct buf *out);
 /* Returns whether the source may be another store than the one that was copied. */
-bool follow_history_may_be_stranger(const struct follow_history *history) MUST_CHECK;
+[[nodiscard]] bool follow_history_may_be_stranger(const struct follow_history *history);
 
 /* Records that this run's options have been used, so that they allow nothing more if they are left
  * in a service's command line. They become usable again once a run with neither option has called
  * follow_history_accept(). */
 void follow_history_spend(struct follow_history *history);
-bool follow_history_has_spent(const struct follow_history *history, size_t deletions) MUST_CHECK;
+[[nodiscard]] bool follow_history_has_spent(const struct follow_history *history, size_t deletions);
 
 /* Sets `is_withholding` until follow_history_accept(), if the verdict is HISTORY_UNKNOWN. */
 void follow_history_withhold(struct follow_history *history);

@@ -8,8 +8,8 @@
 #include "tools/larder/follow/rclone.h"
 
 /* Works like rclone_move_aside(), with a new folder, and logs that folder. */
-bool removed_add(struct rclone_remotes *remotes, const struct buf *names,
-                 enum rclone_existing existing) MUST_CHECK;
+[[nodiscard]] bool removed_add(struct rclone_remotes *remotes, const struct buf *names,
+                               enum rclone_existing existing);
 
 /* If this file of the target is in a folder that has expired, adds a line for that folder to
  * `folders`, unless it has one. */

@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 
@@ -20,8 +19,8 @@ enum source_key {
     SOURCE_KEY_FOLDER,     /* It ends with a slash and has no content, so it needs no copy. */
     SOURCE_KEY_OUTSIDE     /* It is in no bucket, and therefore not a part of the source. */
 };
-enum source_key source_classify(const struct buf *prefix, const char *name,
-                                uint64_t size) MUST_CHECK;
+[[nodiscard]] enum source_key source_classify(const struct buf *prefix, const char *name,
+                                              uint64_t size);
 
 #define SOURCE_RENAME_ADVICE "rclone cannot copy this key; rename it with 'larder mv'"
 void source_log_skipped(const struct buf *prefix, const char *name, const char *why);
@@ -38,5 +37,5 @@ struct source_survey {
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
  * returns false on failure, or if the master's index may lack keys, as it does after a restore. */
-bool source_survey(const char *masters, const struct buf *prefix, const struct extras *listed,
-                   struct source_survey *survey) MUST_CHECK;
+[[nodiscard]] bool source_survey(const char *masters, const struct buf *prefix,
+                                 const struct extras *listed, struct source_survey *survey);

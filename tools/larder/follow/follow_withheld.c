@@ -89,12 +89,12 @@ void withheld_follow_others(const struct withheld *withheld, const struct extras
             buf_addf(&others.names, "%s\n", buf_text(&name));
     }
     extras_log_names(&others.names, prefix, "removing");
-    (void)!removed_add(remotes, &others.names, RCLONE_KEEP);
+    (void)removed_add(remotes, &others.names, RCLONE_KEEP);
 
     /* Overwrite the copies that differ and are not withheld. */
     buf_clear(&others.names);
     if (extras->common_count && rclone_list_differences(remotes, on_changed_object, &others))
-        (void)!rclone_copy(remotes, &others.names, RCLONE_OVERWRITE);
+        (void)rclone_copy(remotes, &others.names, RCLONE_OVERWRITE);
     buf_free(&others.names);
 }
 

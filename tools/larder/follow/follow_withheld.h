@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct extras;
@@ -27,13 +26,13 @@ struct withheld {
 /* Call these in this order to find the set. The first takes the extras and the objects that differ,
  * and returns false if it cannot list them. The second adds a key that has changed meanwhile, and
  * that the listings may therefore have missed. The third makes the set known. */
-bool withheld_begin(struct withheld *withheld, const struct extras *extras,
-                    const struct rclone_remotes *remotes) MUST_CHECK;
+[[nodiscard]] bool withheld_begin(struct withheld *withheld, const struct extras *extras,
+                                  const struct rclone_remotes *remotes);
 void withheld_add(struct withheld *withheld, const struct extras *extras, const char *name);
 void withheld_finish(struct withheld *withheld);
 
 /* Returns true for every name while the set is not known. */
-bool withheld_has(const struct withheld *withheld, const char *name) MUST_CHECK;
+[[nodiscard]] bool withheld_has(const struct withheld *withheld, const char *name);
 
 /* Moves the seen extras aside and copies the objects that differ, except for the withheld keys.
  * `prefix` is that of the source's keys. It does not tell the caller about a failure. */

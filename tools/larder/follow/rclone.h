@@ -8,7 +8,6 @@
 #include <stdint.h>
 #include <time.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "tools/larder/files/name_claims.h"
 #include "tools/larder/follow/rclone_names.h"
@@ -41,11 +40,11 @@ struct rclone_remotes {
 
 /* Precedes any other run of rclone, and sets `names_max`. Prints an error and returns false if
  * rclone is missing or too old. */
-bool rclone_check_version(struct rclone_remotes *remotes) MUST_CHECK;
+[[nodiscard]] bool rclone_check_version(struct rclone_remotes *remotes);
 
 /* Appends the prefix of the keys that the source contains, such as "/" or "/photos/". Prints an
  * error and returns false if the remotes cannot be used. */
-bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix) MUST_CHECK;
+[[nodiscard]] bool rclone_find_prefix(struct rclone_remotes *remotes, struct buf *prefix);
 
 /* Finds out whether `larder offsite` keeps a copy in the target, whose files would all seem to be
  * extras. It prints an error unless the target is free. */
@@ -54,7 +53,7 @@ enum rclone_target_use {
     RCLONE_TARGET_IS_UNREADABLE,
     RCLONE_TARGET_IS_BACKUP
 };
-enum rclone_target_use rclone_check_target(const struct rclone_remotes *remotes) MUST_CHECK;
+[[nodiscard]] enum rclone_target_use rclone_check_target(const struct rclone_remotes *remotes);
 
 /* Finishes any interrupted renames, and removes the staging folder. It does not need the source. */
 bool rclone_settle(struct rclone_remotes *remotes);
@@ -65,36 +64,38 @@ enum rclone_existing { RCLONE_OVERWRITE, RCLONE_KEEP };
 /* These functions copy objects to the target, and delete there those for which the source returns
  * 404. Each line of `names` is a verbatim name, or one from rclone_list(), and ends with a newline.
  * There may be none. An object that does not exist is skipped. */
-bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
-                 enum rclone_existing existing) MUST_CHECK;
-bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool rclone_copy(struct rclone_remotes *remotes, const struct buf *names,
+                               enum rclone_existing existing);
+[[nodiscard]] bool rclone_delete(struct rclone_remotes *remotes, const struct buf *names);
 /* Works like rclone_delete() on the names below `base`, which is empty or ends with a slash, but
  * moves the files into `folder`. Both are relative to the target. With RCLONE_OVERWRITE, it also
  * moves the files of objects that the source has, and copies those objects again. */
-bool rclone_move_aside(struct rclone_remotes *remotes, const char *base, const struct buf *names,
-                       const char *folder, enum rclone_existing existing) MUST_CHECK;
+[[nodiscard]] bool rclone_move_aside(struct rclone_remotes *remotes, const char *base,
+                                     const struct buf *names, const char *folder,
+                                     enum rclone_existing existing);
 
 /* Calls `each` for every object that rclone can address. A missing bucket or directory is empty. */
-bool rclone_list(const char *remote, rclone_listed *each, void *arg) MUST_CHECK;
+[[nodiscard]] bool rclone_list(const char *remote, rclone_listed *each, void *arg);
 
 /* Works like rclone_list(), and also reports when the remote stored each object. If the remote is
  * neither S3 nor a local path, that may be the modification time instead. */
 typedef void rclone_timed(void *arg, const char *name, time_t stored);
-bool rclone_list_times(const char *remote, rclone_timed *each, void *arg) MUST_CHECK;
+[[nodiscard]] bool rclone_list_times(const char *remote, rclone_timed *each, void *arg);
 /* Lists the buckets of the source's store with their creation times, if its access key may. */
 void rclone_list_buckets(const char *source, rclone_timed *each, void *arg);
 
 /* Prints an error and returns false if the target has one of these objects without a label,
  * although it is encrypted. */
-bool rclone_check_labels(const struct rclone_remotes *remotes, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool rclone_check_labels(const struct rclone_remotes *remotes,
+                                       const struct buf *names);
 /* Returns whether the source shows the label of its first encrypted object, which proves that its
  * access key has the permission `ciphertext`. */
-bool rclone_reads_ciphertext(const struct rclone_remotes *remotes) MUST_CHECK;
+[[nodiscard]] bool rclone_reads_ciphertext(const struct rclone_remotes *remotes);
 
 /* Calls `each`, at least once, for every object that rclone_copy_all() would copy. */
-bool rclone_list_differences(const struct rclone_remotes *remotes, rclone_listed *each,
-                             void *arg) MUST_CHECK;
+[[nodiscard]] bool rclone_list_differences(const struct rclone_remotes *remotes,
+                                           rclone_listed *each, void *arg);
 
 /* Copies every object that is missing or different in the target. It deletes nothing. With
  * RCLONE_KEEP, it copies the missing ones, and fails if any is different. */
-bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing) MUST_CHECK;
+[[nodiscard]] bool rclone_copy_all(struct rclone_remotes *remotes, enum rclone_existing existing);

@@ -42,12 +42,12 @@ void rclone_call_start_reading(struct rclone_call *call, const struct buf *names
 void rclone_call_start_writing(struct rclone_call *call);
 
 /* Reads standard output. Returns the number of bytes, which is 0 at the end and after a failure. */
-size_t rclone_call_read(struct rclone_call *call, void *to, size_t max) MUST_CHECK;
-bool rclone_call_write(struct rclone_call *call, const char *data, size_t len) MUST_CHECK;
+[[nodiscard]] size_t rclone_call_read(struct rclone_call *call, void *to, size_t max);
+[[nodiscard]] bool rclone_call_write(struct rclone_call *call, const char *data, size_t len);
 
 /* Closes the stream, waits for rclone, and returns whether it has succeeded. */
-bool rclone_call_wait(struct rclone_call *call) MUST_CHECK;
-bool rclone_call_exited_with(const struct rclone_call *call, int status) MUST_CHECK;
+[[nodiscard]] bool rclone_call_wait(struct rclone_call *call);
+[[nodiscard]] bool rclone_call_exited_with(const struct rclone_call *call, int status);
 /* Returns whether the messages contain any of the texts, which end with NULL. */
-bool rclone_call_mentions(const struct rclone_call *call, const char *const *texts) MUST_CHECK;
+[[nodiscard]] bool rclone_call_mentions(const struct rclone_call *call, const char *const *texts);
 void rclone_call_print_messages(const struct rclone_call *call);

@@ -19,16 +19,16 @@ enum rclone_name {
        the staging folder. */
     RCLONE_NAME_IMPOSSIBLE
 };
-enum rclone_name rclone_classify(const char *name) MUST_CHECK;
+[[nodiscard]] enum rclone_name rclone_classify(const char *name);
 /* Appends the name as rclone lists it, which is without control characters. */
 void rclone_spell(struct buf *out, const char *name);
 
 /* Returns false if the name has a component "", "." or "..". */
-bool rclone_has_valid_components(const char *name) MUST_CHECK;
+[[nodiscard]] bool rclone_has_valid_components(const char *name);
 /* Returns whether the name is that of the staging folder, or is inside it. */
-bool rclone_is_staging(const char *name) MUST_CHECK;
+[[nodiscard]] bool rclone_is_staging(const char *name);
 /* Returns where the folder RCLONE_REMOVED begins in the name, or NULL if the name is in none. */
-const char *rclone_find_removed(const char *name) MUST_CHECK;
+[[nodiscard]] const char *rclone_find_removed(const char *name);
 
 /* Appends the path of a remote or a directory in a form to which a name can be appended. */
 void rclone_add_folder(struct buf *out, const char *remote);

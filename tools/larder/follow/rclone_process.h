@@ -8,8 +8,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/base/attr.h"
-
 struct rclone_activity {
     uint64_t period_ms; /* 0 if there is no limit. */
     uint64_t checked_ms, bytes;
@@ -19,4 +17,4 @@ struct rclone_activity {
 struct rclone_activity rclone_activity_begin(void);
 /* Prints an error and returns true if a whole period has passed without progress. Otherwise, it
  * starts the next period once the current one is over. */
-bool rclone_has_stalled(struct rclone_activity *progress, pid_t pid) MUST_CHECK;
+[[nodiscard]] bool rclone_has_stalled(struct rclone_activity *progress, pid_t pid);

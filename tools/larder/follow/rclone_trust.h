@@ -1,8 +1,6 @@
 /* Passes the CA certificates that this command trusts on to rclone. */
 #pragma once
 
-#include "common/base/attr.h"
-
 /* Notes the directory of a store on this machine, which may hold TARGET. It may be empty. */
 void rclone_trust_note_store(const char *dir);
 /* Notes further files with CA certificates. Each path ends with a newline. */
@@ -12,4 +10,4 @@ void rclone_trust_note_files(const char *paths);
  * the store in LARDER_STORE, and those in `other_file`, which may be NULL. This changes the
  * environment, so call it before starting a thread. On failure, it prints an error and returns
  * false. */
-bool rclone_trust_extend(const char *other_file) MUST_CHECK;
+[[nodiscard]] bool rclone_trust_extend(const char *other_file);

@@ -7,7 +7,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/http/http_head.h"
 
 struct buf;
@@ -25,12 +24,12 @@ enum {
 typedef void connection_handler(void *arg, struct connection *connection);
 
 /* With `tls`, each connection uses the certificate that the process has at that time. */
-struct connections *connections_new(struct loop *loop, bool tls, connection_handler *handler,
-                                    void *arg) MUST_CHECK;
+[[nodiscard]] struct connections *connections_new(struct loop *loop, bool tls,
+                                                  connection_handler *handler, void *arg);
 /* Listens on *port, or on a free port if it is 0, and stores the actual port. On failure, appends
  * the reason and advice to `why`. */
-bool connections_listen(struct connections *all, const char *address, unsigned *port,
-                        struct buf *why) MUST_CHECK;
+[[nodiscard]] bool connections_listen(struct connections *all, const char *address, unsigned *port,
+                                      struct buf *why);
 /* Stops listening and closes all connections. Those that are held must still be ended. */
 void connections_close(struct connections *all);
 void connections_free(struct connections *all); /* Accepts NULL. */
@@ -44,9 +43,9 @@ const char *connection_target(const struct connection *connection);
 /* Returns the value of a header, or "" if there is none. */
 const char *connection_header(const struct connection *connection, const char *name);
 /* Appends the browser's "ADDRESS:PORT". Returns false if the address is not known. */
-bool connection_add_peer(const struct connection *connection, struct buf *to) MUST_CHECK;
+[[nodiscard]] bool connection_add_peer(const struct connection *connection, struct buf *to);
 /* Asks the kernel whether the browser is a stranger (own_users.h). */
-bool connection_is_from_stranger(const struct connection *connection) MUST_CHECK;
+[[nodiscard]] bool connection_is_from_stranger(const struct connection *connection);
 /* Moves the body to the end of `to`. */
 void connection_take_body(struct connection *connection, struct buf *to);
 
@@ -57,8 +56,8 @@ void connection_add_header(struct connection *connection, const char *name, cons
 /* Starts to send a piece of the body, after the status and the headers if it is the first. `done`
  * is called when the piece has been written or the connection has closed. Returns false, and does
  * not call `done`, if nothing can be sent. */
-bool connection_send(struct connection *connection, int status, const char *data, size_t len,
-                     void (*done)(void *arg, bool sent), void *arg) MUST_CHECK;
+[[nodiscard]] bool connection_send(struct connection *connection, int status, const char *data,
+                                   size_t len, void (*done)(void *arg, bool sent), void *arg);
 /* Releases the connection. Unless pieces have been sent, it responds with `status` and `body`. */
 void connection_end(struct connection *connection, int status, const char *body, size_t len);
 /* Releases the connection and closes it, so that the browser sees the response as incomplete. */

@@ -129,7 +129,7 @@ static bool read_tags(struct description *object, struct remote *remote)
 {
     SCOPED_XML *root = NULL;
     struct buf *tags = &object->values[OF_TAGS];
-    (void)!xml_parse(&root, buf_text(&remote->body), remote->body.len);
+    (void)xml_parse(&root, buf_text(&remote->body), remote->body.len);
     const struct xml *set = xml_child(root, "TagSet");
     const char *why = set ? NULL : "the object's tags are malformed";
 

@@ -34,27 +34,27 @@ struct description {
 
 /* Fills a zeroed description. If `body` is not NULL, it receives the object's bytes. A missing
  * object is no failure. After a failure, the remote has the reason. */
-bool description_fetch(struct description *object, struct remote *remote, const char *bucket,
-                       const char *key, struct buf *body) MUST_CHECK;
+[[nodiscard]] bool description_fetch(struct description *object, struct remote *remote,
+                                     const char *bucket, const char *key, struct buf *body);
 void description_free(struct description *object);
 
 /* Adds the milliseconds, which only a listing has, unless the object has changed since then. */
 void description_refine_time(struct description *object, const struct import_page_entry *entry);
 
 /* Fills a zeroed description with only the lock in the remote's last response. */
-bool description_read_lock(struct description *object, struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool description_read_lock(struct description *object, struct remote *remote);
 /* A store silently omits a property that the access key may not read. This asks for the property,
  * and returns whether it can be read. `version` is "", or the parameter versionId. */
-bool property_is_readable(struct remote *remote, const char *bucket, const char *key,
-                          enum property property, const char *version) MUST_CHECK;
-bool description_is_locked(const struct description *object) MUST_CHECK;
+[[nodiscard]] bool property_is_readable(struct remote *remote, const char *bucket, const char *key,
+                                        enum property property, const char *version);
+[[nodiscard]] bool description_is_locked(const struct description *object);
 
 /* Compares everything except the bytes, the ETags and retentions that are over. */
-bool description_matches(const struct description *a, const struct description *b) MUST_CHECK;
+[[nodiscard]] bool description_matches(const struct description *a, const struct description *b);
 
 /* Returns whether the copy has kept a time, and the original has been written again since then. */
-bool description_is_rewritten(const struct description *original,
-                              const struct description *copy) MUST_CHECK;
+[[nodiscard]] bool description_is_rewritten(const struct description *original,
+                                            const struct description *copy);
 
 /* Appends the headers of the PUT that imports the object. They include a stamp of two digests: one
  * of the original, and one of its origin and of the tags and lock that the copy gets. They also
@@ -62,13 +62,13 @@ bool description_is_rewritten(const struct description *original,
 void description_add_headers(struct buf *lines, const struct description *original,
                              const uint64_t *part_ends);
 /* Returns whether the stamp or the ETag shows that the two have the same bytes. */
-bool description_has_same_bytes(const struct description *copy,
-                                const struct description *original) MUST_CHECK;
-bool description_has_same_headers(const struct description *a,
-                                  const struct description *b) MUST_CHECK;
+[[nodiscard]] bool description_has_same_bytes(const struct description *copy,
+                                              const struct description *original);
+[[nodiscard]] bool description_has_same_headers(const struct description *a,
+                                                const struct description *b);
 /* Returns whether the property differs, apart from retentions that are over. */
-bool description_differs_in(const struct description *a, const struct description *b,
-                            enum property property) MUST_CHECK;
+[[nodiscard]] bool description_differs_in(const struct description *a, const struct description *b,
+                                          enum property property);
 /* Gives `copy` the original's property, and the stamp that goes with the result. */
 void description_adopt(struct description *copy, const struct description *original,
                        enum property property);
@@ -76,7 +76,7 @@ void description_adopt(struct description *copy, const struct description *origi
 void stamp_for_marker(char stamp[IMPORT_STAMP_LENGTH + 1], const struct description *original);
 /* Return whether the stamp shows that the original, or the copy, is as it was at the import.
  * A copy from another source counts as changed, so that this import leaves it alone. */
-bool stamp_matches_original(const struct description *copy,
-                            const struct description *original) MUST_CHECK;
-bool stamp_matches_copy(const struct description *copy,
-                        const struct description *original) MUST_CHECK;
+[[nodiscard]] bool stamp_matches_original(const struct description *copy,
+                                          const struct description *original);
+[[nodiscard]] bool stamp_matches_copy(const struct description *copy,
+                                      const struct description *original);

@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 #define FORMAT_FILE   ".minio.sys/format.json"
 #define FOLDER_SUFFIX "__XLDIR__" /* It stands for the slash at the end of a key. */
 
@@ -17,23 +15,24 @@ struct json;
 struct option_list;
 
 /* `dirs` must outlive the result. Returns NULL after printing an error. */
-struct drives *drives_open(const struct option_list *dirs) MUST_CHECK;
+[[nodiscard]] struct drives *drives_open(const struct option_list *dirs);
 void drives_free(struct drives *drives); /* Accepts NULL. */
 
 /* Returns whether every readable object of the drives' server pools is on one of the drives. */
-bool drives_are_enough(const struct drives *drives) MUST_CHECK;
-bool drives_have(const struct drives *drives, const char *bucket, const char *key) MUST_CHECK;
+[[nodiscard]] bool drives_are_enough(const struct drives *drives);
+[[nodiscard]] bool drives_have(const struct drives *drives, const char *bucket, const char *key);
 
 typedef bool drives_filter(const void *arg, const char *id); /* `id` may be NULL. */
 /* Returns whether the filter accepts a majority of each erasure set in a FORMAT_FILE. */
-bool drives_cover_pool(const struct json *format, drives_filter *counts,
-                       const void *arg) MUST_CHECK;
+[[nodiscard]] bool drives_cover_pool(const struct json *format, drives_filter *counts,
+                                     const void *arg);
 
 /* Returns false to end the search. The key may have only a delete marker. */
 typedef bool drives_visitor(void *arg, const char *key);
 /* Visits each hidden key once. Returns false if the visitor did, after an interrupt, or after
  * printing an error. */
-bool drives_find_hidden(const struct drives *drives, const char *bucket, drives_visitor *visit,
-                        void *arg) MUST_CHECK;
+[[nodiscard]] bool drives_find_hidden(const struct drives *drives, const char *bucket,
+                                      drives_visitor *visit, void *arg);
 /* Visits the name of each bucket on the drives once, and returns like drives_find_hidden(). */
-bool drives_find_buckets(const struct drives *drives, drives_visitor *visit, void *arg) MUST_CHECK;
+[[nodiscard]] bool drives_find_buckets(const struct drives *drives, drives_visitor *visit,
+                                       void *arg);

@@ -17,9 +17,9 @@ enum expiry_verdict {
 
 /* Judges an original as if it had been copied with its time. Sets *rule to the rule of larder that
  * expires it, or to NULL. */
-enum expiry_verdict expiry_judge(const struct import_rules *rules, const char *key,
-                                 const struct description *original, uint64_t now_ms,
-                                 const struct lifecycle_rule **rule) MUST_CHECK;
+[[nodiscard]] enum expiry_verdict expiry_judge(const struct import_rules *rules, const char *key,
+                                               const struct description *original, uint64_t now_ms,
+                                               const struct lifecycle_rule **rule);
 
 /* Appends a rule's ID in quotes, without control characters. */
 void expiry_name_rule(struct buf *out, const char *id);

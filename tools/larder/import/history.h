@@ -8,7 +8,7 @@ struct import_page_entry;
 /* Sets `has_versions` and `has_locks` for the job's bucket, and resets the counts. */
 void history_begin(struct import_job *job);
 /* Counts an entry of a list of versions. Returns whether history_check_lock() must examine it. */
-bool history_count(struct import_job *job, const struct import_page_entry *entry) MUST_CHECK;
+[[nodiscard]] bool history_count(struct import_job *job, const struct import_page_entry *entry);
 void history_check_lock(struct import_job *job, const struct import_page_entry *entry);
 /* Reports that the source's last request for a list of versions has failed. */
 void history_fail(struct import_job *job);

@@ -92,13 +92,13 @@ struct import_job {
     struct progress_share share;
 };
 
-bool import_is_stopping(const struct import *import) MUST_CHECK;
+[[nodiscard]] bool import_is_stopping(const struct import *import);
 /* Prints the summary, and returns whether every object, or every policy, has arrived. */
-bool import_report(const struct import *import) MUST_CHECK;
+[[nodiscard]] bool import_report(const struct import *import);
 
 /* These load and save the record of the job's bucket, and report a failure. A dry run saves
  * nothing. */
-bool import_load_record(struct import_job *job) MUST_CHECK;
+[[nodiscard]] bool import_load_record(struct import_job *job);
 bool import_save_record(struct import_job *job);
 
 /* Prints "WHAT /BUCKET/KEY" and `more` as a line of standard output. */

@@ -12,8 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct client;
 
@@ -24,22 +22,22 @@ enum arrival {
 };
 
 /* Blocks, and returns NULL after printing an error. `bucket` must outlive the journal. */
-struct journal *journal_load(struct client *client, const char *bucket) MUST_CHECK;
+[[nodiscard]] struct journal *journal_load(struct client *client, const char *bucket);
 void journal_free(struct journal *journal); /* Accepts NULL. */
 
 /* Returns the digest of one of the source's objects, which is never 0. */
-uint64_t journal_digest(const char *key, const char *etag, uint64_t modified_ms) MUST_CHECK;
+[[nodiscard]] uint64_t journal_digest(const char *key, const char *etag, uint64_t modified_ms);
 
 /* Any thread may call these four, and all but journal_find() may block. journal_find() knows only
  * the entries that were loaded. */
-enum arrival journal_find(const struct journal *journal, uint64_t digest) MUST_CHECK;
+[[nodiscard]] enum arrival journal_find(const struct journal *journal, uint64_t digest);
 void journal_add(struct journal *journal, uint64_t digest, enum arrival arrival);
 /* Saves up to NUMBER_LIST_MAX announcements at once. After a failure, it appends the reason to
  * `why`, as client_why() does. */
-bool journal_announce(struct journal *journal, const uint64_t *digests, size_t count,
-                      struct buf *why) MUST_CHECK;
+[[nodiscard]] bool journal_announce(struct journal *journal, const uint64_t *digests, size_t count,
+                                    struct buf *why);
 /* Cancels one announcement of this run, whose object is known not to have arrived. */
 void journal_withdraw(struct journal *journal, uint64_t digest);
 
 /* Saves the remaining entries after the workers have ended. Prints an error if it fails. */
-bool journal_save(struct journal *journal) MUST_CHECK;
+[[nodiscard]] bool journal_save(struct journal *journal);

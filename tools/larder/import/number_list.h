@@ -10,8 +10,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct client;
 
@@ -31,9 +29,9 @@ struct list_place {
 
 /* A list that does not exist is read as an empty one. A list that has lost its numbers, as in a
  * rebuild from files without extended attributes, is read as a single 0. */
-bool number_list_read(struct list_place place, struct number_list *list,
-                      struct buf *why) MUST_CHECK;
+[[nodiscard]] bool number_list_read(struct list_place place, struct number_list *list,
+                                    struct buf *why);
 /* Fails if the place has a list already. The list must not be empty. */
-bool number_list_create(struct list_place place, const struct number_list *list,
-                        struct buf *why) MUST_CHECK;
-bool number_list_delete(struct list_place place, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool number_list_create(struct list_place place, const struct number_list *list,
+                                      struct buf *why);
+[[nodiscard]] bool number_list_delete(struct list_place place, struct buf *why);

@@ -10,4 +10,4 @@ enum { NUMBER_TAGS_SIZE = TAGS_PER_OBJECT * (sizeof "&0=" + TAG_VALUE_MAX) };
 /* Writes the tags in the form of a query. */
 void number_tags_encode(char tags[NUMBER_TAGS_SIZE], const struct number_list *list);
 /* Returns false if the tags are invalid, or have no number. */
-bool number_tags_decode(struct number_list *list, const char *tags, size_t len) MUST_CHECK;
+[[nodiscard]] bool number_tags_decode(struct number_list *list, const char *tags, size_t len);

@@ -27,9 +27,9 @@ struct import_page {
 };
 
 /* Returns false unless the text is a valid listing. Call import_page_free() in either case. */
-bool import_page_parse(struct import_page *page, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool import_page_parse(struct import_page *page, const char *text, size_t len);
 /* Returns false after the last entry. */
-bool import_page_next(struct import_page *page, struct import_page_entry *entry) MUST_CHECK;
+[[nodiscard]] bool import_page_next(struct import_page *page, struct import_page_entry *entry);
 void import_page_free(struct import_page *page);
 
 /* Copies an ETag without its quotes. The result is "" if it is too long or unfit for a header. */

@@ -2,7 +2,6 @@
  * The result never allows a request that MinIO refuses. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct policy_translation {
@@ -14,13 +13,13 @@ struct policy_translation {
 
 /* Fills a zeroed `out`, whose buffers the caller frees. Returns false if the text is not a JSON
  * object. */
-bool policy_translate(const struct buf *text, bool trusts_source_ip,
-                      struct policy_translation *out) MUST_CHECK;
+[[nodiscard]] bool policy_translate(const struct buf *text, bool trusts_source_ip,
+                                    struct policy_translation *out);
 /* Fills an empty `out` with the Allow statements that both policies have, and the Deny statements
  * of either. An empty text stands for no policy. Sets *is_first if the result equals `first`, which
  * then allows no more than `second`. Returns false if a text is not JSON. */
-bool policy_intersect(const struct buf *first, const struct buf *second, struct buf *out,
-                      bool *is_first) MUST_CHECK;
+[[nodiscard]] bool policy_intersect(const struct buf *first, const struct buf *second,
+                                    struct buf *out, bool *is_first);
 /* Fills an empty `out` with a policy of only the Deny statements, if the text has any. Returns
  * false if the text is not JSON. */
-bool policy_keep_denials(const struct buf *text, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool policy_keep_denials(const struct buf *text, struct buf *out);

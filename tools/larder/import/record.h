@@ -10,7 +10,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/import/number_list.h"
 
 /* The record takes the bucket's first lists of numbers, and the journal takes the others. */
@@ -55,7 +54,7 @@ struct import_record {
 
 /* These block, and print an error if they fail. A bucket without a record gets an empty one. A
  * record that has not changed is not saved. */
-bool import_record_load(struct import_record *record, struct client *client,
-                        const char *bucket) MUST_CHECK;
-bool import_record_save(struct import_record *record, struct client *client,
-                        const char *bucket) MUST_CHECK;
+[[nodiscard]] bool import_record_load(struct import_record *record, struct client *client,
+                                      const char *bucket);
+[[nodiscard]] bool import_record_save(struct import_record *record, struct client *client,
+                                      const char *bucket);

@@ -197,7 +197,7 @@ static bool send_once(struct remote *remote, const struct remote_request *reques
         return true;
 
     if (!remote->st && remote->body.len)
-        (void)!xml_parse(&remote->error, remote->body.data, remote->body.len);
+        (void)xml_parse(&remote->error, remote->body.data, remote->body.len);
     explain(remote);
     return false;
 }

@@ -48,10 +48,10 @@ struct remote_request {
 };
 
 /* Returns NULL, or the reason why the URL is invalid. */
-const char *endpoint_set_url(struct endpoint *endpoint, const char *url) MUST_CHECK;
+[[nodiscard]] const char *endpoint_set_url(struct endpoint *endpoint, const char *url);
 
 /* Copies the endpoint. Returns false if it cannot set up an HTTP client. */
-bool remote_open(struct remote *remote, const struct endpoint *endpoint) MUST_CHECK;
+[[nodiscard]] bool remote_open(struct remote *remote, const struct endpoint *endpoint);
 void remote_close(struct remote *remote); /* Accepts a zeroed struct. */
 
 /* Returns whether the response has a 2xx status. Temporary failures are retried, except when an
@@ -62,10 +62,10 @@ bool remote_get(struct remote *remote, const char *bucket, const char *key, cons
 const char *remote_header(const struct remote *remote, const char *name);
 /* Records that the last response cannot be used, and returns false. */
 bool remote_reject(struct remote *remote, const char *why);
-bool remote_failed_temporarily(const struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool remote_failed_temporarily(const struct remote *remote);
 /* Returns whether the last response says that a bucket's setting is absent or unsupported. */
-bool remote_lacks_setting(const struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool remote_lacks_setting(const struct remote *remote);
 /* Returns whether the last upload has failed without a response, and may still have succeeded. */
-bool remote_lost_response(const struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool remote_lost_response(const struct remote *remote);
 /* If the last failure is worth another attempt, pauses and returns true. *since_ms starts at 0. */
-bool remote_should_retry(const struct remote *remote, uint64_t *since_ms) MUST_CHECK;
+[[nodiscard]] bool remote_should_retry(const struct remote *remote, uint64_t *since_ms);

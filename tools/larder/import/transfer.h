@@ -15,13 +15,13 @@ struct transfer_order {
 };
 
 /* Returns whether the ETag should be the MD5 of the object. */
-bool transfer_knows_md5(const struct transfer_order *order) MUST_CHECK;
+[[nodiscard]] bool transfer_knows_md5(const struct transfer_order *order);
 
 /* These two functions return NULL, or the remote that has failed. */
 
 /* Stores the object if the `conditions` hold, which are header lines. */
-struct remote *transfer_store(const struct transfer_order *order,
-                              const char *conditions) MUST_CHECK;
+[[nodiscard]] struct remote *transfer_store(const struct transfer_order *order,
+                                            const char *conditions);
 /* Reads the object, and sets *matches to whether it has this MD5. */
-struct remote *transfer_compare(const struct transfer_order *order, const char *md5,
-                                bool *matches) MUST_CHECK;
+[[nodiscard]] struct remote *transfer_compare(const struct transfer_order *order, const char *md5,
+                                              bool *matches);

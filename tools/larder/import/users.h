@@ -1,8 +1,6 @@
 /* Copies MinIO's users, groups, service accounts and policies into the store. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct client;
 
 struct users_options {
@@ -17,11 +15,11 @@ struct users_options {
 
 /* Returns whether the file is valid, fits into the store, and needs no option that is missing.
  * Otherwise, it prints an error. It changes nothing. */
-bool import_users_check(struct client *client, const struct users_options *options) MUST_CHECK;
+[[nodiscard]] bool import_users_check(struct client *client, const struct users_options *options);
 
 /* Imports the file, and prints a report. Returns
  * false if anything was not carried over. The source must have accepted the access key in
  * AWS_ACCESS_KEY_ID, because that is how MinIO's root user is recognized.
  * `locked_buckets` names the buckets with object lock, separated by commas. */
-bool import_users(struct client *client, const struct users_options *options,
-                  const char *locked_buckets) MUST_CHECK;
+[[nodiscard]] bool import_users(struct client *client, const struct users_options *options,
+                                const char *locked_buckets);

@@ -1,8 +1,6 @@
 /* Compares policies by their content, since MinIO orders their lists differently in each export. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -10,4 +8,4 @@ struct json;
  * brackets around a single value, and statements that only concern MinIO's administration. */
 void users_canonical_add(struct buf *out, const struct json *value);
 /* Returns whether two JSON texts are valid and have the same canonical form. */
-bool users_canonical_equal(const char *first, const char *second) MUST_CHECK;
+[[nodiscard]] bool users_canonical_equal(const char *first, const char *second);

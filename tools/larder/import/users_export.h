@@ -4,8 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct json;
 
@@ -29,18 +27,18 @@ struct users_export {
 
 /* These fill a zeroed struct, which the caller frees in any case. On failure, they append the
  * reason to `why`, without quoting the file, which has secret keys. */
-bool users_export_read(struct users_export *file, const char *path, struct buf *why) MUST_CHECK;
-bool users_export_parse(struct users_export *file, const void *bytes, size_t len,
-                        struct buf *why) MUST_CHECK;
+[[nodiscard]] bool users_export_read(struct users_export *file, const char *path, struct buf *why);
+[[nodiscard]] bool users_export_parse(struct users_export *file, const void *bytes, size_t len,
+                                      struct buf *why);
 void users_export_free(struct users_export *file);
 
-bool users_export_is_member(const struct users_export *file, const char *user,
-                            const char *group) MUST_CHECK;
+[[nodiscard]] bool users_export_is_member(const struct users_export *file, const char *user,
+                                          const char *group);
 /* Appends the policies of a user and of its groups, separated by commas. Names may be empty or
  * repeated. Returns NULL, or the name of a disabled group that the user belongs to. It ignores the
  * groups that the JSON object `ignored` names, which may be NULL. */
-const char *users_export_policies(const struct users_export *file, const char *user,
-                                  const struct json *ignored, struct buf *names) MUST_CHECK;
+[[nodiscard]] const char *users_export_policies(const struct users_export *file, const char *user,
+                                                const struct json *ignored, struct buf *names);
 
 struct exported_service_account {
     const struct json *policy; /* NULL if it has all rights of its parent. */
@@ -48,5 +46,5 @@ struct exported_service_account {
 };
 
 /* Interprets an entry of EXPORT_SERVICE_ACCOUNTS. Returns NULL, or why it cannot be imported. */
-const char *users_export_service_account(const struct json *entry,
-                                         struct exported_service_account *account) MUST_CHECK;
+[[nodiscard]] const char *users_export_service_account(const struct json *entry,
+                                                       struct exported_service_account *account);

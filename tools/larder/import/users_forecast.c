@@ -29,7 +29,7 @@ static size_t size_of(const struct json *entry, const char *secret)
     SCOPED_ACCOUNT_TEXT account = {};
     SCOPED_BUF name = {}, line = {};
     bool is_policy = json_member(entry, "policy") != NULL;
-    (void)!account_text_parse_json(&account, entry);
+    (void)account_text_parse_json(&account, entry);
 
     if (json_member(entry, "group"))
         buf_addf(&name, GROUP_ENTRY "%s", string_member(entry, "group"));

@@ -8,8 +8,8 @@
 size_t users_size_of_request(const struct buf *body);
 /* Returns whether `added` more bytes fit, and otherwise prints an error. `store` is the master's
  * list of accounts and policies. */
-bool users_size_check(const struct json *store, const struct users_export *file,
-                      size_t added) MUST_CHECK;
+[[nodiscard]] bool users_size_check(const struct json *store, const struct users_export *file,
+                                    size_t added);
 
 /* Prints the requests that may be refused for each policy that is in use. `imported` maps the names
  * of the imported policies to their names in the store. For `locked_buckets`, see

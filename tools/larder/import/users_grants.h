@@ -13,7 +13,8 @@ struct name_set {
 
 void name_set_add(struct name_set *set, const char *name);
 /* Returns whether the set consists of `names`, which has no duplicates, in any order. */
-bool name_set_equals(const struct name_set *set, const char *const *names, size_t count) MUST_CHECK;
+[[nodiscard]] bool name_set_equals(const struct name_set *set, const char *const *names,
+                                   size_t count);
 /* Appends the names, separated by commas, or "none". */
 void name_set_describe(struct buf *out, const struct name_set *set);
 
@@ -33,4 +34,4 @@ struct grants grants_of_user(const struct users_export *file, const char *user,
 /* These read the master's description of an account, and add to a request about one. */
 struct grants grants_read(const struct json *account);
 void grants_put(struct buf *body, const struct grants *grants);
-bool grants_equal(const struct grants *a, const struct grants *b) MUST_CHECK;
+[[nodiscard]] bool grants_equal(const struct grants *a, const struct grants *b);

@@ -32,12 +32,12 @@ struct chosen_state {
 };
 
 /* Sets `at_ms` and `until_ms` from the value of --at, unless that is NULL. */
-bool chosen_state_parse_at(struct chosen_state *chosen, const char *text) MUST_CHECK;
+[[nodiscard]] bool chosen_state_parse_at(struct chosen_state *chosen, const char *text);
 
 /* Opens the TARGET that the user has typed, and says which state it has chosen. Call
  * chosen_state_close() in any case. */
-bool chosen_state_open(struct chosen_state *chosen, const char *typed) MUST_CHECK;
+[[nodiscard]] bool chosen_state_open(struct chosen_state *chosen, const char *typed);
 /* Reads `last_head`, which is that of the newest night of any store but `present`, whichever state
  * is chosen. */
-bool chosen_state_read_last_head(struct chosen_state *chosen) MUST_CHECK;
+[[nodiscard]] bool chosen_state_read_last_head(struct chosen_state *chosen);
 void chosen_state_close(struct chosen_state *chosen);

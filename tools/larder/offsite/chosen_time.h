@@ -7,8 +7,8 @@
 /* Parses a time of past_time.h, or the time in the name of a list or an old night. *until_ms gets
  * the end of a day or a minute, and otherwise the time itself. Returns NULL, or a phrase that can
  * follow the quoted text. */
-const char *chosen_time_parse(const char *text, uint64_t now_ms, uint64_t *at_ms,
-                              uint64_t *until_ms) MUST_CHECK;
+[[nodiscard]] const char *chosen_time_parse(const char *text, uint64_t now_ms, uint64_t *at_ms,
+                                            uint64_t *until_ms);
 
 /* At most one member is set. */
 struct chosen_time {

@@ -82,7 +82,7 @@ void offsite_config_read_record(const char *name, struct buf *text)
 {
     enum { RECORD_BYTES_MAX = 256 * 1024 * 1024 };
     SCOPED_BUF path = {};
-    (void)!durable_read_limited(AT_FDCWD, offsite_config_path(name, &path), RECORD_BYTES_MAX, text);
+    (void)durable_read_limited(AT_FDCWD, offsite_config_path(name, &path), RECORD_BYTES_MAX, text);
 }
 
 bool offsite_config_delete(const char *name)

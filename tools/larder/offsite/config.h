@@ -37,28 +37,28 @@ struct offsite_config {
 /* Fills a zeroed struct. It also restores the variables, such as RCLONE_CONFIG, with which `setup`
  * found rclone's files, unless they are set, and calls passphrase_note_saved(). A machine without a
  * copy is no failure. */
-bool offsite_config_load(struct offsite_config *config) MUST_CHECK;
+[[nodiscard]] bool offsite_config_load(struct offsite_config *config);
 /* Unsets the variables that were restored, so that the next load gives them their new values. */
 void offsite_config_drop_environment(void);
 /* Puts the present values of those variables, and of LARDER_STORE, into the configuration. */
 void offsite_config_note_environment(struct offsite_config *config);
 /* Saves a loaded configuration with this token instead of its own. */
-bool offsite_config_save(const struct offsite_config *config,
-                         const struct offsite_token *token) MUST_CHECK;
+[[nodiscard]] bool offsite_config_save(const struct offsite_config *config,
+                                       const struct offsite_token *token);
 void offsite_config_free(struct offsite_config *config);
 /* Appends the name of this machine's copy, if that can be read. It prints nothing. */
 void offsite_config_read_name(struct buf *name);
 
 /* Waits until no other process is changing the configuration. Pass the result to the second. */
-int offsite_config_lock(void) MUST_CHECK;
+[[nodiscard]] int offsite_config_lock(void);
 void offsite_config_unlock(int lock);
 
 /* Sets `path` to that of a file in the configuration's directory, and returns it. */
 const char *offsite_config_path(const char *name, struct buf *path);
 /* Durably replaces such a file, with mode 0600. The directory is created if necessary. */
-bool offsite_config_write(const char *name, const struct buf *text) MUST_CHECK;
+[[nodiscard]] bool offsite_config_write(const char *name, const struct buf *text);
 /* Does the same, but prints nothing. If it fails, it deletes the file, which is then outdated. */
 void offsite_config_write_record(const char *name, const struct buf *text);
 /* Appends the content of such a file, or nothing if it cannot be read. */
 void offsite_config_read_record(const char *name, struct buf *text);
-bool offsite_config_delete(const char *name) MUST_CHECK; /* The file may be missing. */
+[[nodiscard]] bool offsite_config_delete(const char *name); /* The file may be missing. */

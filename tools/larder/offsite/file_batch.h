@@ -25,9 +25,9 @@ struct file_batch {
 
 void file_batch_add(struct file_batch *batch, const char *name, uint64_t size);
 /* Reads the files from the disk, and not from its cache. It prints why if it returns false. */
-bool file_batch_read(struct file_batch *batch) MUST_CHECK;
+[[nodiscard]] bool file_batch_read(struct file_batch *batch);
 
-bool file_batch_is_full(const struct file_batch *batch) MUST_CHECK;
+[[nodiscard]] bool file_batch_is_full(const struct file_batch *batch);
 const char *file_batch_name(const struct file_batch *batch, const struct batched_file *file);
 /* Removes the files, and frees their memory. */
 void file_batch_clear(struct file_batch *batch);

@@ -22,14 +22,14 @@ struct file_check {
 };
 
 /* Examines the files of a newly opened state. */
-bool file_check_state(struct file_check *check, struct state *state) MUST_CHECK;
+[[nodiscard]] bool file_check_state(struct file_check *check, struct state *state);
 
 /* Says whether to examine a night with its changes lists. Those end with the number `last`, and the
  * next night that TARGET still has is `next`. */
 typedef bool file_check_chooser(void *arg, uint32_t last, uint32_t next);
 /* Examines the files of all states before the latest, newest first. `chooses` may be NULL. */
-bool file_check_earlier_states(struct file_check *check, file_check_chooser *chooses,
-                               void *arg) MUST_CHECK;
+[[nodiscard]] bool file_check_earlier_states(struct file_check *check, file_check_chooser *chooses,
+                                             void *arg);
 
 /* Prints the numbers of the faults. Returns whether there was none. */
 bool file_check_summarize(const struct file_check *check);

@@ -62,7 +62,7 @@ static bool watch_job(bool nightly)
 {
     struct offsite_outcome outcome = {};
     say("Making the first copy. It continues even if you stop this command.\n");
-    (void)!output_flush();
+    (void)output_flush();
     await_outcome(nightly, &outcome);
 
     say("%s", buf_text(&outcome.results));

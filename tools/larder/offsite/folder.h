@@ -1,8 +1,6 @@
 /* Chooses the folder with the files of this machine's copy, which also decides who runs the job. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 
 struct folder_facts {
@@ -13,9 +11,9 @@ struct folder_facts {
 };
 
 /* Returns whether `larder server` has the files, and runs the job. It does no I/O. */
-bool offsite_folder_choose_server(const struct folder_facts *facts) MUST_CHECK;
+[[nodiscard]] bool offsite_folder_choose_server(const struct folder_facts *facts);
 
 /* Returns that for this machine. The first call decides, and must precede any thread. */
-bool offsite_is_supervised(void) MUST_CHECK;
+[[nodiscard]] bool offsite_is_supervised(void);
 /* Sets `path` to the folder, which may not exist yet. */
 void offsite_folder_find(struct buf *path);

@@ -70,7 +70,7 @@ enum outcome_state offsite_outcome_state(void)
 
 void offsite_outcome_print_messages(const struct offsite_outcome *outcome)
 {
-    (void)!output_flush();
+    (void)output_flush();
     for (const char *at = buf_text(&outcome->messages), *end; (end = strchr(at, '\n'));
          at = end + 1)
         output_error("%.*s", (int)(end - at), at);

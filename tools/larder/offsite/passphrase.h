@@ -10,11 +10,11 @@ enum { PASSPHRASE_MAX = 1024 };
 
 /* Appends the passphrase in a file's content, without the white space around it. Returns NULL, or
  * the reason why the file has none. */
-const char *passphrase_parse(struct buf *passphrase, const char *content, size_t len) MUST_CHECK;
+[[nodiscard]] const char *passphrase_parse(struct buf *passphrase, const char *content, size_t len);
 
 /* Reads a passphrase, which then applies to every TARGET. Prints an error and returns false on
  * failure. */
-bool passphrase_use_file(const char *path) MUST_CHECK;
+[[nodiscard]] bool passphrase_use_file(const char *path);
 /* Notes the saved passphrase, which may be "". It applies only to the saved TARGET. */
 void passphrase_note_saved(const char *location, const char *passphrase);
 /* Returns the passphrase for a result of offsite_target_normalize(), or "" if there is none. */

@@ -24,7 +24,7 @@ enum { HOUR_MS = 60 * 60 * 1000, RENEWAL_MS = 4 * HOUR_MS, LIFETIME_MS = 23 * HO
 static void delete_mark(struct reader_mark *mark)
 {
     bool was_shielded = interrupt_shield(true);
-    (void)!medium_delete(mark->medium, &mark->name);
+    (void)medium_delete(mark->medium, &mark->name);
     interrupt_shield(was_shielded);
     buf_clear(&mark->name);
 }

@@ -27,4 +27,4 @@ void reader_mark_remove(struct reader_mark *mark); /* Leaves a zeroed struct. */
 
 enum readers { READERS_NONE, READERS_PRESENT, READERS_UNKNOWN /* The reason was printed. */ };
 /* The job calls this. It also deletes the marks of readers that have died. */
-enum readers readers_find(struct copy *copy) MUST_CHECK;
+[[nodiscard]] enum readers readers_find(struct copy *copy);

@@ -161,7 +161,7 @@ static int attempt_in_child(const struct offsite_options *options,
     while (http_names_are_resolving() && !interrupt_seen())
         interrupt_sleep(POLL_MS);
 
-    (void)!output_flush();
+    (void)output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
     pid_t child = fork();
     if (child == 0) {

@@ -4,14 +4,12 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct client;
 struct json;
 
 /* Returns the member, which the caller frees. On failure, it prints why and returns NULL. */
-struct json *saved_store_fetch(struct client *client) MUST_CHECK;
+[[nodiscard]] struct json *saved_store_fetch(struct client *client);
 /* Appends full sentences, without a final newline, that say whether the member has the access keys,
  * and if not, why and what to do. `store` is NULL for a night without that member. */
 void saved_store_describe(struct buf *out, const struct json *store);

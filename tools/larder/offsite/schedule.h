@@ -6,8 +6,6 @@
 
 #include <time.h>
 
-#include "common/base/attr.h"
-
 struct offsite_outcome;
 
 /* The pauses after a failure, which are the same as in the package's units. */
@@ -20,19 +18,19 @@ time_t offsite_first_attempt(const struct offsite_outcome *last, bool nightly, t
 
 /* Makes this process the only one that copies, until it exits. With `is_optional`, a lock file that
  * cannot be created is no failure. */
-bool offsite_lock(bool is_optional) MUST_CHECK;
+[[nodiscard]] bool offsite_lock(bool is_optional);
 /* Ends the attempt that is in progress. Its schedule will begin another. */
-bool offsite_interrupt(void) MUST_CHECK;
-bool offsite_is_running(void) MUST_CHECK;
+[[nodiscard]] bool offsite_interrupt(void);
+[[nodiscard]] bool offsite_is_running(void);
 
 /* Returns whether the package's units can run this user's copy. */
-bool offsite_has_units(void) MUST_CHECK;
+[[nodiscard]] bool offsite_has_units(void);
 /* Enables the units of one schedule, and starts a copy without waiting for it. */
-bool offsite_enable(bool nightly) MUST_CHECK;
+[[nodiscard]] bool offsite_enable(bool nightly);
 /* Returns whether the service of that schedule is running, or about to start. */
-bool offsite_is_unit_at_work(bool nightly) MUST_CHECK;
-bool offsite_is_timer_stopped(void) MUST_CHECK;
+[[nodiscard]] bool offsite_is_unit_at_work(bool nightly);
+[[nodiscard]] bool offsite_is_timer_stopped(void);
 /* Returns whether a unit would begin another copy, even if none is running now. */
-bool offsite_is_scheduled(void) MUST_CHECK;
+[[nodiscard]] bool offsite_is_scheduled(void);
 /* Disables any units, and ends a copy that is in progress. */
-bool offsite_disable(void) MUST_CHECK;
+[[nodiscard]] bool offsite_disable(void);

@@ -226,7 +226,7 @@ static void announce(struct setup *setup)
     const char *wanted = setup->options->name;
     SCOPED_BUF why = {};
     if (wanted && config->name.len && strcmp(wanted, config->name.data) != 0) {
-        (void)!offsite_forget(setup->store.client, config->name.data, &why);
+        (void)offsite_forget(setup->store.client, config->name.data, &why);
         buf_clear(&config->name);
         buf_clear(&why);
     }

@@ -156,7 +156,7 @@ static bool check_own_copy(struct offsite_config *config)
                     "token. For a\n"
                     "nightly copy, try 'larder offsite run --once' first.");
         is_well = false;
-        (void)!rclone_trust_extend(local_config_ca());
+        (void)rclone_trust_extend(local_config_ca());
     }
     is_well &= check_target(config, store.token.store);
 

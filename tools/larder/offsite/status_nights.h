@@ -4,4 +4,4 @@
 #include "tools/larder/offsite/target.h"
 
 /* Prints an error and returns false if TARGET cannot be read. */
-bool offsite_show_nights(const struct offsite_target *target, uint64_t keep_seconds) MUST_CHECK;
+[[nodiscard]] bool offsite_show_nights(const struct offsite_target *target, uint64_t keep_seconds);

@@ -7,9 +7,9 @@
 #define OFFSITE_LINEAGE_PREFIX "/%40larder/"
 
 /* These two functions print why if they return false. */
-bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]) MUST_CHECK;
+[[nodiscard]] bool offsite_fetch_store_id(struct client *client, char id[IDENTITY_SIZE + 1]);
 /* Sets the URL of `store->s3`, after checking that the master belongs to the token's store. */
-bool offsite_store_choose_endpoint(struct offsite_store *store) MUST_CHECK;
+[[nodiscard]] bool offsite_store_choose_endpoint(struct offsite_store *store);
 
 /* Returns whether the master that responds now has another S3 endpoint. */
-bool offsite_store_has_moved(struct offsite_store *store) MUST_CHECK;
+[[nodiscard]] bool offsite_store_has_moved(struct offsite_store *store);

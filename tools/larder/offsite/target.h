@@ -40,18 +40,18 @@ struct offsite_target {
 /* Fills a zeroed struct. A TARGET that does not exist has no entries. It fails if TARGET cannot be
  * read, and unless TARGET and its passphrase (passphrase.h) fit: both may be absent, and a TARGET
  * that is empty fits any passphrase. Call it while there are no other threads. */
-bool offsite_target_open(struct offsite_target *target, const char *typed) MUST_CHECK;
+[[nodiscard]] bool offsite_target_open(struct offsite_target *target, const char *typed);
 void offsite_target_free(struct offsite_target *target);
 
-bool offsite_path_is_local(const char *path) MUST_CHECK;
-bool offsite_target_is_on_disk(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool offsite_path_is_local(const char *path);
+[[nodiscard]] bool offsite_target_is_on_disk(const struct offsite_target *target);
 /* Returns whether larder encrypts TARGET with a passphrase. */
-bool offsite_target_is_encrypted(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool offsite_target_is_encrypted(const struct offsite_target *target);
 /* Appends a spelling of TARGET that has no final slash, and is absolute for a directory. */
-bool offsite_target_normalize(const char *typed, struct buf *path) MUST_CHECK;
+[[nodiscard]] bool offsite_target_normalize(const char *typed, struct buf *path);
 
 enum offsite_versions { OFFSITE_VERSIONS_UNKNOWN, OFFSITE_VERSIONS_NONE, OFFSITE_VERSIONS_KEPT };
-enum offsite_versions offsite_target_versions(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] enum offsite_versions offsite_target_versions(const struct offsite_target *target);
 
 /* Returns the name of a file beside the configuration, which each disk that takes turns has for
  * itself. */
@@ -60,7 +60,7 @@ const char *offsite_target_record(const char *file, const struct offsite_target 
                                   char name[OFFSITE_RECORD_NAME_SIZE]);
 
 /* Replaces a normalized path with that of its parent. Returns false if it has none. */
-bool offsite_path_remove_last(struct buf *path) MUST_CHECK;
+[[nodiscard]] bool offsite_path_remove_last(struct buf *path);
 /* Sets `out` to rclone's path of `name` in the TARGET `path`, and returns it. */
 const char *offsite_target_join(const char *path, const char *name, struct buf *out);
 /* These return whether a directory on this machine has the entry `name`, or the top of any copy. */
@@ -69,11 +69,12 @@ bool offsite_directory_has_copy(const char *path);
 
 /* Durably writes the marker, with the present `is_mirror` and `job`, and OFFSITE_README, unless
  * they are right already. A TARGET on this machine gets an ID. */
-bool offsite_target_mark(struct offsite_target *target, const char *store,
-                         bool needs_keys) MUST_CHECK;
+[[nodiscard]] bool offsite_target_mark(struct offsite_target *target, const char *store,
+                                       bool needs_keys);
 /* Checks that an open TARGET has the marker of this store. */
-bool offsite_target_check_store(const struct offsite_target *target, const char *store) MUST_CHECK;
+[[nodiscard]] bool offsite_target_check_store(const struct offsite_target *target,
+                                              const char *store);
 /* Checks that this job may write to an open TARGET, and puts its ID into `target->job`. */
-bool offsite_target_admit_job(struct offsite_target *target, const char *job) MUST_CHECK;
+[[nodiscard]] bool offsite_target_admit_job(struct offsite_target *target, const char *job);
 /* Checks that TARGET still has the marker with which it was opened, and still admits that job. */
-bool offsite_target_check_same(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool offsite_target_check_same(const struct offsite_target *target);

@@ -13,6 +13,6 @@ struct target_check {
 
 /* Checks that TARGET is mounted, is outside the store and other copies, and has nothing that the
  * copy would lose. */
-bool offsite_check_target(const struct target_check *check) MUST_CHECK;
+[[nodiscard]] bool offsite_check_target(const struct target_check *check);
 /* Prints a note if an existing TARGET shares its file system with the system or with a store. */
 void offsite_warn_of_shared_disk(const struct offsite_target *target);

@@ -11,7 +11,7 @@
 
 /* Defines the crypt remote, and makes it the target's `path`. This changes the environment, so no
  * other thread may run. */
-bool target_encryption_begin(struct offsite_target *target, const char *passphrase) MUST_CHECK;
+[[nodiscard]] bool target_encryption_begin(struct offsite_target *target, const char *passphrase);
 /* Checks the passphrase of a TARGET in whose crypt remote no copy is visible. */
-bool target_encryption_check_unused(const struct offsite_target *target) MUST_CHECK;
-bool target_encryption_write_readme(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool target_encryption_check_unused(const struct offsite_target *target);
+[[nodiscard]] bool target_encryption_write_readme(const struct offsite_target *target);

@@ -25,7 +25,7 @@ struct offsite_token {
 
 /* Parses a token into a zeroed struct. Text before the token, and white space in it, are ignored.
  * Returns NULL, or the reason for a failure. Call offsite_token_free() in both cases. */
-const char *offsite_token_parse(struct offsite_token *token, const char *text,
-                                size_t len) MUST_CHECK;
+[[nodiscard]] const char *offsite_token_parse(struct offsite_token *token, const char *text,
+                                              size_t len);
 void offsite_token_format(const struct offsite_token *token, struct buf *out);
 void offsite_token_free(struct offsite_token *token); /* Leaves a zeroed struct. */

@@ -18,7 +18,7 @@ struct ciphertext {
 
 /* If the files are named like fragments, this picks the data fragments in their order. It prints an
  * error if one is missing. */
-bool ciphertext_open(struct ciphertext *input, char *const *paths, int count) MUST_CHECK;
+[[nodiscard]] bool ciphertext_open(struct ciphertext *input, char *const *paths, int count);
 void ciphertext_close(struct ciphertext *input);
 /* Returns less than `len` only at the end of the last file, or after a failure. */
 size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len);
@@ -26,5 +26,5 @@ size_t ciphertext_read(struct ciphertext *input, unsigned char *to, size_t len);
 const char *ciphertext_label(struct ciphertext *input);
 
 /* Sets `name` to each name that a suffix of the path could stand for, until `fits` accepts it. */
-bool ciphertext_find_name(const char *path, struct key *name, bool (*fits)(void *),
-                          void *arg) MUST_CHECK;
+[[nodiscard]] bool ciphertext_find_name(const char *path, struct key *name, bool (*fits)(void *),
+                                        void *arg);

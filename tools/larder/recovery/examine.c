@@ -25,6 +25,7 @@
 #include <string.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/table.h"
 #include "common/format/network/url.h"

@@ -11,7 +11,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/record.h"
 #include "common/format/placement/placement.h"
@@ -93,7 +92,7 @@ struct examine_options {
 
 /* Creates an examiner for use by one thread, or returns NULL on failure. Call scan_flush() first,
  * because the examiner does not see scan entries that are still buffered. */
-struct examiner *examiner_new(const struct examine_options *options) MUST_CHECK;
+[[nodiscard]] struct examiner *examiner_new(const struct examine_options *options);
 /* Frees an examiner, which may be NULL. Call this before scan_discard(). */
 void examiner_free(struct examiner *examiner);
 
@@ -103,27 +102,27 @@ struct client *examiner_client(struct examiner *examiner);
 /* Examines the current state of a key and fills in `findings`. Blocks for several requests, or for
  * seconds if the key is being changed. Returns ST_BUSY if the key kept changing, and returns early
  * if a signal arrives. Prints an error if a server cannot be reached. */
-enum status examiner_run(struct examiner *examiner, const struct key *key,
-                         struct findings *findings) MUST_CHECK;
+[[nodiscard]] enum status examiner_run(struct examiner *examiner, const struct key *key,
+                                       struct findings *findings);
 
 /* Reports the bad replicas in `findings` to the master. Returns false if the master did not accept
  * the report, and then prints the reason if `print_error` is set. */
-bool examiner_report(struct examiner *examiner, const struct key *key,
-                     const struct findings *findings, bool print_error) MUST_CHECK;
+[[nodiscard]] bool examiner_report(struct examiner *examiner, const struct key *key,
+                                   const struct findings *findings, bool print_error);
 
 /* Sends a REBALANCE request, which makes the master replace the key's missing and corrupt replicas.
  * Returns false if the request fails. Also returns false, without sending it, if the only findings
  * are extra files, tombstones and lost labels. */
-bool examiner_repair(struct examiner *examiner, const struct key *key,
-                     const struct findings *findings) MUST_CHECK;
+[[nodiscard]] bool examiner_repair(struct examiner *examiner, const struct key *key,
+                                   const struct findings *findings);
 
 /* Asks the master to remove the extra files that a later write has replaced. Returns true if it
  * removed any. */
-bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
-                              const struct findings *findings) MUST_CHECK;
+[[nodiscard]] bool examiner_drop_superseded(struct examiner *examiner, const struct key *key,
+                                            const struct findings *findings);
 
 /* Asks the master to remove the key's scanned tombstones, except those that keep a deleted file
  * from coming back. The master also keeps those of deletions that it knows. `findings` is the
  * result of the last examiner_run(). Returns true if a tombstone was removed. */
-bool examiner_drop_tombstones(struct examiner *examiner, const struct key *key,
-                              const struct findings *findings) MUST_CHECK;
+[[nodiscard]] bool examiner_drop_tombstones(struct examiner *examiner, const struct key *key,
+                                            const struct findings *findings);

@@ -11,7 +11,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/record.h"
@@ -28,7 +27,7 @@ struct version_records {
 };
 
 /* Sets `alternate` to the alternate key of `home`. Returns false if there is none. */
-bool history_alternate_key(struct key *alternate, const struct key *home) MUST_CHECK;
+[[nodiscard]] bool history_alternate_key(struct key *alternate, const struct key *home);
 
 /* Returns the record that has the replicas of the version with this home key, or NULL. */
 const struct record *history_find(const struct key *home, struct version_records records);
@@ -92,8 +91,8 @@ struct recovery_history {
  * records of the earlier index, and is NULL for a rebuild. `resolution` gets the result of
  * resolve(), but without the record. Prints the key if it `may_hide_newer`, or is among the first
  * that lack fragments. */
-enum status history_add(struct recovery_history *history, struct scan_group *group,
-                        const struct version_records *earlier,
-                        struct resolution *resolution) MUST_CHECK;
+[[nodiscard]] enum status history_add(struct recovery_history *history, struct scan_group *group,
+                                      const struct version_records *earlier,
+                                      struct resolution *resolution);
 /* Stores the remaining entries if `st` is ST_OK, and frees them. Returns the first error. */
-enum status history_finish(struct recovery_history *history, enum status st) MUST_CHECK;
+[[nodiscard]] enum status history_finish(struct recovery_history *history, enum status st);

@@ -584,7 +584,7 @@ static enum status read_shards(const struct probe *probe, const struct volume_he
     enum status st = ST_OK;
     if (!health)
         st = read_webdav_file(probe, OWNER_LIST_FILE, &text);
-    (void)!owner_parse_list(list, health ? health->shard_list : buf_text(&text));
+    (void)owner_parse_list(list, health ? health->shard_list : buf_text(&text));
 
     for (size_t i = 0; i < list->count; i++)
         list->shards[i] = (struct owner_shard){.name = list->shards[i].name};

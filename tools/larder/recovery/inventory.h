@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/base/status.h"
 #include "common/format/placement/placement.h"
@@ -55,22 +54,23 @@ struct inventory_volume {
 };
 
 /* Returns whether the master lists the volume as down, and has never learned its identity. */
-bool inventory_may_be_mistyped(const struct inventory_volume *volume) MUST_CHECK;
+[[nodiscard]] bool inventory_may_be_mistyped(const struct inventory_volume *volume);
 #define INVENTORY_IF_MISTYPED "If it was added by mistake, run 'larder remove-volume --lost %s'"
 
 /* Creates an inventory from the values of --volumes and --without. Each volume's address starts out
  * equal to its name. `without` may name volumes or disks, even those that are not in `volumes`.
  * Prints an error and returns ST_BAD_REQUEST for an invalid or duplicate name. On failure,
  * `*created` is NULL. */
-enum status inventory_new(struct inventory **created, const struct option_list *volumes,
-                          const struct option_list *without) MUST_CHECK;
+[[nodiscard]] enum status inventory_new(struct inventory **created,
+                                        const struct option_list *volumes,
+                                        const struct option_list *without);
 /* Like inventory_new(), but gets the volumes from a running master. `without` may be NULL. Blocks,
  * and prints an error on failure. Returns the errors of client_request(), or ST_PEER if the
  * response is not a list of volumes. */
-enum status inventory_fetch(struct inventory **created, struct client *client,
-                            const struct option_list *without) MUST_CHECK;
+[[nodiscard]] enum status inventory_fetch(struct inventory **created, struct client *client,
+                                          const struct option_list *without);
 /* Fetches only the master's list into a zeroed struct, and fails like inventory_fetch(). */
-enum status inventory_fetch_list(struct volume_list *list, struct client *client) MUST_CHECK;
+[[nodiscard]] enum status inventory_fetch_list(struct volume_list *list, struct client *client);
 void inventory_free(struct inventory *inventory);
 
 /* Records that the store has a volume with this name and address. If the inventory lists the volume
@@ -109,15 +109,17 @@ void inventory_for_shard(struct inventory *inventory, unsigned shard);
  * wrong, ST_CONFLICT if a volume belongs to another store, and ST_BUSY if a master is using a
  * volume.
  */
-enum status inventory_probe(struct inventory *inventory) MUST_CHECK;
+[[nodiscard]] enum status inventory_probe(struct inventory *inventory);
 /* Checks that each of the master's volumes is in the inventory, and was probed with the identity
  * that the master expects. Prints an error for each mismatch, and returns ST_CONFLICT if there is
  * any. */
-enum status inventory_confirm(const struct inventory *inventory, struct client *client) MUST_CHECK;
+[[nodiscard]] enum status inventory_confirm(const struct inventory *inventory,
+                                            struct client *client);
 
 /* Asks the master again which volumes are `unswept`. No other thread may be using the inventory.
  * Fails like inventory_fetch(). */
-enum status inventory_update_unswept(struct inventory *inventory, struct client *client) MUST_CHECK;
+[[nodiscard]] enum status inventory_update_unswept(struct inventory *inventory,
+                                                   struct client *client);
 
 /* Returns the names of all volumes. Excluded volumes are included, because placement depends on
  * them. */

@@ -1,7 +1,6 @@
 /* Pairs the records of the index with the files that a scan found for the same version. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "tools/larder/recovery/history.h"
 
@@ -20,5 +19,5 @@ typedef enum status merge_visit(void *arg, struct version_records records,
  * work for the janitor. Stops at the first error and returns it. If the index or the scan cannot be
  * read, an error has been printed. A version whose label the index has lost is added to the
  * suspects of `scan`. */
-enum status merge_run(struct client *client, bool restored, struct scan *scan, merge_visit *visit,
-                      void *arg) MUST_CHECK;
+[[nodiscard]] enum status merge_run(struct client *client, bool restored, struct scan *scan,
+                                    merge_visit *visit, void *arg);

@@ -10,7 +10,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -22,18 +21,18 @@ struct scan;
 
 /* The scan must be complete, and must have been made with headers (walk.h). Prints an error and
  * returns NULL if file descriptors run out. One thread at a time may use the result. */
-struct metadata *metadata_new(const struct inventory *inventory,
-                              const struct scan *scan) MUST_CHECK;
+[[nodiscard]] struct metadata *metadata_new(const struct inventory *inventory,
+                                            const struct scan *scan);
 /* Accepts NULL. */
 void metadata_free(struct metadata *metadata);
 
 /* Sets *meta to the metadata of the version in `record`, or to NULL if the scan does not have it.
  * `key` is the key under which the index keeps the record. *meta is valid until the next call. */
-enum status metadata_find(struct metadata *metadata, const struct key *key,
-                          const struct record *record, const struct meta **meta) MUST_CHECK;
+[[nodiscard]] enum status metadata_find(struct metadata *metadata, const struct key *key,
+                                        const struct record *record, const struct meta **meta);
 /* Adds the result of metadata_find(), if there is one, to a record of POST /admin/reconcile. */
-enum status metadata_put_json(struct metadata *metadata, const struct key *key,
-                              const struct record *record, struct buf *out) MUST_CHECK;
+[[nodiscard]] enum status metadata_put_json(struct metadata *metadata, const struct key *key,
+                                            const struct record *record, struct buf *out);
 
 /* Returns the last time that the store has certainly reached, judging by the objects so far, in
  * Unix milliseconds. Returns 0 if no object had a plausible time. */

@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -15,12 +14,12 @@ struct option_list;
 /* Updates the volumes of a master whose index was restored. Adds the volumes that joined the store
  * after the backup, and removes those that left it. Also updates their zones and weights. Prints an
  * error on failure. */
-enum status members_update(struct client *client, const struct option_list *without) MUST_CHECK;
+[[nodiscard]] enum status members_update(struct client *client, const struct option_list *without);
 
 /* Tells such a master which single disks are given up by now. `client` must hold the lease of a
  * reconciliation. Fails if one of them is mounted. Prints an error on failure. */
-enum status members_update_disks(struct client *client,
-                                 const struct inventory *inventory) MUST_CHECK;
+[[nodiscard]] enum status members_update_disks(struct client *client,
+                                               const struct inventory *inventory);
 
 /* Looks for volumes that are on the member list but not in the inventory. If there is one, a later
  * inventory_probe() fails, unless the user has excluded that volume with --without. A volume that
@@ -29,12 +28,12 @@ enum status members_update_disks(struct client *client,
  *
  * Prints an error and fails if the inventory has the old files of a volume that was given up.
  * Appends the names of the volumes that stay given up to `given_up`, each followed by a NUL. */
-enum status members_require(struct inventory *inventory, struct buf *given_up) MUST_CHECK;
+[[nodiscard]] enum status members_require(struct inventory *inventory, struct buf *given_up);
 
 /* Tells the inventory which volumes have missed a takeover, and have not been checked since
  * (unverified.h). */
-enum status members_find_unverified(struct inventory *inventory) MUST_CHECK;
+[[nodiscard]] enum status members_find_unverified(struct inventory *inventory);
 
 /* Tells an inventory from a master which other volumes the store has given up. Records may also
  * name volumes that have just joined, or that the master has never been told of. */
-enum status members_find_given_up(struct inventory *inventory) MUST_CHECK;
+[[nodiscard]] enum status members_find_given_up(struct inventory *inventory);

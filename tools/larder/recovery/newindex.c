@@ -690,7 +690,7 @@ static enum status swap(struct newindex *index, char **old)
     }
 
     if (index->in_place && (index->fresh || index->restores))
-        (void)!ldb_destroy(*old);
+        (void)ldb_destroy(*old);
     if (!index->in_place || index->fresh || index->restores) {
         free(*old);
         *old = NULL;

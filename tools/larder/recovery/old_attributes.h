@@ -13,4 +13,4 @@ enum old_check { OLD_UNVERIFIABLE, OLD_INTACT, OLD_CORRUPT };
 
 /* Checks a replica against its own MD5 attribute, or else against the block digest that it has
  * while its MD5 is pending. `md5` is the MD5 of the file's actual content. */
-enum old_check old_attributes_check(int fd, const char *md5) MUST_CHECK;
+[[nodiscard]] enum old_check old_attributes_check(int fd, const char *md5);

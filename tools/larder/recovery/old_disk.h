@@ -8,7 +8,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct client;
@@ -51,8 +50,9 @@ struct old_disks {
 const struct scan_file *old_disk_newest(const struct scan_list *files);
 
 /* Reads the group of the version that has a sidecar's generation, or returns ST_NOT_FOUND. */
-enum status old_disk_find_version(struct scan_reader *reader, const struct key *sidecar,
-                                  struct scan_group *group) MUST_CHECK;
+[[nodiscard]] enum status old_disk_find_version(struct scan_reader *reader,
+                                                const struct key *sidecar,
+                                                struct scan_group *group);
 
 /* Returns true if a running volume server has locked the directory `relative` in `dir`. */
 bool old_disk_is_locked(const char *dir, const char *relative);
@@ -61,6 +61,6 @@ bool old_disk_is_locked(const char *dir, const char *relative);
  * has certainly overwritten. `store` has the files of the volumes with their headers, and each
  * version's record under its home key. Prints an error and fails if the comparison is incomplete.
  * It changes nothing. */
-enum status old_disks_compare(const struct old_disks *disks, struct client *client,
-                              const struct inventory *inventory,
-                              const struct scan *store) MUST_CHECK;
+[[nodiscard]] enum status old_disks_compare(const struct old_disks *disks, struct client *client,
+                                            const struct inventory *inventory,
+                                            const struct scan *store);

@@ -8,4 +8,4 @@
 /* Returns false if the entry `name` in the quarantine of `disk` is no replica or fragment, or if it
  * has since been replaced or deleted on that disk. Otherwise, it appends the file's former path
  * "aa/bb/NAME" to `former`, or nothing if that path is lost. */
-bool old_quarantine_identify(const char *disk, const char *name, struct buf *former) MUST_CHECK;
+[[nodiscard]] bool old_quarantine_identify(const char *disk, const char *name, struct buf *former);

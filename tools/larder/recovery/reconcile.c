@@ -147,7 +147,7 @@ static void post_lease(const struct reconciler *reconciler, const char *path)
     const struct http_call_spec spec = {
         .method = "POST", .headers = headers, .timeout_ms = TIMEOUT_MS};
     for (size_t i = 0; i < reconciler->count; i++)
-        (void)!client_send(reconciler->targets[i].lease_client, &spec, path);
+        (void)client_send(reconciler->targets[i].lease_client, &spec, path);
 }
 
 static void *renew(void *arg)

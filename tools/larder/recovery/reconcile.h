@@ -8,7 +8,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct client;
@@ -19,8 +18,8 @@ struct topology;
 
 /* Fills in `topology`, and sets `*needed` if any index of the store is restored or outdated. Prints
  * an error on failure. */
-enum status reconcile_is_needed(struct client *client, struct topology *topology,
-                                bool *needed) MUST_CHECK;
+[[nodiscard]] enum status reconcile_is_needed(struct client *client, struct topology *topology,
+                                              bool *needed);
 
 /* The objects that these options point to must outlive the reconciler. */
 struct reconcile_options {
@@ -39,14 +38,14 @@ struct reconcile_options {
  * `*created` is set whenever writes may have been stopped, even if the function fails. The caller
  * must pass it to reconcile_end().
  */
-enum status reconcile_begin(struct reconciler **created,
-                            const struct reconcile_options *options) MUST_CHECK;
+[[nodiscard]] enum status reconcile_begin(struct reconciler **created,
+                                          const struct reconcile_options *options);
 /* Reconciles the indexes with `scan`, lets the masters accept writes again, and prints a summary.
  * The scan must have been made after reconcile_begin(), and `files` is its number of files. Sets
  * `*healthy` to false if some key is in quarantine, is lost, may be outdated, or is in doubt after
  * a takeover. After a failure or an interruption, unfinished indexes stay marked as restored, and
  * the command can be run again. */
-enum status reconcile_run(struct reconciler *reconciler, struct scan *scan, uint64_t files,
-                          bool *healthy) MUST_CHECK;
+[[nodiscard]] enum status reconcile_run(struct reconciler *reconciler, struct scan *scan,
+                                        uint64_t files, bool *healthy);
 /* Releases the lease and frees the reconciler, which may be NULL. */
 void reconcile_end(struct reconciler *reconciler);

@@ -539,7 +539,7 @@ static void assign_files(const struct resolver *resolver, const struct scan_list
         }
 
         if (is_location && record->location_count < RECORD_REPLICAS_MAX)
-            (void)!record_add_file(record, scan_object_file(file));
+            (void)record_add_file(record, scan_object_file(file));
         else if (!none_is_sound || is_obsolete(resolver, file->generation))
             record_add_garbage(record, file->generation, file->naming, scan_object_file(file));
     }
@@ -564,7 +564,7 @@ static void list_quarantined(const struct scan_list *quarantined, struct record 
 
         record->bad.missing |= UINT64_C(1) << record->location_count;
         record->suspect = true;
-        (void)!record_add_file(record, scan_object_file(file));
+        (void)record_add_file(record, scan_object_file(file));
     }
 }
 
@@ -1086,7 +1086,7 @@ static void record_loss(const struct resolver *resolver, const struct scan_group
         record->naming = list->items[list->count - 1].naming;
         for (size_t i = 0; i < list->count && record->location_count < RECORD_REPLICAS_MAX; i++)
             if (list->items[i].generation == record->generation)
-                (void)!record_add_file(record, replica_at(list->items[i].location));
+                (void)record_add_file(record, replica_at(list->items[i].location));
     } else { /* It may have been changed before it vanished, so it gets a new generation. */
         record->generation = known->generation + 1;
         record->naming = NAMING_LARDER;

@@ -75,7 +75,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/objects/record.h"
 
@@ -139,12 +138,12 @@ struct resolution {
 };
 
 /* Creates a resolver for use by one thread. */
-struct resolver *resolver_new(const struct resolve_options *options) MUST_CHECK;
+[[nodiscard]] struct resolver *resolver_new(const struct resolve_options *options);
 void resolver_free(struct resolver *resolver);
 
 /* Computes the record for `group`. Reorders its files, and may add or drop some. `known` is the
  * key's record in the earlier index. Pass an absent record if that index lacks the key, or NULL if
  * there is no earlier index. Fails with ST_INTERNAL if OpenSSL lacks MD5. The caller must call
  * record_free() on `resolution->record`, even after a failure. */
-enum status resolve(struct resolver *resolver, struct scan_group *group, const struct record *known,
-                    struct resolution *resolution) MUST_CHECK;
+[[nodiscard]] enum status resolve(struct resolver *resolver, struct scan_group *group,
+                                  const struct record *known, struct resolution *resolution);

@@ -238,7 +238,7 @@ void resolve_forms_assign(const struct version *version, const struct scan_file 
             if (verdict == CORRUPT)
                 record->bad.corrupt |= bit;
             volumes[record->location_count] = file->volume;
-            (void)!record_add_file(record, scan_object_file(file));
+            (void)record_add_file(record, scan_object_file(file));
         }
     }
 
@@ -261,7 +261,7 @@ void resolve_forms_keep(struct record *record, const struct record *known, size_
         return;
     }
 
-    (void)!record_add_file(record, file);
+    (void)record_add_file(record, file);
     record->suspect |= has_surplus(record);
     inherit_manifest(record, known, file.label.code);
 }

@@ -19,7 +19,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct record;

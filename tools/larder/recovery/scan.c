@@ -312,9 +312,9 @@ enum status scan_add_record(struct scan *scan, const struct key *key, const stru
     size_t len = write_entry(entry, key, RECORD, scan->round, 0, parts.id.kind == VERSION_NULL,
                              REPLICA_LABEL);
 
-    (void)!record_encode(record, key, &value);
+    (void)record_encode(record, key, &value);
     buf_addc(&value, 0);
-    (void)!record_encode_work(record, &value);
+    (void)record_encode_work(record, &value);
     return put(scan, entry, len, value.data, value.len);
 }
 

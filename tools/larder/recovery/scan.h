@@ -25,7 +25,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/format/objects/key.h"
@@ -145,12 +144,12 @@ void scan_list_add(struct scan_list *list, const struct scan_file *file);
 /* Creates an empty scan in the directory `path`, after removing any scan that an interrupted run
  * left there. `locations` lists the locations of all files, and must outlive the scan. Prints an
  * error on failure. Returns ST_LOCKED if another command is using the directory. */
-enum status scan_open(struct scan **created, const char *path, const struct location *locations,
-                      size_t count) MUST_CHECK;
+[[nodiscard]] enum status scan_open(struct scan **created, const char *path,
+                                    const struct location *locations, size_t count);
 /* Like scan_open(), but uses a new subdirectory of `dir`. If `dir` is NULL, it uses TMPDIR or
  * /tmp. */
-enum status scan_open_temporary(struct scan **created, const char *dir,
-                                const struct location *locations, size_t count) MUST_CHECK;
+[[nodiscard]] enum status scan_open_temporary(struct scan **created, const char *dir,
+                                              const struct location *locations, size_t count);
 /* Closes the scan, which may be NULL, and removes its directory. Free all readers first. */
 void scan_discard(struct scan *scan);
 
@@ -161,35 +160,35 @@ const struct key *scan_home_key(struct key *space, const struct key *key, uint64
 /* These functions add entries. `location` is a position in the `locations` that were passed to
  * scan_open(). Entries are buffered until a batch is full or scan_flush() is called. On failure, an
  * error is printed and the scan must not be used further. */
-enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key,
-                     uint32_t location, const struct scan_file *file) MUST_CHECK;
-enum status scan_add_suspect(struct scan *scan, const struct key *key) MUST_CHECK;
-enum status scan_add_record(struct scan *scan, const struct key *key,
-                            const struct record *record) MUST_CHECK;
-enum status scan_flush(struct scan *scan) MUST_CHECK;
+[[nodiscard]] enum status scan_add(struct scan *scan, enum scan_kind kind, const struct key *key,
+                                   uint32_t location, const struct scan_file *file);
+[[nodiscard]] enum status scan_add_suspect(struct scan *scan, const struct key *key);
+[[nodiscard]] enum status scan_add_record(struct scan *scan, const struct key *key,
+                                          const struct record *record);
+[[nodiscard]] enum status scan_flush(struct scan *scan);
 /* Returns whether a file was added whose name minikeyvalue never writes. */
-bool scan_has_larder_names(const struct scan *scan) MUST_CHECK;
+[[nodiscard]] bool scan_has_larder_names(const struct scan *scan);
 /* Hides all records that have been added so far. No reader may exist during the call. */
 void scan_forget_records(struct scan *scan);
 
 /* Creates a reader for use by one thread. The reader sees only the entries that have already been
  * flushed. */
-struct scan_reader *scan_reader_new(const struct scan *scan) MUST_CHECK;
+[[nodiscard]] struct scan_reader *scan_reader_new(const struct scan *scan);
 void scan_reader_free(struct scan_reader *reader);
 
 /* Reads the group of the next key. Returns ST_NOT_FOUND at the end. This function and the next
  * three print an error for any other failure. */
-enum status scan_next(struct scan_reader *reader, struct scan_group *group) MUST_CHECK;
+[[nodiscard]] enum status scan_next(struct scan_reader *reader, struct scan_group *group);
 /* Reads the group of one key. The group is empty if the scan does not have the key. */
-enum status scan_lookup(struct scan_reader *reader, const struct key *key,
-                        struct scan_group *group) MUST_CHECK;
+[[nodiscard]] enum status scan_lookup(struct scan_reader *reader, const struct key *key,
+                                      struct scan_group *group);
 /* Calls `visit` for each file that `record` lists, with its headers. If there is none, it visits
  * the listed files that are in quarantine. `key` is the key under which the index keeps the
  * record. */
-enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
-                              const struct record *record,
-                              void (*visit)(void *arg, const struct scan_file *file),
-                              void *arg) MUST_CHECK;
+[[nodiscard]] enum status scan_each_replica(struct scan_reader *reader, const struct key *key,
+                                            const struct record *record,
+                                            void (*visit)(void *arg, const struct scan_file *file),
+                                            void *arg);
 /* Reads the next suspect. Returns ST_NOT_FOUND at the end. Do not use the same reader for
  * scan_next(). */
-enum status scan_next_suspect(struct scan_reader *reader, struct key *key) MUST_CHECK;
+[[nodiscard]] enum status scan_next_suspect(struct scan_reader *reader, struct key *key);

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct http_fetcher;
@@ -22,6 +21,6 @@ typedef enum status tombstone_visit(void *arg, const struct key *key, uint64_t g
  * directory. If the connection breaks, some tombstones may be visited twice. WebDAV volumes have
  * none. Blocks. If the download fails or is malformed, `why` (VOLUME_WHY bytes) holds the reason.
  * It is "" after an error from `visit` or name_parse(). */
-enum status tombstones_read(struct http_fetcher *fetcher, const struct inventory_volume *volume,
-                            const char *disk, tombstone_visit *visit, void *arg,
-                            char *why) MUST_CHECK;
+[[nodiscard]] enum status tombstones_read(struct http_fetcher *fetcher,
+                                          const struct inventory_volume *volume, const char *disk,
+                                          tombstone_visit *visit, void *arg, char *why);

@@ -25,17 +25,17 @@ struct topology {
 
 /* Gets the shard list from the client's master, and then a report from each shard. Prints an error
  * on failure. An unresponsive shard is not a failure. */
-enum status topology_fetch(struct topology *topology, struct client *client) MUST_CHECK;
+[[nodiscard]] enum status topology_fetch(struct topology *topology, struct client *client);
 /* Repeats topology_fetch() until all shards have responded. After a few seconds, it prints "could
  * not DOING" with the reason, and returns ST_SHARD_UNAVAILABLE. */
-enum status topology_require_all(struct topology *topology, struct client *client,
-                                 const char *doing) MUST_CHECK;
+[[nodiscard]] enum status topology_require_all(struct topology *topology, struct client *client,
+                                               const char *doing);
 void topology_free(struct topology *topology);
 
 /* Prints an error and returns ST_CONFLICT if `list`, the shard list on the volumes, is newer than
  * that of all masters. */
-enum status topology_check(const struct topology *topology,
-                           const struct owner_list *list) MUST_CHECK;
+[[nodiscard]] enum status topology_check(const struct topology *topology,
+                                         const struct owner_list *list);
 
 /* Returns a shard's report, or NULL if the shard does not exist or did not respond. */
 const struct shard_report *topology_report(const struct topology *topology, unsigned shard);
@@ -58,4 +58,4 @@ void topology_act_as(struct topology *topology, unsigned shard, const char *id);
  * then on. Their responses show how far any move of keys had got, which determines the keys that
  * this shard owns. This function stores the progress of the move in the map, and sets the map's
  * state to SHARD_NORMAL. Call topology_act_as() first. Prints an error on failure. */
-enum status topology_announce(struct topology *topology) MUST_CHECK;
+[[nodiscard]] enum status topology_announce(struct topology *topology);

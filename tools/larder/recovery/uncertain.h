@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "tools/larder/recovery/history.h"
 
@@ -18,13 +17,13 @@ struct scan_file;
 #define UNCERTAIN_HELP "larder-recovery(7), 'A key is uncertain'"
 
 /* Returns whether the index knows what became of a quarantined file with this home key. */
-bool uncertain_is_explained(const struct key *home, struct version_records records,
-                            const struct scan_file *file) MUST_CHECK;
+[[nodiscard]] bool uncertain_is_explained(const struct key *home, struct version_records records,
+                                          const struct scan_file *file);
 
 /* Receives an uncertain file, of which only the name and the location are set. */
 typedef void uncertain_visit(void *arg, const struct key *home, const struct scan_file *file);
 
 /* Calls `visit` for each uncertain file on the volumes that are online, and that `inventory` does
  * not exclude. `inventory` may be NULL. Prints an error if a server cannot be asked. */
-enum status uncertain_find(struct client *client, const struct inventory *inventory,
-                           uncertain_visit *visit, void *arg) MUST_CHECK;
+[[nodiscard]] enum status uncertain_find(struct client *client, const struct inventory *inventory,
+                                         uncertain_visit *visit, void *arg);

@@ -16,17 +16,16 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct inventory;
 struct record;
 struct scan_group;
 
 /* Returns true if placement gives every object a replica on a trusted volume, and all of those
  * volumes can show it. A key of which they have no trace then does not exist. */
-bool unverified_trusted_have_all(const struct inventory *inventory, unsigned replicas) MUST_CHECK;
+[[nodiscard]] bool unverified_trusted_have_all(const struct inventory *inventory,
+                                               unsigned replicas);
 
 /* Removes from the group what must not count. `known` is the key's record in an earlier index, or
  * NULL. Returns true if it has removed a file that may be the key's object after all. */
-bool unverified_filter(const struct inventory *inventory, bool trusted_have_all,
-                       const struct record *known, struct scan_group *group) MUST_CHECK;
+[[nodiscard]] bool unverified_filter(const struct inventory *inventory, bool trusted_have_all,
+                                     const struct record *known, struct scan_group *group);

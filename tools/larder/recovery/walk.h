@@ -12,7 +12,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct inventory;
@@ -34,6 +33,7 @@ struct walk_result {
  * stored headers of the files to the scan. The function blocks, and shows its progress. It returns
  * ST_CLOSED if it is interrupted, and prints an error if a volume cannot be read. Call
  * walk_result_free() even after a failure. */
-enum status walk_run(const struct inventory *inventory, unsigned threads, bool with_headers,
-                     struct scan *scan, struct walk_result *result) MUST_CHECK;
+[[nodiscard]] enum status walk_run(const struct inventory *inventory, unsigned threads,
+                                   bool with_headers, struct scan *scan,
+                                   struct walk_result *result);
 void walk_result_free(struct walk_result *result);

@@ -280,7 +280,7 @@ void banner_print(const struct machine *machine, const struct store_status *stat
         say_security(machine);
 
     say_examples(machine);
-    (void)!output_flush();
+    (void)output_flush();
 }
 
 bool banner_print_api(struct machine *machine)
@@ -293,7 +293,7 @@ bool banner_print_api(struct machine *machine)
     (void)address_format(address, sizeof address, machine->members->host,
                          machine->options->s3_port);
     say("API: %s%s\n", url_scheme(), address);
-    (void)!output_flush();
+    (void)output_flush();
     return true;
 }
 

@@ -11,6 +11,6 @@ struct store_status;
 void banner_print(const struct machine *machine, const struct store_status *status, bool disks_up);
 /* Prints the line "API: URL", for which test suites wait in the log of MinIO's container. If the
  * store does not serve yet, it prints nothing and returns false. */
-bool banner_print_api(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool banner_print_api(struct machine *machine);
 /* Prints the result of --setup-only. */
 void banner_print_setup(const struct machine *machine);

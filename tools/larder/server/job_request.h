@@ -14,8 +14,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 enum job_request_kind {
@@ -45,25 +43,25 @@ const char *job_request_find_flaw(const struct job_request *request, const char 
                                   uint64_t now_ms);
 
 /* Returns whether a directory entry belongs to a request that may be on an empty disk. */
-bool job_request_is_on_new_disk(const char *name) MUST_CHECK;
+[[nodiscard]] bool job_request_is_on_new_disk(const char *name);
 
 /* --- The file of any request, including those of `larder config` (settings/request.h) --- */
 
 /* Creates the file atomically and durably. Returns 0 or an errno, which is EEXIST if the file
  * exists and `replaces` is false. Root may call this and the next function in another user's
  * directory. */
-int job_request_write_file(int dir, const char *name, const struct buf *text,
-                           bool replaces) MUST_CHECK;
+[[nodiscard]] int job_request_write_file(int dir, const char *name, const struct buf *text,
+                                         bool replaces);
 /* Puts the request into `text`. Returns false if it is missing or unreadable. */
-bool job_request_read_file(int dir, const char *name, struct buf *text) MUST_CHECK;
+[[nodiscard]] bool job_request_read_file(int dir, const char *name, struct buf *text);
 
 /* --- For the job --- */
 
 /* Prints an error and returns false on failure. */
-bool job_request_create(const char *dir, enum job_request_kind kind,
-                        const char *subject) MUST_CHECK;
+[[nodiscard]] bool job_request_create(const char *dir, enum job_request_kind kind,
+                                      const char *subject);
 /* Returns whether the request exists, and no start has refused it. */
-bool job_request_is_waiting(const char *dir, enum job_request_kind kind) MUST_CHECK;
+[[nodiscard]] bool job_request_is_waiting(const char *dir, enum job_request_kind kind);
 /* Deletes the request, if it exists. If a start has refused it, this prints that start's errors. */
 void job_request_withdraw(const char *dir, enum job_request_kind kind);
 
@@ -74,9 +72,9 @@ void job_requests_begin(void);
 /* Returns whether the directory has a request, which this start or the next must carry out. */
 bool job_request_accept(const char *dir, enum job_request_kind kind, const char *subject);
 /* Returns whether a request has been accepted, and is neither finished nor refused. */
-bool job_requests_are_open(void) MUST_CHECK;
+[[nodiscard]] bool job_requests_are_open(void);
 /* Deletes the accepted requests. Call it when their changes are saved. */
 void job_requests_finish(void);
 /* Writes the errors of a start that has failed into the accepted requests. Returns true if there
  * were any requests. The next start then accepts none. */
-bool job_requests_refuse(void) MUST_CHECK;
+[[nodiscard]] bool job_requests_refuse(void);

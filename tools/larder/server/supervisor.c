@@ -347,7 +347,7 @@ static void remove_lost(struct supervisor *supervisor, const char *volume)
     (void)snprintf(supervisor->removing, sizeof supervisor->removing, "%s", volume);
     supervisor->removal_due_ms = loop_now_ms() + REMOVAL_RETRY_MS;
     programs_remove_lost(supervisor->machine, volume, job);
-    (void)!child_start(job);
+    (void)child_start(job);
 }
 
 static bool is_changing_mode(const struct roster *roster)
@@ -395,7 +395,7 @@ static struct observation check_store(struct supervisor *supervisor)
         !members->fixed_replicas) {
         say("The store now has %zu disks, so the master restarts to keep %u replicas.\n",
             seen.usable, members->replicas);
-        (void)!output_flush();
+        (void)output_flush();
     }
     supervisor->master_replicas = members->replicas;
 

@@ -1,7 +1,6 @@
 /* Runs this machine's programs until a signal stops them. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* A file beside the index, with the summary of the last rebuild. */
@@ -17,4 +16,4 @@ enum supervisor_end {
 };
 
 /* All programs have exited when this function returns. */
-enum supervisor_end supervisor_run(struct machine *machine) MUST_CHECK;
+[[nodiscard]] enum supervisor_end supervisor_run(struct machine *machine);

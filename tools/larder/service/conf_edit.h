@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 /* A zeroed struct is an empty text. */
@@ -20,7 +19,7 @@ struct conf_text {
 void conf_edit_assign(struct conf_text *text, const struct buf *lines);
 
 /* Returns whether a file can hold `value` as one item of a list. */
-bool conf_edit_can_hold(const char *value) MUST_CHECK;
+[[nodiscard]] bool conf_edit_can_hold(const char *value);
 
 /* Adds the line "NAME = VALUE" after the last line of that option, or at the end. */
 void conf_edit_add(struct conf_text *text, const char *name, const char *value);
@@ -30,7 +29,7 @@ void conf_edit_remove(struct conf_text *text, const char *name, const char *item
 void conf_edit_set(struct conf_text *text, const char *name, const char *value);
 
 /* Returns whether a line can hold `value`, which may be a whole list, or empty. */
-bool conf_edit_can_put(const char *value) MUST_CHECK;
+[[nodiscard]] bool conf_edit_can_put(const char *value);
 /* Works like conf_edit_set() for such a value. It also replaces the lines "NAME" and "no-NAME". */
 void conf_edit_put(struct conf_text *text, const char *name, const char *value);
 

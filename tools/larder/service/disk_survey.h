@@ -28,9 +28,9 @@ struct disk_survey {
 
 /* Adds a directory to a survey, which begins as a zeroed struct. Prints an error and returns false
  * if its record is corrupt, or belongs to another machine than the other records. */
-bool disk_survey_add(struct disk_survey *survey, const char *listed) MUST_CHECK;
+[[nodiscard]] bool disk_survey_add(struct disk_survey *survey, const char *listed);
 /* Adds `dir`, and the other directories that its record names. It fails if there is no record. */
-bool disk_survey_add_machine(struct disk_survey *survey, const char *dir) MUST_CHECK;
+[[nodiscard]] bool disk_survey_add_machine(struct disk_survey *survey, const char *dir);
 /* Reads the records of the working directories again. Pointers to disks become invalid. */
 void disk_survey_refresh(struct disk_survey *survey);
 void disk_survey_free(struct disk_survey *survey); /* Leaves an empty survey. */
@@ -41,8 +41,9 @@ const struct disk *disk_survey_find_disk(const struct disk_survey *survey, const
 enum disk_condition disk_survey_condition(const struct disk_survey *survey,
                                           const struct disk *disk);
 /* Returns whether the disk has no index that a master could use. */
-bool disk_survey_lacks_index(const struct disk_survey *survey, const struct disk *disk) MUST_CHECK;
+[[nodiscard]] bool disk_survey_lacks_index(const struct disk_survey *survey,
+                                           const struct disk *disk);
 /* Returns the directory of a disk that has the file `name`, or NULL. */
 const char *disk_survey_find_file(const struct disk_survey *survey, const char *name);
 /* Returns whether a `larder server` has locked one of the directories. */
-bool disk_survey_is_in_use(const struct disk_survey *survey) MUST_CHECK;
+[[nodiscard]] bool disk_survey_is_in_use(const struct disk_survey *survey);

@@ -11,7 +11,8 @@
 
 /* Checks that `path` is empty or absent, and that the service can use it. Unless `may_share` is
  * set, it also checks that `path` has a file system of its own among the surveyed directories. */
-bool new_directory_check(const struct service *service, const struct disk_survey *survey,
-                         const char *path, bool may_share) MUST_CHECK;
+[[nodiscard]] bool new_directory_check(const struct service *service,
+                                       const struct disk_survey *survey, const char *path,
+                                       bool may_share);
 /* Creates the directory if it is absent, and gives it to the service's user. */
-bool new_directory_create(const struct service *service, const char *path) MUST_CHECK;
+[[nodiscard]] bool new_directory_create(const struct service *service, const char *path);

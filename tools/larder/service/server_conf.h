@@ -28,32 +28,33 @@ struct server_conf {
 };
 
 /* Loads both files into a struct that is zeroed or holds an earlier result. */
-bool server_conf_load(struct server_conf *conf, const struct service *service) MUST_CHECK;
+[[nodiscard]] bool server_conf_load(struct server_conf *conf, const struct service *service);
 /* Checks that `larder server` accepts every line, so that a restart does not end in an outage. */
-bool server_conf_check(const struct service *service) MUST_CHECK;
+[[nodiscard]] bool server_conf_check(const struct service *service);
 /* Saves `marks` and then `text`, each atomically, so that a job is marked before it changes the
  * service. It fails if an edit was invalid, or if someone else has changed either file. */
-bool server_conf_save(struct server_conf *conf, const struct service *service) MUST_CHECK;
+[[nodiscard]] bool server_conf_save(struct server_conf *conf, const struct service *service);
 /* Appends a sentence that names the ports that a firewall must open. */
 void server_conf_describe_ports(const struct server_conf *conf, struct buf *text);
 void server_conf_free(struct server_conf *conf);
 
 /* Appends the token that the service gives to `larder server`, or nothing if there is none. */
-bool server_conf_read_token(const struct service *service, struct buf *token) MUST_CHECK;
+[[nodiscard]] bool server_conf_read_token(const struct service *service, struct buf *token);
 /* Replaces that token atomically. If `token` is empty, the file is deleted. */
-bool server_conf_write_token(const struct service *service, const struct buf *token) MUST_CHECK;
+[[nodiscard]] bool server_conf_write_token(const struct service *service, const struct buf *token);
 /* Writes the cluster secret to the file `secret` beside server.conf. */
-bool server_conf_write_secret(const struct service *service, const struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool server_conf_write_secret(const struct service *service,
+                                            const struct buf *secret);
 /* Writes that file, and names it in the line `secret` of `text`. */
-bool server_conf_install_secret(const struct service *service, struct conf_text *text,
-                                const struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool server_conf_install_secret(const struct service *service, struct conf_text *text,
+                                              const struct buf *secret);
 
 /* Appends the path of the file root-password beside server.conf. */
 void server_conf_find_password(const struct service *service, struct buf *path);
 /* Appends the text of that file, or nothing if there is no such file. */
-bool server_conf_read_password(const struct service *service, struct buf *password) MUST_CHECK;
+[[nodiscard]] bool server_conf_read_password(const struct service *service, struct buf *password);
 /* Replaces that file atomically. Only root and the service can read a new file. */
-bool server_conf_write_password(const struct service *service,
-                                const struct buf *password) MUST_CHECK;
+[[nodiscard]] bool server_conf_write_password(const struct service *service,
+                                              const struct buf *password);
 /* Gives that file the service's group and the mode 640, if the service cannot read it. */
-bool server_conf_open_password_to_service(const struct service *service) MUST_CHECK;
+[[nodiscard]] bool server_conf_open_password_to_service(const struct service *service);

@@ -131,7 +131,7 @@ bool service_run(const struct service *service, struct child *command, const str
     int in = open_memory(input);
     int out = output ? open_memory(NULL) : ends[1];
 
-    (void)!output_flush();
+    (void)output_flush();
     (void)signal(SIGCHLD, SIG_DFL);
     pid_t pid = -1;
     if (command->is_too_long)
@@ -310,7 +310,7 @@ void service_use_disk(struct service *service, const char *dir)
 void service_close(struct service *service)
 {
     if (service->owes_start)
-        (void)!service_start(service);
+        (void)service_start(service);
 
     service_unlock(service);
     buf_free(&service->config_dir);

@@ -14,7 +14,6 @@
 
 #include <sys/types.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "tools/larder/server/network/network.h"
 
@@ -43,10 +42,10 @@ struct service {
 
 /* Finds the service, and becomes its user. If there is no such service, the error ends with
  * `by_hand`, which says what to do instead. Call service_close() even after a failure. */
-bool service_open(struct service *service, const char *by_hand) MUST_CHECK;
-bool service_has_unit(void) MUST_CHECK;
+[[nodiscard]] bool service_open(struct service *service, const char *by_hand);
+[[nodiscard]] bool service_has_unit(void);
 /* Opens a server without a unit, which has the directory `dir`. Root becomes the store's user. */
-bool service_open_without_unit(struct service *service, const char *dir) MUST_CHECK;
+[[nodiscard]] bool service_open_without_unit(struct service *service, const char *dir);
 /* Chooses the disk on which the jobs of such a server keep their files. */
 void service_use_disk(struct service *service, const char *dir);
 /* Starts the service if the process still owes that, and frees the struct's members. */
@@ -70,22 +69,22 @@ void service_become_root(void);
 void service_become_user(const struct service *service);
 
 /* Waits until no other command is changing the service. */
-bool service_lock(struct service *service) MUST_CHECK;
+[[nodiscard]] bool service_lock(struct service *service);
 void service_unlock(struct service *service);
 
 /* If the service was running, this holds the signals (signals.h) until it is started again. */
-bool service_stop(struct service *service) MUST_CHECK;
+[[nodiscard]] bool service_stop(struct service *service);
 /* These wait until the service is ready. If it fails, they print the end of its log. Without a
  * unit, service_start() only checks that the server is running. */
-bool service_start(struct service *service) MUST_CHECK;
-bool service_restart(struct service *service) MUST_CHECK;
+[[nodiscard]] bool service_start(struct service *service);
+[[nodiscard]] bool service_restart(struct service *service);
 /* Makes the service start at every boot. */
-bool service_enable(struct service *service) MUST_CHECK;
+[[nodiscard]] bool service_enable(struct service *service);
 
 /* Begins the command line `larder server --setup-only`, with the service's configuration. */
 void service_begin_setup(const struct service *service, struct child *command);
 /* Runs a command as the service's user, frees it, and returns whether it has succeeded. The command
  * prints its own errors. If `input` or `output` is not NULL, that buffer is its standard input, or
  * receives the beginning of its standard output. `command->status` is -1 if nothing has run. */
-bool service_run(const struct service *service, struct child *command, const struct buf *input,
-                 struct buf *output) MUST_CHECK;
+[[nodiscard]] bool service_run(const struct service *service, struct child *command,
+                               const struct buf *input, struct buf *output);

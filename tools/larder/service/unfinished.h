@@ -10,8 +10,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 struct conf_text;
 
@@ -25,9 +23,10 @@ struct conf_text;
 #define UNFINISHED_SECRETS     "secrets"     /* The fingerprint of the new cluster secret. */
 
 /* Checks the text of the file `path`, and prints an error if it is invalid. */
-bool unfinished_check(const struct buf *marks, const char *path) MUST_CHECK;
+[[nodiscard]] bool unfinished_check(const struct buf *marks, const char *path);
 /* Counts the marks of a kind that have this subject, or any subject if that is NULL. */
-size_t unfinished_count(const struct buf *marks, const char *kind, const char *subject) MUST_CHECK;
+[[nodiscard]] size_t unfinished_count(const struct buf *marks, const char *kind,
+                                      const char *subject);
 /* Adds or removes a mark. If `subject` is NULL, it removes all marks of that kind. */
 void unfinished_set(struct conf_text *marks, const char *kind, const char *subject,
                     bool is_unfinished);

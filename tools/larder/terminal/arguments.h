@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/options/options.h"
 #include "common/format/placement/placement.h"
 
@@ -20,7 +19,7 @@ struct version_id;
  * `ca` and `secret` are its options, or NULL. If `master` is local_config_master() itself, and not
  * an address that the user has named, the local secret is preferred to an access key, which is
  * likely to be that of an application. */
-bool arguments_connect(const char *master, char *ca, const char *secret) MUST_CHECK;
+[[nodiscard]] bool arguments_connect(const char *master, char *ca, const char *secret);
 /* Returns the masters to use: `option` if it is not NULL or empty, otherwise LARDER_MASTER, the
  * local store's master, or 127.0.0.1:3000. */
 const char *arguments_master(const char *option);
@@ -30,7 +29,7 @@ void arguments_scheme(const char *servers);
 
 /* Checks that the number of arguments is between `min` and `max`. `command` is the full name, such
  * as "larder put". */
-bool arguments_check_count(const char *command, int count, int min, int max) MUST_CHECK;
+[[nodiscard]] bool arguments_check_count(const char *command, int count, int min, int max);
 
 /* Runs a command with the arguments that remain after its options, and returns the exit status. */
 typedef int arguments_handler(void *arg, char *const *args, int count);
@@ -41,26 +40,27 @@ int arguments_run(const struct option_program *program, int argc, char **argv, i
                   arguments_handler *run, void *arg);
 
 /* Parses a KEY. */
-bool arguments_key(const char *text, bool raw, struct key *key) MUST_CHECK;
+[[nodiscard]] bool arguments_key(const char *text, bool raw, struct key *key);
 
 /* Parses a PREFIX, which may be empty, and appends it to `out` with a leading '/'. */
-bool arguments_prefix(const char *text, bool raw, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool arguments_prefix(const char *text, bool raw, struct buf *out);
 
 /* Like arguments_prefix(), but also appends a trailing '/' if there is none. */
-bool arguments_folder(const char *text, bool raw, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool arguments_folder(const char *text, bool raw, struct buf *out);
 /* Like arguments_folder(), for a command that changes the folder. It refuses the whole store unless
  * `all` is set, because an unset shell variable would otherwise select every key. */
-bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *out) MUST_CHECK;
+[[nodiscard]] bool arguments_chosen_folder(const char *text, bool raw, bool all, struct buf *out);
 /* Returns whether the text ends in '/'. */
 bool arguments_is_folder(const char *text);
 
 /* Joins `prefix` and `rest` into a key. Returns NULL on success, or the reason why no object can be
  * stored under that key. */
-const char *arguments_join(const struct buf *prefix, const char *rest, struct key *key) MUST_CHECK;
+[[nodiscard]] const char *arguments_join(const struct buf *prefix, const char *rest,
+                                         struct key *key);
 
 /* Checks that no two of the keys have the same last component, which would make them collide in the
  * destination folder. Set `raw` for file paths. */
-bool arguments_names_differ(char *const *args, size_t count, bool raw) MUST_CHECK;
+[[nodiscard]] bool arguments_names_differ(char *const *args, size_t count, bool raw);
 
 /* clang-format off */
 #define MASTER_OPTION(text) {"master", 'm', OPTION_TEXT, &(text), 0, 0, NULL, "URL",               \
@@ -71,7 +71,7 @@ bool arguments_names_differ(char *const *args, size_t count, bool raw) MUST_CHEC
 
 /* Parses the value of --version-id. If `text` is NULL, the result is VERSION_NONE. Otherwise the
  * command must work on one key, which `single` confirms. */
-bool arguments_version(const char *text, bool single, struct version_id *id) MUST_CHECK;
+[[nodiscard]] bool arguments_version(const char *text, bool single, struct version_id *id);
 
 /* Converts a VOLUME argument to the volume's name. */
-bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1]) MUST_CHECK;
+[[nodiscard]] bool arguments_volume(const char *text, char name[VOLUME_NAME_MAX + 1]);

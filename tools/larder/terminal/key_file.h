@@ -4,6 +4,6 @@
 #include "common/encryption/client_key.h"
 
 /* Accepts the key's bytes, base64 or hex, in any encoding that text_decode() knows. */
-bool key_file_parse(struct client_key *key, const char *content, size_t len) MUST_CHECK;
+[[nodiscard]] bool key_file_parse(struct client_key *key, const char *content, size_t len);
 /* Reads the key from a file. Prints an error and returns false on failure. */
-bool key_file_read(struct client_key *key, const char *path) MUST_CHECK;
+[[nodiscard]] bool key_file_read(struct client_key *key, const char *path);

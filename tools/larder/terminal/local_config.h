@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* Appends the directory of the configuration files, or nothing if LARDER_CONFIG_DIR is empty. */
@@ -16,7 +14,7 @@ void local_config_find_dir(struct buf *dir);
 
 /* Loads DIR/client.conf. If that disk has failed and server.conf lists it, this loads another of
  * the disks there. On failure, it prints an error and returns false. */
-bool local_config_load_store(const char *dir) MUST_CHECK;
+[[nodiscard]] bool local_config_load_store(const char *dir);
 /* Loads the store in LARDER_STORE, or otherwise that of the package, if it lists each of the
  * masters that the user has named. Any other server must not get requests that are signed with that
  * store's secret. It loads nothing if a proxy is set up, because the same address may then lead to
@@ -33,7 +31,7 @@ bool local_config_awaits_store(void);
 bool local_config_is_image(void);
 /* Sets `folder` to that in which this user's `larder server` expects the files of `larder offsite`.
  * Returns false if there is no such store. It leaves the loaded settings as they are. */
-bool local_config_find_offsite(struct buf *folder) MUST_CHECK;
+[[nodiscard]] bool local_config_find_offsite(struct buf *folder);
 
 /* Returns the masters, in the syntax of --master. */
 const char *local_config_master(void);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/alloc.h"
+#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "common/base/lock.h"
 #include "common/base/loop.h"

@@ -32,7 +32,7 @@ bool output_is_terminal(void);
 
 /* Flushes standard output. If any write has failed, it prints an error and returns false. Commands
  * must check this, so that a result truncated by a full disk does not look like success. */
-bool output_flush(void) MUST_CHECK;
+[[nodiscard]] bool output_flush(void);
 
 /*
  * --- Progress indicators ---
@@ -47,10 +47,10 @@ struct buf;
 /* Creates a progress indicator. `label` ("scanning") and `unit` ("files") must outlive it. `total`
  * is the expected number of units. If that is not known, pass 0, and optionally report fractions
  * with progress_advance(). */
-struct progress *progress_new(const char *label, const char *unit, uint64_t total) MUST_CHECK;
+[[nodiscard]] struct progress *progress_new(const char *label, const char *unit, uint64_t total);
 
 /* Creates an indicator that counts bytes. Also returns NULL if standard error is not a terminal. */
-struct progress *progress_new_bytes(const char *label, uint64_t total) MUST_CHECK;
+[[nodiscard]] struct progress *progress_new_bytes(const char *label, uint64_t total);
 
 /* Erases the line and frees the indicator, which may be NULL. No other thread may still use it. */
 void progress_free(struct progress *progress);

@@ -1,14 +1,13 @@
 /* Sets up the CLI's proxy, and provides advice for requests that fail because of a proxy. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/http/client/http_client.h"
 
 struct http_fetcher;
 
 /* Sets up the proxy. Call this before any thread starts. `option` is the value of --proxy, or NULL
  * to use LARDER_PROXY. If the URL is not valid, it prints an error and returns false. */
-bool proxy_setup(const char *option) MUST_CHECK;
+[[nodiscard]] bool proxy_setup(const char *option);
 
 bool proxy_is_used(void);
 

@@ -4,12 +4,10 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 
 /* Sets `dir` to a directory of the store at the default address, http://127.0.0.1:3000, if this
  * user runs that store and owns the directory. Otherwise it returns false. An empty
  * LARDER_CONFIG_DIR turns the search off, as it does the search for configuration files. Any thread
  * may call this. */
-bool running_store_find(struct buf *dir) MUST_CHECK;
+[[nodiscard]] bool running_store_find(struct buf *dir);

@@ -6,9 +6,7 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 /* Returns NULL, or why the secret could not be typed again. The text does not reveal the secret. */
-const char *typed_secret_flaw(const char *secret) MUST_CHECK;
+[[nodiscard]] const char *typed_secret_flaw(const char *secret);
 /* Prints an error and returns false if the secret has a flaw. `name` says which secret it is. */
-bool typed_secret_check(const char *secret, const char *name) MUST_CHECK;
+[[nodiscard]] bool typed_secret_check(const char *secret, const char *name);

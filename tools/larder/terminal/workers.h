@@ -7,7 +7,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct workers;
@@ -22,7 +21,7 @@ struct workers_callbacks {
 
 /* Starts up to `threads` workers. Returns NULL if no thread could be started, or if begin()
  * failed. */
-struct workers *workers_new(unsigned threads, const struct workers_callbacks *work) MUST_CHECK;
+[[nodiscard]] struct workers *workers_new(unsigned threads, const struct workers_callbacks *work);
 
 /* Adds an item, which must not be NULL. Blocks while the queue is full. */
 void workers_submit(struct workers *workers, void *item);
@@ -37,7 +36,7 @@ void workers_finish(struct workers *workers);
 struct throttle;
 
 /* Creates a throttle for `rate` bytes per second, or without a limit if `rate` is 0. */
-struct throttle *throttle_new(unsigned long long rate) MUST_CHECK;
+[[nodiscard]] struct throttle *throttle_new(unsigned long long rate);
 void throttle_free(struct throttle *throttle);
 
 /* Records that `bytes` were transferred, and sleeps as long as needed to keep to the rate. Any
@@ -46,4 +45,4 @@ void throttle_moved(struct throttle *throttle, uint64_t bytes);
 
 /* Like throttle_moved(), but returns the milliseconds to wait after `now_ms` instead of
  * sleeping. */
-uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t now_ms) MUST_CHECK;
+[[nodiscard]] uint64_t throttle_wait_ms(struct throttle *throttle, uint64_t bytes, uint64_t now_ms);

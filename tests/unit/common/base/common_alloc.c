@@ -40,7 +40,7 @@ static void overflow_a_buffer(void)
 static void overflow_a_message(void)
 {
     struct wire_memory memory = {};
-    (void)!wire_allocate(&memory, far_too_much, 16);
+    (void)wire_allocate(&memory, far_too_much, 16);
 }
 
 static void (*const failures[])(void) = {

@@ -27,7 +27,7 @@ static void make_dir(void)
 
 static void remove_dir(void)
 {
-    (void)!ldb_destroy(path);
+    (void)ldb_destroy(path);
     DIR *list = opendir(path);
     struct dirent *entry;
     while (list && (entry = readdir(list))) {

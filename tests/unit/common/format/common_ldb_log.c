@@ -43,7 +43,7 @@ static void make_db(void)
 
 static void remove_db(void)
 {
-    (void)!ldb_destroy(dir);
+    (void)ldb_destroy(dir);
     (void)rmdir(dir);
 }
 

@@ -19,7 +19,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/base/attr.h"
 #include "tests/unit/suite.h"
 
 enum { BIG = 1024 * 1024, REQUEST_MAX = 4 * BIG };

@@ -52,7 +52,7 @@ static inline void place_is_removed(void)
 {
     close_index();
     loop_free(loop);
-    (void)!ldb_destroy(path);
+    (void)ldb_destroy(path);
     (void)rmdir(path);
     (void)rmdir(dir);
 }

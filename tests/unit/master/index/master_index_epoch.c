@@ -30,7 +30,7 @@ static void setup(void)
 static void teardown(void)
 {
     place_is_removed();
-    (void)!ldb_destroy(copy_path);
+    (void)ldb_destroy(copy_path);
     (void)rmdir(copy_path);
     (void)rmdir(dir);
 }

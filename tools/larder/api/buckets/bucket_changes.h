@@ -13,12 +13,12 @@
 struct client;
 
 /* Reads the present values. `has` is false for those that the access key may not read. */
-bool bucket_changes_read(struct client *client, const char *bucket, struct bucket_values *values,
-                         struct buf *why) MUST_CHECK;
+[[nodiscard]] bool bucket_changes_read(struct client *client, const char *bucket,
+                                       struct bucket_values *values, struct buf *why);
 
 /* Checks that the wanted values do not contradict each other. Call it before creating a bucket for
  * them. It sends no request. */
-bool bucket_changes_check(const struct bucket_values *wanted, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool bucket_changes_check(const struct bucket_values *wanted, struct buf *why);
 
 /*
  * Checks the fields that `wanted` has against the bucket's settings, and then stores them. A
@@ -30,6 +30,6 @@ bool bucket_changes_check(const struct bucket_values *wanted, struct buf *why) M
  * changed. If a rule would defeat a value that is on, nothing is changed. A field is turned off as
  * far as possible, and it is a failure if some rule still keeps it on.
  */
-bool bucket_changes_apply(struct client *client, const char *bucket,
-                          const struct bucket_values *wanted, struct buf *report,
-                          struct buf *why) MUST_CHECK;
+[[nodiscard]] bool bucket_changes_apply(struct client *client, const char *bucket,
+                                        const struct bucket_values *wanted, struct buf *report,
+                                        struct buf *why);

@@ -20,8 +20,8 @@ struct bucket_document {
 const char *bucket_document_name(enum bucket_field field);
 
 /* Parses the text of a field's document, which is empty if the setting is not configured. */
-bool bucket_document_parse(struct bucket_document *document, enum bucket_field field,
-                           const struct buf *text) MUST_CHECK;
+[[nodiscard]] bool bucket_document_parse(struct bucket_document *document, enum bucket_field field,
+                                         const struct buf *text);
 void bucket_document_free(struct bucket_document *document);
 
 /* Sets a field of `values`, which must be off, from its document. Clears the field's `has` if the
@@ -30,19 +30,20 @@ void bucket_document_read(const struct bucket_document *document, enum bucket_fi
                           struct bucket_values *values);
 
 /* Returns whether the document must be stored even if it already has the wanted value. */
-bool bucket_document_needs_rewrite(const struct bucket_document *document, enum bucket_field field,
-                                   const struct bucket_values *wanted) MUST_CHECK;
+[[nodiscard]] bool bucket_document_needs_rewrite(const struct bucket_document *document,
+                                                 enum bucket_field field,
+                                                 const struct bucket_values *wanted);
 
 /* Returns whether a public access block, which may be NULL, has turned on the named setting. */
-bool bucket_document_blocks(const struct xml *block, const char *name) MUST_CHECK;
+[[nodiscard]] bool bucket_document_blocks(const struct xml *block, const char *name);
 
 /* Returns whether public ACLs count, given a bucket's ownership controls and public access block.
  * Either may be NULL. */
-bool bucket_document_heeds_acls(const struct xml *ownership, const struct xml *block) MUST_CHECK;
+[[nodiscard]] bool bucket_document_heeds_acls(const struct xml *ownership, const struct xml *block);
 
 /* Returns whether a bucket that heeds ACLs has turned them on for uploads too, with ownership
  * controls or with an ACL that is not private. Either may be NULL. */
-bool bucket_document_uses_acls(const struct xml *ownership, const struct xml *acl) MUST_CHECK;
+[[nodiscard]] bool bucket_document_uses_acls(const struct xml *ownership, const struct xml *acl);
 
 /* Appends the document in which the field has its value from `values`, and everything else is
  * unchanged. Appends nothing if the setting should be deleted. */

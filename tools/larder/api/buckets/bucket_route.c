@@ -27,7 +27,7 @@ static enum status send_request(struct client *client, const struct http_call_sp
 
     enum status st = client_send(client, spec, path.data);
     const char *body = st ? "" : client_body(client, &len);
-    (void)!xml_parse(root, body, len); /* *root is NULL if the body is not XML. */
+    (void)xml_parse(root, body, len); /* *root is NULL if the body is not XML. */
     return st;
 }
 

@@ -4,7 +4,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/objects/properties.h"
 #include "common/format/webhook_targets.h"
 
@@ -48,9 +47,9 @@ const char *bucket_field_title(enum bucket_field field);
 
 /* Sets a field and its `has` from what a user typed. "off" and "none" turn any field off, but ""
  * is invalid. On failure, appends a message such as "'x' is not a number of days…" to `why`. */
-bool bucket_values_parse(struct bucket_values *values, enum bucket_field field, const char *text,
-                         struct buf *why) MUST_CHECK;
-bool bucket_values_is_on(const struct bucket_values *values, enum bucket_field field) MUST_CHECK;
+[[nodiscard]] bool bucket_values_parse(struct bucket_values *values, enum bucket_field field,
+                                       const char *text, struct buf *why);
+[[nodiscard]] bool bucket_values_is_on(const struct bucket_values *values, enum bucket_field field);
 /* Appends a field's value in a form that bucket_values_parse() turns into the same value. */
 void bucket_values_format(struct buf *out, const struct bucket_values *values,
                           enum bucket_field field);

@@ -60,8 +60,8 @@ struct bucket_list {
 
 /* Lists the buckets that the access key may see, or only the bucket `name` if that is not NULL.
  * The caller must call buckets_free() even after a failure. */
-bool buckets_summarize(struct client *client, const char *name, struct bucket_list *list,
-                       struct buf *why) MUST_CHECK;
+[[nodiscard]] bool buckets_summarize(struct client *client, const char *name,
+                                     struct bucket_list *list, struct buf *why);
 /* Looks for public objects in the buckets with `has_unexamined_objects`. The effort is limited, so
  * that member stays set for a large bucket, and also if the access key may not read the ACLs. */
 void buckets_examine_objects(struct client *client, struct bucket_list *list);
@@ -75,11 +75,12 @@ void buckets_add_public(struct buf *out, const struct bucket_summary *bucket);
 void buckets_add_caveat(struct buf *out, const struct bucket_list *list);
 
 /* Sets *exists. */
-bool buckets_exists(struct client *client, const char *name, bool *exists,
-                    struct buf *why) MUST_CHECK;
+[[nodiscard]] bool buckets_exists(struct client *client, const char *name, bool *exists,
+                                  struct buf *why);
 /* Creates a bucket. As in S3, this also succeeds if the bucket exists. */
-bool buckets_make(struct client *client, const char *name, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool buckets_make(struct client *client, const char *name, struct buf *why);
 /* Lets the store serve a bucket whose settings are lost, without any settings. */
-bool buckets_give_up_settings(struct client *client, const char *name, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool buckets_give_up_settings(struct client *client, const char *name,
+                                            struct buf *why);
 /* Removes an empty bucket with its settings, and aborts its multipart uploads. */
-bool buckets_remove(struct client *client, const char *name, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool buckets_remove(struct client *client, const char *name, struct buf *why);

@@ -8,7 +8,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/objects/key.h"
 
 struct buf;
@@ -26,7 +25,7 @@ struct open_upload {
 typedef void open_upload_visitor(void *arg, const struct open_upload *upload);
 
 /* Visits the uploads whose names begin with `prefix`, which does not include the bucket. */
-bool open_uploads_list(struct client *client, const char *bucket, const char *prefix,
-                       open_upload_visitor *visit, void *arg, struct buf *why) MUST_CHECK;
-bool open_uploads_abort(struct client *client, const struct open_upload *upload,
-                        struct buf *why) MUST_CHECK;
+[[nodiscard]] bool open_uploads_list(struct client *client, const char *bucket, const char *prefix,
+                                     open_upload_visitor *visit, void *arg, struct buf *why);
+[[nodiscard]] bool open_uploads_abort(struct client *client, const struct open_upload *upload,
+                                      struct buf *why);

@@ -2,16 +2,15 @@
  * their IDs. `policy` may be NULL. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/api/buckets/rule_text.h"
 
 struct json;
 
 /* Returns whether a statement lets everyone download every object, and none forbids all of that. */
-bool public_policy_read(const struct json *policy) MUST_CHECK;
+[[nodiscard]] bool public_policy_read(const struct json *policy);
 /* Returns whether turning public downloads off would change the policy. */
-bool public_policy_can_close(const struct json *policy) MUST_CHECK;
-bool public_policy_has_deny(const struct json *policy) MUST_CHECK;
+[[nodiscard]] bool public_policy_can_close(const struct json *policy);
+[[nodiscard]] bool public_policy_has_deny(const struct json *policy);
 
 /* Appends the policy with public downloads turned on or off, or nothing if no statement is left.
  * Turning them off takes downloads and listings out of the statements for everyone, except for

@@ -27,14 +27,14 @@ struct shown_settings {
 
 /* Copies the first component of a key or prefix, which begins with '/'. Returns false if the path
  * cannot be inside a bucket. */
-bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1]) MUST_CHECK;
+[[nodiscard]] bool settings_bucket_of(const char *path, char bucket[KEY_BUCKET_MAX + 1]);
 /* Returns whether a key has the form /BUCKET/NAME, which S3 can address. */
-bool settings_is_in_bucket(const struct key *key) MUST_CHECK;
+[[nodiscard]] bool settings_is_in_bucket(const struct key *key);
 
 /* Reads all settings. It fails if the access key may read none of them. The caller must call
  * settings_free() even if this returns false. */
-bool settings_fetch(struct client *client, const char *bucket,
-                    struct shown_settings *settings) MUST_CHECK;
+[[nodiscard]] bool settings_fetch(struct client *client, const char *bucket,
+                                  struct shown_settings *settings);
 void settings_free(struct shown_settings *settings);
 /* Appends a line for each element below the root, indented by its depth. */
 void settings_add_outline(struct buf *out, const struct xml *root);
@@ -48,4 +48,4 @@ enum bucket_versioning {
 };
 
 /* Returns the versioning state of the bucket that contains a key or prefix. */
-enum bucket_versioning settings_versioning(struct client *client, const char *path) MUST_CHECK;
+[[nodiscard]] enum bucket_versioning settings_versioning(struct client *client, const char *path);

@@ -3,8 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 /* The caller sets the members before `items`, and zeroes the rest. */
 struct ranking {
     size_t limit; /* The number of items to keep, which is at least 1. */

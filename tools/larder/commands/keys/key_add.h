@@ -4,5 +4,5 @@
 #include "tools/larder/commands/keys/key_command.h"
 
 /* Prints an error and returns false if --prefix seems meant to narrow --bucket. */
-bool key_add_check_prefixes(const struct key_command *key) MUST_CHECK;
-bool key_add_run(struct key_command *key) MUST_CHECK;
+[[nodiscard]] bool key_add_check_prefixes(const struct key_command *key);
+[[nodiscard]] bool key_add_run(struct key_command *key);

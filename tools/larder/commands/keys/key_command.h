@@ -61,8 +61,8 @@ bool key_command_refuse(const char *why);
 const char *key_command_place(const struct key_command *key);
 
 /* Fills in a zeroed survey of the lines in `content`. */
-bool key_command_survey(struct key_command *key, const struct buf *content,
-                        struct survey *survey) MUST_CHECK;
+[[nodiscard]] bool key_command_survey(struct key_command *key, const struct buf *content,
+                                      struct survey *survey);
 
 /* Returns the account's prefixes, for people. */
 const char *key_command_prefixes(const struct account_text *account);

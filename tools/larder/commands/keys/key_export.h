@@ -2,12 +2,10 @@
  * common/access/accounts/account_export.h. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct client;
 
 /* Both print a report. On failure, they append the reason to `why`. */
-bool key_export_run(struct client *client, const char *path, struct buf *why) MUST_CHECK;
-bool key_import_run(struct client *client, const char *path, bool force,
-                    struct buf *why) MUST_CHECK;
+[[nodiscard]] bool key_export_run(struct client *client, const char *path, struct buf *why);
+[[nodiscard]] bool key_import_run(struct client *client, const char *path, bool force,
+                                  struct buf *why);

@@ -1,8 +1,6 @@
 /* Implements `larder key group`, which adds, changes, shows, lists and removes groups. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct account_text;
 struct buf;
 struct client;
@@ -15,7 +13,7 @@ struct key_group {
 };
 
 /* Returns NULL, or what is wrong with the command line. */
-const char *key_group_check(const struct key_group *command) MUST_CHECK;
+[[nodiscard]] const char *key_group_check(const struct key_group *command);
 /* On failure, it appends the reason to `why`. */
-bool key_group_run(struct client *client, const struct key_group *command,
-                   struct buf *why) MUST_CHECK;
+[[nodiscard]] bool key_group_run(struct client *client, const struct key_group *command,
+                                 struct buf *why);

@@ -276,7 +276,7 @@ static bool rotate(struct rotation *rotation)
 
         /* List the copies while the caller's secret key works. */
         SCOPED_BUF ignored = {};
-        (void)!offsite_list(rotation->client, &rotation->copies, &ignored);
+        (void)offsite_list(rotation->client, &rotation->copies, &ignored);
 
         rotation->has_sent = true;
         rotation->response = accounts_call(rotation->client, &call, rotation->why);

@@ -1,7 +1,6 @@
 /* Implements `larder key rotate-all`; see common/access/accounts/account_rotation.h. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct client;
@@ -13,8 +12,8 @@ typedef bool key_list_printer(void *arg, const struct json *list);
 
 /* Saves new secret keys in the file `path`, puts them in force, and prints a report. On failure, it
  * appends the reason to `why`. */
-bool key_rotation_run(struct client *client, const char *path, bool json,
-                      key_list_printer *print_list, void *arg, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool key_rotation_run(struct client *client, const char *path, bool json,
+                                    key_list_printer *print_list, void *arg, struct buf *why);
 
 struct rotation_outcome {
     bool has_root_key;
@@ -23,15 +22,15 @@ struct rotation_outcome {
 };
 
 /* Works like key_rotation_run(), but fills in a zeroed `outcome` instead of printing a report. */
-bool key_rotation_run_quietly(struct client *client, const char *path,
-                              struct rotation_outcome *outcome, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool key_rotation_run_quietly(struct client *client, const char *path,
+                                            struct rotation_outcome *outcome, struct buf *why);
 /* Checks that a rotation would accept the file. `is_used` says that an earlier one has written
  * it. */
-bool key_rotation_check_file(const char *path, bool *is_used, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool key_rotation_check_file(const char *path, bool *is_used, struct buf *why);
 /* Reads the secret key of an access key from a rotation's file. It prints nothing. */
-bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool key_rotation_read_secret(const char *path, const char *name, struct buf *secret);
 
 /* Opens and locks a file for secret keys, which only the caller will be able to read. It refuses a
  * path in a data directory, and a file that has content but does not start with `heading`. */
-bool key_open_secret_file(struct edited_file *file, const char *path, const char *heading,
-                          struct buf *why) MUST_CHECK;
+[[nodiscard]] bool key_open_secret_file(struct edited_file *file, const char *path,
+                                        const char *heading, struct buf *why);

@@ -63,7 +63,7 @@ void key_store_exchange_file(const struct key_command *key)
     if (key->path && secret_is_set() && mirror_read(&mirror)) {
         mirror.source = key_file_is_mirror(key->path) ? SOURCE_MIRROR : SOURCE_IMPORT;
         if (mirror.source == SOURCE_IMPORT || revision_line_number(buf_text(&mirror.content)))
-            (void)!mirror_exchange(&mirror);
+            (void)mirror_exchange(&mirror);
     }
     mirror_free(&mirror);
 }

@@ -12,17 +12,17 @@
 
 /* Sets key->client for a store, key->path for a file, or both for the local store, whose file is
  * the fallback. `needs_store` rules out a file. It prints any error, and returns an exit status. */
-int key_store_choose(struct key_command *key, bool needs_store) MUST_CHECK;
+[[nodiscard]] int key_store_choose(struct key_command *key, bool needs_store);
 
 /* Returns the response, or NULL. If key->client is then NULL, the file is to be used instead. */
-struct json *key_store_call(struct key_command *key, struct accounts_call call) MUST_CHECK;
+[[nodiscard]] struct json *key_store_call(struct key_command *key, struct accounts_call call);
 /* Returns whether the gains of this `add` are to be named. They are not if it only replaces the
  * secret key or disables the access key, or if it adds an access key other than ANONYMOUS. */
-bool key_store_names_gains(const struct key_command *key) MUST_CHECK;
+[[nodiscard]] bool key_store_names_gains(const struct key_command *key);
 /* Sends the change of an account. If that fails, key->client has the same meaning. */
-bool key_store_change(struct key_command *key, enum account_action action) MUST_CHECK;
+[[nodiscard]] bool key_store_change(struct key_command *key, enum account_action action);
 /* Returns false if the change has not reached the whole store. */
-bool key_store_check_is_everywhere(struct key_command *key) MUST_CHECK;
+[[nodiscard]] bool key_store_check_is_everywhere(struct key_command *key);
 
 /* Synchronizes the credentials file with the store. `larder server` would do this within a second
  * or two, but the user may have edited the file just before this command, and may read it just

@@ -7,8 +7,8 @@
 #include "tools/larder/commands/machine/new_settings.h"
 
 /* Replaces the value "-" with the URLs of standard input, and checks the form of all URLs. */
-bool config_alerts_read(struct new_settings *settings) MUST_CHECK;
+[[nodiscard]] bool config_alerts_read(struct new_settings *settings);
 /* Makes `normal` the encrypted URL. `dir` is a directory of the store, or "" if it has not run. */
-bool config_alerts_encrypt(struct new_settings *settings, const char *dir) MUST_CHECK;
+[[nodiscard]] bool config_alerts_encrypt(struct new_settings *settings, const char *dir);
 /* Sends a test message, and a first heartbeat. */
-bool config_alerts_test(const struct new_settings *settings) MUST_CHECK;
+[[nodiscard]] bool config_alerts_test(const struct new_settings *settings);

@@ -4,11 +4,9 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct job;
 struct settings_report;
 
 /* The job's details are the new settings, and its text of server.conf must have their lines. The
  * function prints an error if it returns false. */
-bool config_checks_pass(const struct job *job, const struct settings_report *report) MUST_CHECK;
+[[nodiscard]] bool config_checks_pass(const struct job *job, const struct settings_report *report);

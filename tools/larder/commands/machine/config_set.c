@@ -402,7 +402,7 @@ bool config_set_has_line(const struct setting_spec *spec, struct buf *path)
     const struct option_spec option = {spec->name, .kind = spec->kind};
     const struct option_program program = {.name = "larder", .options = &option, .count = 1};
     const struct option_trace trace = {.note = given_note, .arg = (void *)&lines};
-    (void)!options_trace_subset(&program, buf_text(&text), text.len, buf_text(path), &trace);
+    (void)options_trace_subset(&program, buf_text(&text), text.len, buf_text(path), &trace);
 
     bool has_line = lines != NULL;
     given_free(lines);

@@ -9,12 +9,12 @@
 #include "tools/larder/server/settings/report.h"
 
 /* Checks that this machine can make the change, and that the store can work with it. */
-bool config_store_check(const struct settings_report *report,
-                        const struct new_settings *settings) MUST_CHECK;
+[[nodiscard]] bool config_store_check(const struct settings_report *report,
+                                      const struct new_settings *settings);
 /* Only leaves the request for the supervisor. */
-bool config_store_request(const struct settings_report *report,
-                          const struct new_settings *settings) MUST_CHECK;
+[[nodiscard]] bool config_store_request(const struct settings_report *report,
+                                        const struct new_settings *settings);
 /* Leaves the request and, if the supervisor is running, waits for it. It reloads the report, and
  * prints the result. */
-bool config_store_change(struct settings_report *report,
-                         const struct new_settings *settings) MUST_CHECK;
+[[nodiscard]] bool config_store_change(struct settings_report *report,
+                                       const struct new_settings *settings);

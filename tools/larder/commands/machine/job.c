@@ -586,7 +586,7 @@ void job_undo(struct job *job)
         output_error("the change to %s was undone", buf_text(&job->service.conf_path));
 
     conf_edit_assign(&job->conf.marks, &job->earlier_marks);
-    (void)!job_save(job);
+    (void)job_save(job);
 }
 
 static bool restart_or_undo(struct job *job)
@@ -606,7 +606,7 @@ static bool restart_or_undo(struct job *job)
         is_reloaded = job_reload(job);
     if (is_reloaded && job->survey.members && job->survey.members->disk_count == disks)
         job_undo(job);
-    (void)!service_start(&job->service);
+    (void)service_start(&job->service);
     return false;
 }
 

@@ -81,32 +81,32 @@ int job_run(bool (*work)(struct job *job), const struct job_options *options, co
             char *const *dirs, size_t count);
 /* Takes the service's lock if necessary, checks server.conf and the temporary directories, and
  * reloads the job. A job without directories calls this before it checks what it will change. */
-bool job_lock(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_lock(struct job *job);
 /* Loads server.conf, and surveys the machine again. Pointers to disks become invalid. */
-bool job_reload(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_reload(struct job *job);
 
 /* --- Checks --- */
 
-bool job_require_store(const struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_require_store(const struct job *job);
 /* Checks that a restart neither deletes nor refuses a directory in /tmp or /var/tmp. job_run() does
  * that if there are directories on the command line. */
-bool job_check_temporary(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_check_temporary(struct job *job);
 /* Returns whether the command line has this directory. It prints nothing. */
-bool job_names(const struct job *job, const char *path) MUST_CHECK;
+[[nodiscard]] bool job_names(const struct job *job, const char *path);
 /* Adds a directory to the job, unless the job has it already. */
 void job_add_path(struct job *job, const char *path);
 /* Returns whether server.conf or the record has this directory. It prints nothing. */
-bool job_knows(const struct job *job, const char *path) MUST_CHECK;
+[[nodiscard]] bool job_knows(const struct job *job, const char *path);
 /* Reports that `path` is not a disk of this machine, and returns false. */
 bool job_refuse_unknown(const struct job *job, const char *path);
 /* Returns whether the disk holds the store's only index. It prints nothing. */
-bool job_has_only_index(const struct job *job, const struct disk *disk) MUST_CHECK;
+[[nodiscard]] bool job_has_only_index(const struct job *job, const struct disk *disk);
 /* Checks that server.conf has this disk of the record. */
-bool job_check_listed(const struct job *job, const struct disk *disk) MUST_CHECK;
+[[nodiscard]] bool job_check_listed(const struct job *job, const struct disk *disk);
 /* Checks that the service can start without the job's disks, and rebuild its index if it must. */
-bool job_check_other_disks(const struct job *job, bool rebuilds) MUST_CHECK;
+[[nodiscard]] bool job_check_other_disks(const struct job *job, bool rebuilds);
 /* Checks that the volumes on hosts other than `host` are running, which a rebuild requires. */
-bool job_check_other_machines(const struct member_volumes *volumes, const char *host) MUST_CHECK;
+[[nodiscard]] bool job_check_other_machines(const struct member_volumes *volumes, const char *host);
 
 /* --- Consent --- */
 
@@ -120,31 +120,31 @@ enum restart_effect job_restart_effect(const struct job *job);
 void job_say_restart(struct job *job);
 /* Does that too. If it may be a store that would normally continue
  * without this machine, it calls job_confirm_outage(). */
-bool job_announce_restart(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_announce_restart(struct job *job);
 void job_say_rebuild(const struct job *job);
 /* Asks whether to continue, if there is a terminal. Without a terminal, it returns true. */
-bool job_confirm_outage(const struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_confirm_outage(const struct job *job);
 /* Asks whether to continue, unless the options decide. Without a terminal, it refuses. */
-bool job_confirm(const struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_confirm(const struct job *job);
 /* Asks whether to accept the loss that has just been described, unless the options decide. */
-bool job_accept_loss(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_accept_loss(struct job *job);
 /* Returns true, after saying so, if the job ends here because of --dry-run. */
-bool job_end_if_dry_run(const struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_end_if_dry_run(const struct job *job);
 
 /* --- Changes --- */
 
 /* Returns whether the machine has this mark (unfinished.h), or any mark of this kind if `subject`
  * is NULL. It prints nothing. */
-bool job_is_unfinished(const struct job *job, const char *kind, const char *subject) MUST_CHECK;
+[[nodiscard]] bool job_is_unfinished(const struct job *job, const char *kind, const char *subject);
 /* These two change `job->conf`, which job_save() then writes. The first calls unfinished_set(). */
 void job_set_unfinished(struct job *job, const char *kind, const char *subject, bool is_unfinished);
 /* Removes the job's directories from an option. */
 void job_unlist(struct job *job, const char *option);
-bool job_save(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_save(struct job *job);
 /* Remembers what is saved in server.conf and in the marks, before the job changes them. */
 void job_prepare_undo(struct job *job);
 /* Puts that back, after a change has failed. */
 void job_undo(struct job *job);
 /* Saves server.conf, and restarts the service. If the service fails before it has changed its
  * disks, it is started again with the previous file. Pointers to disks may become invalid. */
-bool job_restart_or_undo(struct job *job) MUST_CHECK;
+[[nodiscard]] bool job_restart_or_undo(struct job *job);

@@ -38,6 +38,6 @@ struct new_index_options {
     "index"
 
 /* Returns whether any option was given. */
-bool new_index_has_options(const struct new_index_options *options) MUST_CHECK;
+[[nodiscard]] bool new_index_has_options(const struct new_index_options *options);
 /* Returns the exit status. Call it from the handler of arguments_run(). */
 int new_index_run(const struct new_index_options *options);

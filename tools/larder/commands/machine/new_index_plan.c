@@ -49,7 +49,7 @@ static struct index_report ask_master(const char *address)
     if (fetcher && !http_fetch(fetcher, &spec) && http_fetch_status(fetcher) == 200) {
         size_t len;
         const char *body = http_fetch_body(fetcher, &len);
-        (void)!store_status_take(&status, json_parse(body, len, NULL));
+        (void)store_status_take(&status, json_parse(body, len, NULL));
     }
 
     http_fetcher_free(fetcher);
@@ -411,7 +411,7 @@ static bool find_home(const struct job *job, struct index_plan *plan)
     plan->home = *home;
     buf_addf(&path, "%s/volume/.larder/" OWNER_FILE, home->path);
     if (!durable_read(AT_FDCWD, buf_text(&path), &line))
-        (void)!owner_parse(&plan->owner, buf_text(&line));
+        (void)owner_parse(&plan->owner, buf_text(&line));
     return true;
 }
 

@@ -22,16 +22,17 @@ struct index_plan {
 };
 
 /* Changes nothing. If the index cannot be replaced, it prints an error and returns false. */
-bool new_index_plan(struct job *job, struct index_plan *plan) MUST_CHECK;
+[[nodiscard]] bool new_index_plan(struct job *job, struct index_plan *plan);
 
 /* These return whether --forget names a disk of this machine, or a volume of another machine. */
-bool new_index_forgets_disk(const struct index_plan *plan, const struct disk *disk) MUST_CHECK;
-bool new_index_forgets_volume(const struct index_plan *plan, const struct membership *members,
-                              const struct member_volume *volume) MUST_CHECK;
+[[nodiscard]] bool new_index_forgets_disk(const struct index_plan *plan, const struct disk *disk);
+[[nodiscard]] bool new_index_forgets_volume(const struct index_plan *plan,
+                                            const struct membership *members,
+                                            const struct member_volume *volume);
 /* Returns whether a volume with the owner `other` may have files from a separate store. `home` owns
  * the index's disk on the machine `host`. An owner that is unknown is all zeros. */
-bool new_index_may_be_separate(const struct owner *home, const struct owner *other,
-                               const char *host) MUST_CHECK;
+[[nodiscard]] bool new_index_may_be_separate(const struct owner *home, const struct owner *other,
+                                             const char *host);
 /* Waits until this machine's master follows or leads the cluster's log. It prints an error and
  * returns false if that takes too long, or if only a corrupt index is offered. */
-bool new_index_await_fetch(struct job *job) MUST_CHECK;
+[[nodiscard]] bool new_index_await_fetch(struct job *job);

@@ -20,9 +20,10 @@ struct new_settings {
 
 /* Reads "NAME VALUE", "NAME=VALUE" or "NAME = VALUE" for each setting, into a zeroed struct. It
  * refuses a setting that another command changes. Free the struct even after a failure. */
-bool new_settings_parse(struct new_settings *settings, char *const *words, size_t count) MUST_CHECK;
+[[nodiscard]] bool new_settings_parse(struct new_settings *settings, char *const *words,
+                                      size_t count);
 /* Checks the values with the parser of `larder server`. */
-bool new_settings_check(struct new_settings *settings) MUST_CHECK;
+[[nodiscard]] bool new_settings_check(struct new_settings *settings);
 /* Adds a setting that returns to its default. It needs no check. */
 void new_settings_add_default(struct new_settings *settings, const struct setting_spec *spec);
 /* Returns the setting with this name, or NULL. */
@@ -33,9 +34,9 @@ void new_settings_free(struct new_settings *settings);
 /* Returns NULL if `larder config` can change the setting, and otherwise what to do instead. */
 const char *new_setting_other_job(const struct setting_spec *spec);
 /* Returns whether the value is a file that the service must read. It prints nothing. */
-bool new_setting_names_file(const struct new_setting *setting) MUST_CHECK;
+[[nodiscard]] bool new_setting_names_file(const struct new_setting *setting);
 /* Returns whether a switch is turned on. It prints nothing. */
-bool new_setting_is_on(const struct new_setting *setting) MUST_CHECK;
+[[nodiscard]] bool new_setting_is_on(const struct new_setting *setting);
 /* Returns the number of replicas that the setting fixes, or 0. */
 unsigned new_setting_replicas(const struct new_setting *setting);
 /* Describes the harm that the change may do to a store that keeps this many replicas. Returns NULL

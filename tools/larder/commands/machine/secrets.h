@@ -1,16 +1,14 @@
 /* What other commands need to know about the store's secrets and their replacement. */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct job;
 struct membership;
 
 /* Checks that no running machine of the store has other secrets than this machine. The job must
  * have a store, but its service may be stopped. On failure, it prints an error. */
-bool secrets_check_same_everywhere(struct job *job) MUST_CHECK;
+[[nodiscard]] bool secrets_check_same_everywhere(struct job *job);
 /* Works like that, but accepts the secrets if any other machine has them too. */
-bool secrets_check_not_isolated(struct job *job) MUST_CHECK;
+[[nodiscard]] bool secrets_check_not_isolated(struct job *job);
 /* Prints a warning if the command uses the service's store, and this machine has begun to replace
  * the secrets but has not finished. */
 void secrets_warn_if_unfinished(void);

@@ -22,7 +22,7 @@ struct secrets_probe {
 
 /* Loads this machine's present CA and cluster secret into the process, and asks each other machine
  * of the roster. `probe` is zeroed, or holds an earlier result. On failure, it prints an error. */
-bool secrets_probe_run(struct secrets_probe *probe, const struct job *job) MUST_CHECK;
+[[nodiscard]] bool secrets_probe_run(struct secrets_probe *probe, const struct job *job);
 /* Appends the hosts in this state, separated by commas, and returns their number. */
 size_t secrets_probe_list(const struct secrets_probe *probe, enum secrets_state state,
                           struct buf *hosts);

@@ -125,7 +125,7 @@ bool job_start_if_stopped(struct job *job)
     if (!job->service.has_unit)
         return job->options.allow_loss || service_start(&job->service);
 
-    (void)!service_start(&job->service);
+    (void)service_start(&job->service);
     return job_reload(job) && job_require_store(job);
 }
 

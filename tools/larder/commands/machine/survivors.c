@@ -37,7 +37,7 @@ static bool ask_master(const struct job *job, const char *address, struct depart
     bool is_old;
     SCOPED_CLIENT *client = client_new_unless_old(buf_text(&url), &is_old);
     if (client && (departure_fetch_rest(report, client, &st) || !st))
-        (void)!departure_fetch_volumes(report, client);
+        (void)departure_fetch_volumes(report, client);
     return !is_old;
 }
 

@@ -27,7 +27,7 @@ struct survivors {
 };
 
 /* Fills in a zeroed struct. The job's record must have a roster. Prints an error on failure. */
-bool survivors_find(struct survivors *survivors, const struct job *job) MUST_CHECK;
+[[nodiscard]] bool survivors_find(struct survivors *survivors, const struct job *job);
 void survivors_free(struct survivors *survivors);
 
 enum survivors_verdict {
@@ -37,5 +37,5 @@ enum survivors_verdict {
 };
 /* Judges the machines, and sets `*witness` to one that shows why no takeover is needed. It does no
  * I/O. */
-enum survivors_verdict survivors_judge(const struct survivor *machines, size_t count,
-                                       const struct survivor **witness) MUST_CHECK;
+[[nodiscard]] enum survivors_verdict survivors_judge(const struct survivor *machines, size_t count,
+                                                     const struct survivor **witness);

@@ -112,7 +112,7 @@ static unsigned find_lowered_minimum(const struct job *job)
     const char *chosen = members->roster->options[SHARED_MIN_REPLICAS];
     uint64_t needed = survivors->own.status.min_replicas;
     if (!needed && chosen)
-        (void)!decimal_parse(chosen, &needed);
+        (void)decimal_parse(chosen, &needed);
     if (!needed)
         needed = members->replicas / 2 + 1;
 
@@ -400,7 +400,7 @@ static void run_verify(const struct job *job)
             child_add(&shell, "--without=%s", job->store.volumes.items[i].name);
 
     /* The command also fails if objects are unreadable, so only the master shows the result. */
-    (void)!service_run(&job->service, &shell, NULL, NULL);
+    (void)service_run(&job->service, &shell, NULL, NULL);
     show_log(buf_text(&log), before.st_size);
 }
 

@@ -3,7 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 #include "common/format/erasure/code_set.h"
 #include "common/protocol/reports/store_status.h"
@@ -34,17 +33,18 @@ struct last_keys {
 
 /* Fetches the list of volumes, which is empty if the master responds with an error. Any earlier
  * list is freed. */
-enum status departure_fetch_volumes(struct departure *departure, struct client *client) MUST_CHECK;
+[[nodiscard]] enum status departure_fetch_volumes(struct departure *departure,
+                                                  struct client *client);
 /* Fetches the other members. Returns false if a request failed, which is then the client's last. */
-bool departure_fetch_rest(struct departure *departure, struct client *client,
-                          enum status *st) MUST_CHECK;
+[[nodiscard]] bool departure_fetch_rest(struct departure *departure, struct client *client,
+                                        enum status *st);
 void departure_free(struct departure *departure);
 
 /* Calls disk_checks_await(), and prints its error. */
 bool departure_await_checks(struct client *client);
 /* Does that only if disks may sleep. This is enough before work in which the master confirms the
  * other replicas, because it then needs only to know which disks have been dead for a while. */
-bool departure_wake_disks(struct client *client) MUST_CHECK;
+[[nodiscard]] bool departure_wake_disks(struct client *client);
 /* Makes the master scan its index. It prints nothing. */
 struct last_keys departure_count_last(const struct volume_choice *choice, struct client *client);
 /* Returns whether this is a whole volume from which the store can read. */
@@ -78,5 +78,6 @@ const struct roster_machine *departure_find_leaving(const struct departure *depa
                                                     const char *host);
 /* Waits until the store no longer depends on the master or the seat of a machine without volumes.
  * Prints an error and returns false after `patience_ms`, or if a signal arrives. */
-bool departure_wait(const struct departure *departure, const struct roster_machine *machine,
-                    struct client *client, uint64_t patience_ms) MUST_CHECK;
+[[nodiscard]] bool departure_wait(const struct departure *departure,
+                                  const struct roster_machine *machine, struct client *client,
+                                  uint64_t patience_ms);

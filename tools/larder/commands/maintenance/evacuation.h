@@ -5,8 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct client;
 struct departure;
 struct volume_choice;
@@ -14,5 +12,6 @@ struct volume_choice;
 /* Copies the objects elsewhere if it can, and returns true if each has an intact replica there. The
  * volumes must be draining. Unlike the drain, this can also succeed if too few volumes remain.
  * `masters` is for client_new(). It prints the first error. */
-bool evacuation_run(const struct departure *departure, const struct volume_choice *choice,
-                    struct client *client, const char *masters) MUST_CHECK;
+[[nodiscard]] bool evacuation_run(const struct departure *departure,
+                                  const struct volume_choice *choice, struct client *client,
+                                  const char *masters);

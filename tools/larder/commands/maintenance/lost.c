@@ -170,7 +170,7 @@ static void add_uncertain(void *arg, const struct key *home, const struct scan_f
  * may have access to the master alone. */
 static void list_uncertain(struct lost_task *task)
 {
-    (void)!uncertain_find(task->client, NULL, add_uncertain, task);
+    (void)uncertain_find(task->client, NULL, add_uncertain, task);
     say("%s", buf_text(&task->uncertain));
     if (task->uncertain.len)
         output_error("an uncertain key was either deleted or lost; see " UNCERTAIN_HELP);
@@ -204,7 +204,7 @@ static int run_task(struct lost_task *task, char *const *args)
     }
 
     if (task->acknowledges) /* Lets the next `larder status` show the result. */
-        (void)!wait_for_count(task->client, COUNT_MS);
+        (void)wait_for_count(task->client, COUNT_MS);
     return output_flush() && !task->has_failed ? EXIT_OK : EXIT_FAILED;
 }
 

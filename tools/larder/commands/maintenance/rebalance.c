@@ -473,7 +473,7 @@ static int rebalance_all(void *arg, char *const *, int)
      * may have been redirected to them. */
     bool has_moved = rebalance->bytes || rebalance->counts[OUTCOME_MOVED];
     if ((has_moved || rebalance->has_old_replicas) && rebalance->waits && !must_stop(rebalance))
-        (void)!wait_until_idle(client, SETTLE_MS);
+        (void)wait_until_idle(client, SETTLE_MS);
 
     int result = counted ? rebalance_result(rebalance, st) : EXIT_TROUBLE;
     if (!output_flush())

@@ -241,7 +241,7 @@ static void restore_replicas(const struct recover *recover, bool expects_files)
     say_step("Waiting for the store to restore its replicas.");
     if (expects_files) { /* They may also come from a run that has just been killed. */
         interrupt_sleep(ARRIVAL_MS);
-        (void)!wait_for_round(recover->client);
+        (void)wait_for_round(recover->client);
     }
     if (!recover->recovery.live.unavailable && !interrupt_seen())
         (void)repair_and_wait(recover->client);

@@ -16,12 +16,12 @@ enum stop_obstacle {
 
 /* In these functions, `machine` has all volumes of one machine. */
 
-enum stop_obstacle stop_rules_obstacle(const struct departure *store,
-                                       const struct volume_choice *machine,
-                                       const struct last_keys *last) MUST_CHECK;
+[[nodiscard]] enum stop_obstacle stop_rules_obstacle(const struct departure *store,
+                                                     const struct volume_choice *machine,
+                                                     const struct last_keys *last);
 /* Returns whether the store reads from any of the machine's volumes. */
-bool stop_rules_is_in_use(const struct volume_choice *machine) MUST_CHECK;
+[[nodiscard]] bool stop_rules_is_in_use(const struct volume_choice *machine);
 /* Returns whether a coded object may have no fragment to spare without the machine. A corrupt
  * block could then not be repaired. */
-bool stop_rules_needs_scrub(const struct departure *store,
-                            const struct volume_choice *machine) MUST_CHECK;
+[[nodiscard]] bool stop_rules_needs_scrub(const struct departure *store,
+                                          const struct volume_choice *machine);

@@ -351,7 +351,7 @@ static int64_t keys_left(void *arg, const struct wait_state *state, struct progr
     } else if (!state->sweeping && now - drain->idle_since_ms >= SWEEP_MS) {
         drain->idle_since_ms = now;
         /* If this request fails, a later call repeats it. */
-        (void)!client_post(drain->client, ROUTE_REPAIR, NULL);
+        (void)client_post(drain->client, ROUTE_REPAIR, NULL);
     }
     return count;
 }
@@ -670,7 +670,7 @@ static bool remove_drained(struct change *change, const char *name)
 static bool can_list_all(const struct change *change)
 {
     SCOPED_VOLUME_LIST volumes = {};
-    (void)!wait_fetch_volumes(change->client, &volumes); /* The listing reports such a failure. */
+    (void)wait_fetch_volumes(change->client, &volumes); /* The listing reports such a failure. */
     for (size_t i = 0; i < volumes.count; i++) {
         const struct listed_volume *volume = &volumes.items[i];
         if (volume_readable(volume->now.state))

@@ -4,8 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 /* The names that a command is about to delete, hide or move, as they were typed without --raw. */
 struct escaped_names {
     const char *master;
@@ -16,8 +14,8 @@ struct escaped_names {
 };
 
 /* Returns whether the text has a '%' and two hexadecimal digits. */
-bool name_has_escape(const char *text) MUST_CHECK;
+[[nodiscard]] bool name_has_escape(const char *text);
 
 /* Returns an exit status. It is EXIT_OK unless the store has a name literally, with its escapes, or
  * fails to say. It prints an error in those cases. Only a name with an escape takes requests. */
-int escaped_names_check(const struct escaped_names *typed) MUST_CHECK;
+[[nodiscard]] int escaped_names_check(const struct escaped_names *typed);

@@ -3,7 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct info;
@@ -27,4 +26,4 @@ void key_printer_add_record(struct key_printer *printer, const struct info *info
 void key_printer_add_object(struct key_printer *printer, const struct listed_object *object);
 /* Ends a listing whose last result was `st`, and returns the exit status. The JSON document is
  * closed even after a failure, so that the partial result can be parsed. */
-int key_printer_end(const struct key_printer *printer, enum status st) MUST_CHECK;
+[[nodiscard]] int key_printer_end(const struct key_printer *printer, enum status st);

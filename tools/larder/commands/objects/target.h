@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/api/object_list.h"
 
 struct client;
@@ -42,10 +41,10 @@ enum target_fault {
 };
 
 /* Judges a target by its text, and by the files and directories on this machine. */
-enum target_fault target_judge(const struct target *target) MUST_CHECK;
+[[nodiscard]] enum target_fault target_judge(const struct target *target);
 
 /* Prints the error or the warning for a target. Returns false if it is refused. */
-bool target_check(const struct target *target) MUST_CHECK;
+[[nodiscard]] bool target_check(const struct target *target);
 
 /* Follows the advice to add --raw. If that option would make `typed` name another key, this says
  * how to write the same key. */
@@ -53,16 +52,16 @@ void target_explain_raw(const char *typed);
 
 /* Asks whether a bucket or a folder has the name of a new object, which was then probably meant to
  * go into it. A loop of such commands would keep only its last object. */
-enum object_lookup target_find_folder(struct client *client, const struct key *key) MUST_CHECK;
+[[nodiscard]] enum object_lookup target_find_folder(struct client *client, const struct key *key);
 /* Asks whether an object has that name too. A nightly `put` or `cp` must be able to replace its
  * object after another client has created such a folder. */
-bool target_is_object(struct client *client, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool target_is_object(struct client *client, const struct key *key);
 /* Prints the error for the name of a bucket or a folder. */
 void target_refuse_folder(const char *typed);
 
 /* Returns whether the bucket of a prefix, which begins with '/', is known not to exist. This takes
  * a request. */
-bool target_lacks_bucket(struct client *client, const struct buf *prefix) MUST_CHECK;
+[[nodiscard]] bool target_lacks_bucket(struct client *client, const struct buf *prefix);
 
 /* Returns whether the text begins with a scheme, such as "https://". */
-bool target_is_url(const char *text) MUST_CHECK;
+[[nodiscard]] bool target_is_url(const char *text);

@@ -8,7 +8,6 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/api/search/ranking.h"
 
@@ -64,7 +63,7 @@ bool folder_view_is_unfiltered(const struct folder_view *view);
 /* Fills in `listing`. `buckets` are listed as folders, because an empty bucket has no keys.
  * `scans` counts the long scans of all threads. On failure, session->why has the reason. The caller
  * must call folder_list_free() in either case. */
-bool folder_list_read(struct session *session, const struct folder_view *view,
-                      const struct bucket_list *buckets, atomic_uint *scans,
-                      struct folder_list *listing) MUST_CHECK;
+[[nodiscard]] bool folder_list_read(struct session *session, const struct folder_view *view,
+                                    const struct bucket_list *buckets, atomic_uint *scans,
+                                    struct folder_list *listing);
 void folder_list_free(struct folder_list *listing);

@@ -6,8 +6,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
-
 struct buf;
 
 enum { PREVIEW_TEXT_MAX = 16 * 1024, PREVIEW_IMAGE_MAX = 32 * 1024 * 1024 };
@@ -34,4 +32,4 @@ struct preview_format {
  * fixed table, and never has the stored `type` itself, which may be NULL. */
 const struct preview_format *preview_format(const char *key, const char *type);
 /* Converts the first bytes of an object to text. Returns false if they are not text. */
-bool preview_text(struct buf *text, const struct buf *start) MUST_CHECK;
+[[nodiscard]] bool preview_text(struct buf *text, const struct buf *start);

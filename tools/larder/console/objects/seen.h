@@ -25,13 +25,15 @@ enum { SEEN_SUMMARY_SIZE = 64 };
 
 /* Fetches one page of all the objects below a folder. `start` is percent-encoded. In this module,
  * the session has the reason for any failure. */
-struct json *seen_list(struct session *session, const char *folder, const char *start) MUST_CHECK;
+[[nodiscard]] struct json *seen_list(struct session *session, const char *folder,
+                                     const char *start);
 
 /* Adds the objects below a folder. Unless `first_page` is NULL, it receives the first page of their
  * listing, which the caller must free even after a failure. */
-bool seen_add_folder(struct seen *seen, struct session *session, const char *folder,
-                     struct json **first_page) MUST_CHECK;
-bool seen_add_object(struct seen *seen, struct session *session, const struct key *key) MUST_CHECK;
+[[nodiscard]] bool seen_add_folder(struct seen *seen, struct session *session, const char *folder,
+                                   struct json **first_page);
+[[nodiscard]] bool seen_add_object(struct seen *seen, struct session *session,
+                                   const struct key *key);
 
 /* Writes a text that changes if one of the objects is replaced, or if another is added. */
 void seen_summarize(const struct seen *seen, char summary[SEEN_SUMMARY_SIZE]);
@@ -41,7 +43,7 @@ uint64_t seen_until_ms(const struct seen *seen);
 enum seen_deletion { SEEN_DELETED, SEEN_ABSENT, SEEN_CHANGED, SEEN_FAILED };
 
 /* These functions delete an object, unless it was stored after `until_ms`. */
-enum seen_deletion seen_delete_listed(struct session *session, const struct listed_object *object,
-                                      uint64_t until_ms) MUST_CHECK;
-enum seen_deletion seen_delete(struct session *session, const struct key *key,
-                               uint64_t until_ms) MUST_CHECK;
+[[nodiscard]] enum seen_deletion
+seen_delete_listed(struct session *session, const struct listed_object *object, uint64_t until_ms);
+[[nodiscard]] enum seen_deletion seen_delete(struct session *session, const struct key *key,
+                                             uint64_t until_ms);

@@ -26,7 +26,7 @@ struct selected {
 };
 
 /* Reads the next row. Returns false at the end, or at an invalid field. */
-bool selection_next(struct selection *selection, struct selected *row) MUST_CHECK;
+[[nodiscard]] bool selection_next(struct selection *selection, struct selected *row);
 
 /* Starts a table, up to the checkbox in its first heading, which selects all rows. */
 void selection_begin_table(struct buf *out, bool selectable);

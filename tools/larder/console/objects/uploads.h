@@ -23,14 +23,14 @@ struct upload;
 struct uploads;
 
 /* An upload is aborted if no piece arrives for `pause_ms`. */
-struct uploads *uploads_new(unsigned pause_ms) MUST_CHECK;
+[[nodiscard]] struct uploads *uploads_new(unsigned pause_ms);
 void uploads_free(struct uploads *all); /* Accepts NULL. */
 
 /* --- For the reader --- */
 
 /* Begins an upload of `size` bytes. `id` must stay valid until upload_end(). Returns NULL if
  * UPLOADS_MAX are in progress, or if the ID is taken. */
-struct upload *upload_begin(struct uploads *all, const char *id, uint64_t size) MUST_CHECK;
+[[nodiscard]] struct upload *upload_begin(struct uploads *all, const char *id, uint64_t size);
 /* Waits for up to `max` bytes. Returns their number, 0 at the end, or -1 if the upload was canceled
  * or abandoned, or a signal has arrived. */
 long upload_read(struct upload *upload, char *to, size_t max);
@@ -51,9 +51,10 @@ enum upload_outcome {
 
 /* Returns UPLOAD_CONTINUES if the upload awaits a piece, or else UPLOAD_STORED, UPLOAD_BUSY or
  * UPLOAD_UNKNOWN. */
-enum upload_outcome uploads_state(struct uploads *all, const char *id) MUST_CHECK;
+[[nodiscard]] enum upload_outcome uploads_state(struct uploads *all, const char *id);
 /* Passes on the piece that starts at `offset`. For the last piece, it waits for the result. */
-enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t offset,
-                                 const struct buf *piece, int *status, struct buf *page) MUST_CHECK;
+[[nodiscard]] enum upload_outcome uploads_feed(struct uploads *all, const char *id, uint64_t offset,
+                                               const struct buf *piece, int *status,
+                                               struct buf *page);
 /* Aborts the upload, if it is in progress. */
 void uploads_cancel(struct uploads *all, const char *id);

@@ -37,14 +37,14 @@ enum { CATALOG_NAME_SIZE = 80 };
 /* Returns the file's name, which begins with CATALOG_FOLDER. */
 const char *catalog_name(const struct catalog_entry *entry, char name[CATALOG_NAME_SIZE]);
 /* Returns false unless catalog_name() could have made this name. */
-bool catalog_parse(struct catalog_entry *entry, const char *name) MUST_CHECK;
+[[nodiscard]] bool catalog_parse(struct catalog_entry *entry, const char *name);
 
 void catalog_add(struct catalog *catalog, const struct catalog_entry *entry);
 void catalog_sort(struct catalog *catalog);
 void catalog_free(struct catalog *catalog); /* Leaves an empty catalog. */
 
 /* A night that is known to be corrupt does not count. */
-bool catalog_is_night(const struct catalog_entry *entry) MUST_CHECK;
+[[nodiscard]] bool catalog_is_night(const struct catalog_entry *entry);
 
 /* These return a list, which is never a hold, or NULL. */
 #define CATALOG_LATEST UINT32_MAX

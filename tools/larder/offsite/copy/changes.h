@@ -18,16 +18,16 @@ struct changes {
 };
 
 /* Adds the lines of the next list. */
-bool changes_add_list(struct changes *changes, struct list_reader *reader) MUST_CHECK;
+[[nodiscard]] bool changes_add_list(struct changes *changes, struct list_reader *reader);
 /* Follows the last list, and precedes the functions below. */
-bool changes_sort(struct changes *changes) MUST_CHECK;
+[[nodiscard]] bool changes_sort(struct changes *changes);
 void changes_free(struct changes *changes); /* Leaves a zeroed struct. */
 
 /* Returns the key of a line. */
 const char *changes_key(const struct changes *changes, size_t position);
 /* Parses a line, even if a later list has replaced it. */
-bool changes_parse(const struct changes *changes, size_t position,
-                   struct list_record *record) MUST_CHECK;
+[[nodiscard]] bool changes_parse(const struct changes *changes, size_t position,
+                                 struct list_record *record);
 /* Adds the latest lines of the key at *position to `lines`, and advances to the next key. */
-bool changes_take_key(const struct changes *changes, size_t *position,
-                      struct key_lines *lines) MUST_CHECK;
+[[nodiscard]] bool changes_take_key(const struct changes *changes, size_t *position,
+                                    struct key_lines *lines);

@@ -22,33 +22,33 @@ struct copy {
 };
 
 /* Fills a zeroed struct, and reads the catalog. Call copy_close() in any case. */
-bool copy_open(struct copy *copy, const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool copy_open(struct copy *copy, const struct offsite_target *target);
 /* Fills the file table. It then has the files of all lists in the catalog, even if a job runs. */
-bool copy_list_files(struct copy *copy) MUST_CHECK;
+[[nodiscard]] bool copy_list_files(struct copy *copy);
 void copy_close(struct copy *copy); /* Leaves a zeroed struct. */
 
 /* Fetches a list, and works like list_open(). It also names a corrupt list, and marks its entry. */
-enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
-                                 struct list_reader *reader, struct list_head *head) MUST_CHECK;
+[[nodiscard]] enum list_verdict copy_open_list(struct copy *copy, struct catalog_entry *entry,
+                                               struct list_reader *reader, struct list_head *head);
 /* Fills a zeroed head with that of the last valid night. It stays empty if there is none. Unless
  * `skipped_store` is NULL, the nights of the store with that ID do not count. */
-bool copy_read_last_head(struct copy *copy, const char *skipped_store,
-                         struct list_head *head) MUST_CHECK;
+[[nodiscard]] bool copy_read_last_head(struct copy *copy, const char *skipped_store,
+                                       struct list_head *head);
 
 /* Returns the number that the next list will get. */
 uint32_t copy_next_number(const struct copy *copy);
 /* Makes the added files durable, and then adds the writer's list durably. It sets the head's
  * `follows` itself, and leaves the writer empty. This may move the catalog's entries. */
-bool copy_add_list(struct copy *copy, enum list_kind kind, struct list_writer *writer,
-                   const struct list_head *head) MUST_CHECK;
+[[nodiscard]] bool copy_add_list(struct copy *copy, enum list_kind kind, struct list_writer *writer,
+                                 const struct list_head *head);
 /* Durably holds the latest state, unless that is held already, or there is none. */
-bool copy_add_hold(struct copy *copy) MUST_CHECK;
+[[nodiscard]] bool copy_add_hold(struct copy *copy);
 /* Works like medium_delete(), and accepts an empty `names`. */
-bool copy_delete(struct copy *copy, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool copy_delete(struct copy *copy, const struct buf *names);
 /* Checks that the job may still change TARGET. The functions above do that themselves. */
-bool copy_check_writable(const struct copy *copy) MUST_CHECK;
+[[nodiscard]] bool copy_check_writable(const struct copy *copy);
 
 /* Reads a file, and computes its MD5. The result is that of medium_read_end(), or ST_INTERNAL if
  * OpenSSL lacks MD5. Any thread may call this. */
-enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_cache,
-                           char md5[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] enum status copy_hash_file(struct medium *medium, const char *name, bool avoids_cache,
+                                         char md5[MD5_HEX + 1]);

@@ -40,12 +40,12 @@ struct file_table {
 
 /* Adds a file, which may move the others. Call file_table_flush() before reading its name. */
 struct copy_file *file_table_add(struct file_table *table, const char *name, uint64_t size);
-bool file_table_flush(struct file_table *table) MUST_CHECK;
+[[nodiscard]] bool file_table_flush(struct file_table *table);
 void file_table_free(struct file_table *table); /* Leaves an empty table. */
 
 /* Sets `name` to the file's name. */
-bool file_table_name(const struct file_table *table, const struct copy_file *file,
-                     struct buf *name) MUST_CHECK;
+[[nodiscard]] bool file_table_name(const struct file_table *table, const struct copy_file *file,
+                                   struct buf *name);
 
 /* Returns the next file with this tag, or NULL. *cursor must be 0 for the first call. */
 struct copy_file *file_table_next(const struct file_table *table, const struct file_tag *tag,

@@ -44,7 +44,7 @@ struct list_head {
 
 void head_format(struct buf *out, const struct list_head *head);
 /* Fills a zeroed struct. Returns false if the text is no head. Call head_free() in both cases. */
-bool head_parse(struct list_head *head, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool head_parse(struct list_head *head, const char *text, size_t len);
 void head_free(struct list_head *head); /* Leaves an empty head. */
 
 /* These return the summary of a night or a hold, or NULL. */

@@ -59,7 +59,7 @@ struct list_record {
 
 /* Replaces the content of a zeroed or used record. Returns false if the text is malformed. Call
  * wire_memory_free() on the record's memory in the end. */
-bool line_parse(struct list_record *record, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool line_parse(struct list_record *record, const char *text, size_t len);
 
 /* Appends the key's lines, or a RECORD_GONE if it has none. Returns the number of lines. */
 size_t line_format_key(struct buf *out, const struct key_lines *lines);

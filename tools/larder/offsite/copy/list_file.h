@@ -20,12 +20,12 @@ struct list_writer {
 };
 
 /* Add the keys in their order, and then any retired files. */
-bool list_write_key(struct list_writer *writer, const struct key_lines *lines) MUST_CHECK;
-bool list_write_retired(struct list_writer *writer, const struct file_tag *tag,
-                        uint64_t since) MUST_CHECK;
+[[nodiscard]] bool list_write_key(struct list_writer *writer, const struct key_lines *lines);
+[[nodiscard]] bool list_write_retired(struct list_writer *writer, const struct file_tag *tag,
+                                      uint64_t since);
 /* Returns a file of scratch.h with the complete list, and leaves the writer empty. It sets the
  * head's `format` and `lines` itself. */
-FILE *list_finish(struct list_writer *writer, const struct list_head *head) MUST_CHECK;
+[[nodiscard]] FILE *list_finish(struct list_writer *writer, const struct list_head *head);
 void list_writer_free(struct list_writer *writer); /* Leaves an empty list. */
 
 /* --- Reading --- */
@@ -44,14 +44,14 @@ enum list_verdict {
 
 /* Reads all of a list to check it, fills a zeroed head, and returns to the first line after that.
  * The caller may then close the file. Free the reader and the head whatever the verdict is. */
-enum list_verdict list_open(struct list_reader *reader, FILE *file,
-                            struct list_head *head) MUST_CHECK;
+[[nodiscard]] enum list_verdict list_open(struct list_reader *reader, FILE *file,
+                                          struct list_head *head);
 /* Returns to the first line after the head. */
-bool list_rewind(struct list_reader *reader) MUST_CHECK;
+[[nodiscard]] bool list_rewind(struct list_reader *reader);
 
 enum list_step { LIST_GOT_ONE, LIST_ENDED, LIST_BROKE /* The reason was printed. */ };
-enum list_step list_read(struct list_reader *reader, struct list_record *record) MUST_CHECK;
+[[nodiscard]] enum list_step list_read(struct list_reader *reader, struct list_record *record);
 /* Works like list_read(), but first skips any lines of versions, which is much faster. */
-enum list_step list_read_after_versions(struct list_reader *reader,
-                                        struct list_record *record) MUST_CHECK;
+[[nodiscard]] enum list_step list_read_after_versions(struct list_reader *reader,
+                                                      struct list_record *record);
 void list_reader_free(struct list_reader *reader); /* Leaves a zeroed struct. */

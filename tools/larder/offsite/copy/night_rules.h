@@ -4,8 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
-
 enum {
     NIGHT_NAME_SIZE = 48,
     KEEP_DAY_SECONDS = 24 * 60 * 60,
@@ -28,7 +26,7 @@ struct nights {
 
 struct night night_of(uint64_t time_ms, bool is_complete);
 /* Returns false unless night_of() could have made this name. */
-bool night_parse(const char *name, struct night *night) MUST_CHECK;
+[[nodiscard]] bool night_parse(const char *name, struct night *night);
 
 /* Returns the newest night that is not later than `time_ms`, or NULL. */
 const struct night *night_before(const struct nights *nights, uint64_t time_ms);
@@ -37,14 +35,14 @@ const struct night *night_before(const struct nights *nights, uint64_t time_ms);
  * the nights must be in the order in which they were made. */
 void nights_measure(struct nights *nights);
 /* Returns whether the clock or the gaps put a night within the period of --keep. */
-bool night_is_in_period(const struct night *night, uint64_t now_ms,
-                        uint64_t keep_seconds) MUST_CHECK;
-bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
-                   uint64_t keep_seconds) MUST_CHECK;
+[[nodiscard]] bool night_is_in_period(const struct night *night, uint64_t now_ms,
+                                      uint64_t keep_seconds);
+[[nodiscard]] bool night_is_kept(const struct nights *nights, size_t index, uint64_t now_ms,
+                                 uint64_t keep_seconds);
 
 /* Parses the value of --keep, and rounds it up to whole days. Returns NULL, or a phrase that can
  * follow the quoted text. */
-const char *keep_parse(const char *text, uint64_t *seconds) MUST_CHECK;
+[[nodiscard]] const char *keep_parse(const char *text, uint64_t *seconds);
 /* Returns the period for a copy that has saved none. That is 30 days, or long enough for the nights
  * that TARGET has. */
 uint64_t keep_default(const struct nights *nights, uint64_t now_ms);

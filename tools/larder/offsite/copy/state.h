@@ -27,9 +27,9 @@ struct state {
 
 /* Fills a zeroed struct with the state after the list `number`, or after CATALOG_LATEST. Call
  * state_close() in any case. */
-bool state_open(struct state *state, struct copy *copy, uint32_t number) MUST_CHECK;
+[[nodiscard]] bool state_open(struct state *state, struct copy *copy, uint32_t number);
 /* Does the same with a result of list_finish(), which the caller may then close. */
-bool state_open_file(struct state *state, FILE *night) MUST_CHECK;
+[[nodiscard]] bool state_open_file(struct state *state, FILE *night);
 void state_close(struct state *state); /* Leaves a zeroed struct. */
 
 /* Returns whether the state ends with the list `number`, and no list before that was lost. */
@@ -40,18 +40,18 @@ static inline bool state_is_intact(const struct state *state, uint64_t number)
 
 /* Replaces `lines` with those of the next key. A key that a changes list has removed has no lines.
  * Unless `of_night` is NULL, it gets the lines that the key has in the night. */
-enum list_step state_next(struct state *state, struct key_lines *lines,
-                          struct key_lines *of_night) MUST_CHECK;
+[[nodiscard]] enum list_step state_next(struct state *state, struct key_lines *lines,
+                                        struct key_lines *of_night);
 /* Passes on each version in any of a newly opened state's lists, even if a later list has replaced
  * it, because --at can select each list. It stops if `visit` returns false. */
 typedef bool state_visitor(void *arg, const struct key *key, struct line *line);
-bool state_visit_all(struct state *state, state_visitor *visit, void *arg) MUST_CHECK;
+[[nodiscard]] bool state_visit_all(struct state *state, state_visitor *visit, void *arg);
 /* Does the same for only the changes lists, and at any time. */
-bool state_visit_changes(const struct state *state, state_visitor *visit, void *arg) MUST_CHECK;
+[[nodiscard]] bool state_visit_changes(const struct state *state, state_visitor *visit, void *arg);
 /* Skips the remaining keys. */
-bool state_skip_keys(struct state *state) MUST_CHECK;
+[[nodiscard]] bool state_skip_keys(struct state *state);
 /* After the last key, this returns the night's retired files. */
-enum list_step state_next_retired(struct state *state, struct file_tag *tag,
-                                  uint64_t *since) MUST_CHECK;
+[[nodiscard]] enum list_step state_next_retired(struct state *state, struct file_tag *tag,
+                                                uint64_t *since);
 /* Returns to the first key. */
-bool state_rewind(struct state *state) MUST_CHECK;
+[[nodiscard]] bool state_rewind(struct state *state);

@@ -85,7 +85,7 @@ bool tag_of_file(struct file_tag *tag, const char *name)
 
     char hash[BLOCK_DIGEST_HEX + 1];
     block_digest_hash128(name, strlen(name), hash);
-    (void)!hex_decode(tag->bytes, hash, TAG_SIZE);
+    (void)hex_decode(tag->bytes, hash, TAG_SIZE);
     return false;
 }
 

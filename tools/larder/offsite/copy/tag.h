@@ -18,22 +18,22 @@ struct file_tag {
     unsigned char bytes[TAG_SIZE];
 };
 
-static inline MUST_CHECK bool tag_equal(const struct file_tag *a, const struct file_tag *b)
+[[nodiscard]] static inline bool tag_equal(const struct file_tag *a, const struct file_tag *b)
 {
     return !memcmp(a->bytes, b->bytes, TAG_SIZE);
 }
 
 /* Hashes the key, the MD5 and the stored size. If the MD5 is not known, the version's ID and time
  * take its place. Returns false if OpenSSL lacks SHA-256. */
-bool tag_of_version(struct file_tag *tag, const struct key *key,
-                    const struct version_entry *version) MUST_CHECK;
+[[nodiscard]] bool tag_of_version(struct file_tag *tag, const struct key *key,
+                                  const struct version_entry *version);
 /* Sets `tag` to the one in a file's name, and returns true. If the name has none, as in a converted
  * mirror, it sets `tag` to a hash of the name, and returns false. */
 bool tag_of_file(struct file_tag *tag, const char *name);
 
 /* These convert to and from lower-case base32. */
 const char *tag_format(const struct file_tag *tag, char text[TAG_LENGTH + 1]);
-bool tag_parse(struct file_tag *tag, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] bool tag_parse(struct file_tag *tag, const char *text, size_t len);
 
 /* Appends the name of a new file. It resembles the key, but Windows and rclone accept it. It is
  * shorter if TARGET encrypts it. */

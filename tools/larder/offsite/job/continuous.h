@@ -5,4 +5,4 @@
 
 /* Runs until a signal arrives, and then returns true. After any failure that is not an object's, it
  * prints why and returns false. A process can call this only once. */
-bool continuous_run(struct copy_job *job) MUST_CHECK;
+[[nodiscard]] bool continuous_run(struct copy_job *job);

@@ -177,7 +177,7 @@ static void report(struct copy_job *job, time_t complete_at)
 {
     progress_print("The copy is complete: # object~ copied, # deleted.",
                    (const uint64_t[]){job->copied, job->deleted});
-    (void)!output_flush();
+    (void)output_flush();
     job->copied = job->deleted = 0;
 
     SCOPED_BUF why = {};

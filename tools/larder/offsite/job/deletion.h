@@ -7,4 +7,4 @@
 /* Durably deletes the expired lists, and only then the *doomed* files, whose `since` is not 0. It
  * leaves them for a later run while TARGET has a reader (readers.h). Returns false, after printing
  * why, on failure. */
-bool deletion_run(struct copy *copy, const enum list_fate *fates) MUST_CHECK;
+[[nodiscard]] bool deletion_run(struct copy *copy, const enum list_fate *fates);

@@ -10,10 +10,10 @@
 /* Sets the holds in a new night's head, after its files have been marked as needed. It leaves out
  * those that have no lost version. It also leaves out those that the night `previous` has reported,
  * if they have at most `allowed` lost versions in all. */
-bool holds_assess(struct copy *copy, struct list_head *head, const struct list_head *previous,
-                  uint64_t allowed) MUST_CHECK;
+[[nodiscard]] bool holds_assess(struct copy *copy, struct list_head *head,
+                                const struct list_head *previous, uint64_t allowed);
 /* Durably deletes the holds that the head has left out. */
-bool holds_release(struct copy *copy, const struct list_head *head) MUST_CHECK;
+[[nodiscard]] bool holds_release(struct copy *copy, const struct list_head *head);
 
 /* Prints the catalog's holds, with the counts in the latest night's head, and what to do. */
 void holds_describe(const struct catalog *catalog, const struct list_head *head);

@@ -33,10 +33,10 @@ struct key_batch {
 
 /* Takes over the key's lines, and leaves it zeroed. */
 void key_batch_add(struct key_batch *batch, struct batch_key *key);
-bool key_batch_is_full(const struct key_batch *batch) MUST_CHECK;
+[[nodiscard]] bool key_batch_is_full(const struct key_batch *batch);
 /* Completes the lines, and names the first few incomplete keys. A key that changes meanwhile gets
  * new lines, or none. */
-bool key_batch_run(struct key_batch *batch) MUST_CHECK;
+[[nodiscard]] bool key_batch_run(struct key_batch *batch);
 void key_batch_clear(struct key_batch *batch); /* Frees the keys, but keeps the counts. */
 
 void batch_key_free(struct batch_key *key);

@@ -17,7 +17,7 @@ void key_rules_inherit(struct key_lines *lines, const struct key_lines *earlier,
                        uint64_t *outdated);
 
 /* Returns whether a line lacks its file or its headers. */
-bool key_rules_is_lacking(const struct line *line) MUST_CHECK;
+[[nodiscard]] bool key_rules_is_lacking(const struct line *line);
 
 /* Adds the key to a night's summary, except for `lacking`. `before` is from the night before. */
 void key_rules_count(struct night_summary *summary, const struct key_lines *lines,

@@ -325,7 +325,7 @@ static enum job_result prune_after(const struct night_run *run, enum job_result 
         medium_probe_space(job->copy.medium);
     bool is_pruned = prune_copy(&job->copy, &job->target, job->config.keep_seconds);
     if (result == JOB_FAILED && is_full(job) && run->is_comparing)
-        (void)!reclaim_space(job, run->allowed_deletions);
+        (void)reclaim_space(job, run->allowed_deletions);
     return is_pruned ? result : JOB_FAILED;
 }
 

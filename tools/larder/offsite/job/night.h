@@ -6,4 +6,4 @@
 
 /* Reopens the job's copy, and leaves it open. `allowed_deletions` is for holds_assess(). The
  * result is never JOB_BROKEN, because the night then begins again. */
-enum job_result night_make(struct copy_job *job, uint64_t allowed_deletions) MUST_CHECK;
+[[nodiscard]] enum job_result night_make(struct copy_job *job, uint64_t allowed_deletions);

@@ -5,5 +5,5 @@
 
 /* It decides by the lists as it reads them from TARGET, and overwrites each file's `since`. Prints
  * an error and returns false on failure. */
-bool prune_copy(struct copy *copy, const struct offsite_target *target,
-                uint64_t keep_seconds) MUST_CHECK;
+[[nodiscard]] bool prune_copy(struct copy *copy, const struct offsite_target *target,
+                              uint64_t keep_seconds);

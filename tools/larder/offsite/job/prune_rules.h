@@ -20,13 +20,13 @@ void prune_rules_add_nights(struct nights *nights, const struct catalog *catalog
 
 /* Returns the fate of each entry, which the caller frees. The last two nights are always kept,
  * because SFTP cannot say when a night is durable. */
-enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms,
-                                  uint64_t keep_seconds) MUST_CHECK;
+[[nodiscard]] enum list_fate *prune_rules_judge(const struct catalog *catalog, uint64_t now_ms,
+                                                uint64_t keep_seconds);
 /* Does the same for a full TARGET, where nights and held states stay pinned, but checkpoints
  * expire. The changes lists of rounds were reported as complete, so only the user can give them up.
  */
-enum list_fate *prune_rules_judge_full(const struct catalog *catalog,
-                                       bool gives_up_rounds) MUST_CHECK;
+[[nodiscard]] enum list_fate *prune_rules_judge_full(const struct catalog *catalog,
+                                                     bool gives_up_rounds);
 
 /* Returns the last complete night, or NULL. */
 struct catalog_entry *prune_rules_last_complete(const struct catalog *catalog);

@@ -9,4 +9,4 @@
 /* Follows a night that has listed TARGET, and has added any hold. `allowed` is the value of
  * --allow-deletions, with which the user also gives up the files that only rounds have copied.
  * Returns false, after printing why, on failure. */
-bool reclaim_space(struct copy_job *job, uint64_t allowed) MUST_CHECK;
+[[nodiscard]] bool reclaim_space(struct copy_job *job, uint64_t allowed);

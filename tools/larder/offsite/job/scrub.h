@@ -18,5 +18,5 @@ struct scrub {
 void scrub_begin(struct scrub *scrub, struct copy_job *job, const struct state *latest);
 /* Follows the saved night, and checks the files that only earlier states need. A bad file is
  * printed, and becomes a finding. Returns false, after printing why, if TARGET cannot be read. */
-bool scrub_finish(struct scrub *scrub, struct copy_job *job) MUST_CHECK;
+[[nodiscard]] bool scrub_finish(struct scrub *scrub, struct copy_job *job);
 void scrub_free(struct scrub *scrub);

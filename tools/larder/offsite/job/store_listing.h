@@ -17,9 +17,9 @@ struct store_listing {
 };
 
 /* Replaces `lines` with those of the next key. They have their tags, but lack their files. */
-enum list_step store_listing_next(struct store_listing *listing,
-                                  struct key_lines *lines) MUST_CHECK;
+[[nodiscard]] enum list_step store_listing_next(struct store_listing *listing,
+                                                struct key_lines *lines);
 void store_listing_free(struct store_listing *listing);
 
 /* Replaces the lines of `lines->key` likewise. A key that the store lacks gets none. */
-bool store_listing_find(struct client *client, struct key_lines *lines) MUST_CHECK;
+[[nodiscard]] bool store_listing_find(struct client *client, struct key_lines *lines);

@@ -11,7 +11,8 @@ struct downloader {
 };
 
 /* Connects, unless it has already. Prints an error and returns false on failure. */
-bool downloader_open(struct downloader *downloader, const struct offsite_store *store) MUST_CHECK;
+[[nodiscard]] bool downloader_open(struct downloader *downloader,
+                                   const struct offsite_store *store);
 void downloader_close(struct downloader *downloader);
 
 enum transfer_result {

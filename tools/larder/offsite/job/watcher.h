@@ -28,8 +28,8 @@ struct watcher {
 };
 
 /* The first news have a gap. Prints an error and returns false on failure. */
-bool watcher_start(struct watcher *watcher, const struct offsite_token *token) MUST_CHECK;
+[[nodiscard]] bool watcher_start(struct watcher *watcher, const struct offsite_token *token);
 /* Returns the news, whose `keys` the caller frees. */
-struct watch_news watcher_take(struct watcher *watcher) MUST_CHECK;
+[[nodiscard]] struct watch_news watcher_take(struct watcher *watcher);
 /* Ends the watch. Afterwards, interrupt_seen() is true. */
 void watcher_stop(struct watcher *watcher);

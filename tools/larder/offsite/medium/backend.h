@@ -67,10 +67,10 @@ struct backend {
 };
 
 /* Allocates a backend's struct of `size` bytes. Everything after its medium is zeroed. */
-struct medium *medium_new(const struct backend *backend, size_t size) MUST_CHECK;
-struct medium *medium_open_directory(const char *path) MUST_CHECK;
-struct medium *medium_open_remote(const struct offsite_target *target) MUST_CHECK;
-dev_t medium_directory_device(struct medium *medium) MUST_CHECK;
+[[nodiscard]] struct medium *medium_new(const struct backend *backend, size_t size);
+[[nodiscard]] struct medium *medium_open_directory(const char *path);
+[[nodiscard]] struct medium *medium_open_remote(const struct offsite_target *target);
+[[nodiscard]] dev_t medium_directory_device(struct medium *medium);
 
 /* Points `name` at each of the NUL-terminated names in a buffer. */
 #define FOR_EACH_NAME(name, names)                                                                 \
@@ -78,9 +78,9 @@ dev_t medium_directory_device(struct medium *medium) MUST_CHECK;
          (name) += strlen(name) + 1)
 
 /* Empties UNFINISHED_FOLDER. */
-bool medium_delete_unfinished(struct medium *medium) MUST_CHECK;
+[[nodiscard]] bool medium_delete_unfinished(struct medium *medium);
 /* Gives the writer a temporary name. The first call deletes what a kill has left of such files. */
-bool medium_choose_temporary(struct medium_writer *writer) MUST_CHECK;
+[[nodiscard]] bool medium_choose_temporary(struct medium_writer *writer);
 /* Returns the name that the file has until it is finished. */
 const char *medium_present_name(const struct medium_writer *writer);
 /* Records that a failed flush must delete the writer's file. */

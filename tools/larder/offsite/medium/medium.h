@@ -12,7 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/status.h"
 
 struct buf;
@@ -23,7 +22,7 @@ struct offsite_target;
 
 /* Opens an existing TARGET. If its disk is unmounted later, nothing is written to the mount point.
  */
-struct medium *medium_open(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] struct medium *medium_open(const struct offsite_target *target);
 /* Accepts NULL. Files that medium_flush() has not confirmed may or may not remain. */
 void medium_close(struct medium *medium);
 
@@ -31,12 +30,12 @@ void medium_close(struct medium *medium);
  * those outside OFFSITE_RESERVED and the file system's own folders, such as lost+found. A listing
  * that may lack a file fails. */
 typedef void medium_listed(void *arg, const char *name, uint64_t size);
-bool medium_list(struct medium *medium, const char *folder, medium_listed *each,
-                 void *arg) MUST_CHECK;
+[[nodiscard]] bool medium_list(struct medium *medium, const char *folder, medium_listed *each,
+                               void *arg);
 /* This callback appends the name and a NUL to a struct buf. */
 void medium_add_name(void *names, const char *name, uint64_t size);
 /* Returns whether a listing of "" skips this folder at the top of TARGET. */
-bool medium_skips_folder(const char *name) MUST_CHECK;
+[[nodiscard]] bool medium_skips_folder(const char *name);
 
 /* --- Writing --- */
 
@@ -51,11 +50,11 @@ enum medium_creation {
 
 /* Begins a file of exactly `size` bytes, and creates its folders. It replaces a file of that name,
  * without changing any other hard link to it. */
-struct medium_writer *medium_create(struct medium *medium, const char *name, uint64_t size,
-                                    enum medium_creation creation) MUST_CHECK;
-bool medium_write(struct medium_writer *writer, const void *data, size_t len) MUST_CHECK;
+[[nodiscard]] struct medium_writer *medium_create(struct medium *medium, const char *name,
+                                                  uint64_t size, enum medium_creation creation);
+[[nodiscard]] bool medium_write(struct medium_writer *writer, const void *data, size_t len);
 /* Both free the writer. The second leaves no new file. */
-bool medium_finish(struct medium_writer *writer) MUST_CHECK;
+[[nodiscard]] bool medium_finish(struct medium_writer *writer);
 void medium_discard(struct medium_writer *writer);
 
 struct sent_file {
@@ -66,18 +65,18 @@ struct sent_file {
 
 /* Sends the finished files that are still waiting, and finds out which of `files` TARGET now lists
  * with their sizes. A file that has not arrived is no failure here. It may reorder the array. */
-bool medium_confirm(struct medium *medium, struct sent_file **files, size_t count) MUST_CHECK;
+[[nodiscard]] bool medium_confirm(struct medium *medium, struct sent_file **files, size_t count);
 
 /* Makes the finished files and all deletions durable. If a disk fails to do so, this deletes the
  * files since the last flush, because reading them would only show the page cache. */
-bool medium_flush(struct medium *medium) MUST_CHECK;
+[[nodiscard]] bool medium_flush(struct medium *medium);
 /* If TARGET has refused files without a known reason, this tests whether it is full. */
 void medium_probe_space(struct medium *medium);
 /* Returns whether a write has failed because TARGET is full. */
-bool medium_is_full(const struct medium *medium) MUST_CHECK;
+[[nodiscard]] bool medium_is_full(const struct medium *medium);
 
 /* Deletes files, which may be missing, and the folders that this leaves empty. */
-bool medium_delete(struct medium *medium, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool medium_delete(struct medium *medium, const struct buf *names);
 
 /* --- Reading --- */
 
@@ -91,14 +90,14 @@ void medium_avoid_lookups(struct medium *medium);
 /* Announces the small files that will be read next, so that one run of rclone can fetch them into a
  * temporary directory. This discards the files of the previous call. A file that is missing or
  * unreadable is no failure here. */
-bool medium_prefetch(struct medium *medium, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool medium_prefetch(struct medium *medium, const struct buf *names);
 
 /* Begins to read a file, which need not have been prefetched. With `avoids_cache`, a directory's
  * bytes come from the disk. It never returns NULL. */
-struct medium_reader *medium_read_begin(struct medium *medium, const char *name,
-                                        bool avoids_cache) MUST_CHECK;
+[[nodiscard]] struct medium_reader *medium_read_begin(struct medium *medium, const char *name,
+                                                      bool avoids_cache);
 /* Returns the number of bytes, which is 0 at the end and after a failure. */
-size_t medium_read(struct medium_reader *reader, void *to, size_t max) MUST_CHECK;
+[[nodiscard]] size_t medium_read(struct medium_reader *reader, void *to, size_t max);
 /*
  * Frees the reader, which need not have reached the end. Returns one of these:
  *
@@ -107,4 +106,4 @@ size_t medium_read(struct medium_reader *reader, void *to, size_t max) MUST_CHEC
  * - ST_CORRUPT: the disk cannot read the file, or it cannot be decrypted.
  * - Any other status: TARGET is unavailable, so nothing is known of the file. Only this is printed.
  */
-enum status medium_read_end(struct medium_reader *reader) MUST_CHECK;
+[[nodiscard]] enum status medium_read_end(struct medium_reader *reader);

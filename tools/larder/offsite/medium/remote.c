@@ -131,7 +131,7 @@ bool remote_check_presence(struct remote *remote)
     char byte;
     bool is_present = rclone_call_read(&call, &byte, 1) > 0;
     if (!is_present) {
-        (void)!rclone_call_wait(&call);
+        (void)rclone_call_wait(&call);
         remote_fail(remote, &call, "find", OFFSITE_MARKER);
     }
     rclone_call_free(&call);

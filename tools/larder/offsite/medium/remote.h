@@ -71,40 +71,40 @@ void remote_exclude_skipped(struct rclone_call *call);
 void remote_prepare_for_names(const struct remote *remote, struct rclone_call *call,
                               const char *verb);
 /* Returns whether a name stays inside TARGET, and can be a line of rclone's standard input. */
-bool remote_is_valid_name(const char *name) MUST_CHECK;
+[[nodiscard]] bool remote_is_valid_name(const char *name);
 
 /* Prints rclone's messages, and that an action on `name` has failed. Returns false. */
 bool remote_fail(struct remote *remote, const struct rclone_call *call, const char *action,
                  const char *name);
 /* Checks that TARGET is still there. rclone reports a lost bucket or disk like a missing file. */
-bool remote_check_presence(struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool remote_check_presence(struct remote *remote);
 /* Checks that the directory below the remote, if there is one, is still on the same disk. */
-bool remote_check_disk(const struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool remote_check_disk(const struct remote *remote);
 
 /* Runs a prepared command, and passes on each line of its output. `names` is NULL, or has the lines
  * of its standard input. Returns false unless the command succeeds, and `each` accepts all lines.
  */
 typedef bool remote_line_taker(void *arg, const char *line);
-bool remote_read_lines(struct rclone_call *call, const struct buf *names, remote_line_taker *each,
-                       void *arg) MUST_CHECK;
+[[nodiscard]] bool remote_read_lines(struct rclone_call *call, const struct buf *names,
+                                     remote_line_taker *each, void *arg);
 /* Reports those of the named files that TARGET has. `names` has a line for each. */
 void remote_look_up(struct remote *remote, const struct buf *names, medium_listed *each, void *arg);
 /* Uploads the outgoing spool, and leaves its files there. */
-bool remote_send_spool(struct remote *remote) MUST_CHECK;
+[[nodiscard]] bool remote_send_spool(struct remote *remote);
 /* Begins an upload of `size` bytes, for rclone_call_write(). */
 void remote_start_upload(const struct remote *remote, struct rclone_call *call, const char *name,
                          uint64_t size);
 
-bool remote_create(struct medium_writer *writer, enum medium_creation creation) MUST_CHECK;
-bool remote_write(struct medium_writer *writer, const char *data, size_t len) MUST_CHECK;
-bool remote_finish(struct medium_writer *writer) MUST_CHECK;
+[[nodiscard]] bool remote_create(struct medium_writer *writer, enum medium_creation creation);
+[[nodiscard]] bool remote_write(struct medium_writer *writer, const char *data, size_t len);
+[[nodiscard]] bool remote_finish(struct medium_writer *writer);
 void remote_discard(struct medium_writer *writer);
-bool remote_confirm(struct medium *medium, struct sent_file **files, size_t count) MUST_CHECK;
+[[nodiscard]] bool remote_confirm(struct medium *medium, struct sent_file **files, size_t count);
 void remote_probe_space(struct medium *medium);
-bool remote_flush(struct medium *medium) MUST_CHECK;
-bool remote_remove(struct medium *medium, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool remote_flush(struct medium *medium);
+[[nodiscard]] bool remote_remove(struct medium *medium, const struct buf *names);
 
-bool remote_prefetch(struct medium *medium, const struct buf *names) MUST_CHECK;
+[[nodiscard]] bool remote_prefetch(struct medium *medium, const struct buf *names);
 void remote_read_begin(struct medium_reader *reader, const char *name, bool avoids_cache);
-size_t remote_read(struct medium_reader *reader, void *to, size_t max) MUST_CHECK;
+[[nodiscard]] size_t remote_read(struct medium_reader *reader, void *to, size_t max);
 void remote_read_end(struct medium_reader *reader);

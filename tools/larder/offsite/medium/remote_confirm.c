@@ -37,7 +37,7 @@ static void unspool_intact_files(struct remote *remote)
     child_add(&call.child, "%s", remote->outgoing.path.data);
     remote_add_path(remote, &call, "");
 
-    (void)!remote_read_lines(&call, NULL, unspool, remote);
+    (void)remote_read_lines(&call, NULL, unspool, remote);
     rclone_call_free(&call);
 }
 

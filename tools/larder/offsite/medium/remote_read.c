@@ -54,7 +54,7 @@ bool remote_prefetch(struct medium *medium, const struct buf *names)
         return true;
     if (has_tidied)
         return remote_check_presence(remote);
-    (void)!spool_clear(&remote->incoming);
+    (void)spool_clear(&remote->incoming);
     return false;
 }
 
@@ -214,7 +214,7 @@ void remote_read_end(struct medium_reader *reader)
     /* A caller that has read nothing must also learn whether the file exists. */
     char byte;
     if (!own->offset)
-        (void)!medium_read(reader, &byte, 1);
+        (void)medium_read(reader, &byte, 1);
 
     rclone_call_free(&own->call);
     buf_free(&own->name);

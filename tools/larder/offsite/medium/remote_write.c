@@ -56,7 +56,7 @@ static void delete_empty_folders(const struct remote *remote, const char *folder
     remote_add_path(remote, &call, folder);
 
     rclone_call_start_reading(&call, NULL);
-    (void)!rclone_call_wait(&call);
+    (void)rclone_call_wait(&call);
     rclone_call_free(&call);
 }
 

@@ -15,9 +15,9 @@ struct spool {
 void spool_delete_abandoned(void);
 
 /* Fills a zeroed struct. These two print an error if they return false. */
-bool spool_open(struct spool *spool) MUST_CHECK;
-bool spool_clear(const struct spool *spool) MUST_CHECK;
+[[nodiscard]] bool spool_open(struct spool *spool);
+[[nodiscard]] bool spool_clear(const struct spool *spool);
 void spool_close(struct spool *spool);
 
 /* Returns whether a name is spelt in a spool as it is in a remote. rclone escapes the others. */
-bool spool_can_hold(const char *name) MUST_CHECK;
+[[nodiscard]] bool spool_can_hold(const char *name);

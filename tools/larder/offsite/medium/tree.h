@@ -8,14 +8,14 @@
 #include "tools/larder/offsite/medium/medium.h"
 
 /* Returns whether a name is relative, and has no empty part, no "." and no "..". */
-bool tree_is_valid_name(const char *name) MUST_CHECK;
+[[nodiscard]] bool tree_is_valid_name(const char *name);
 
 /* Opens a regular file for reading. If anything else has the name, errno is ENOENT. */
-int tree_open(int root, const char *name) MUST_CHECK;
+[[nodiscard]] int tree_open(int root, const char *name);
 /* Creates a private file and its folders. It first unlinks any file of that name. */
-int tree_create(int root, const char *name) MUST_CHECK;
+[[nodiscard]] int tree_create(int root, const char *name);
 /* Renames a file, and creates the folders of its new name. */
-bool tree_rename(int root, const char *from, const char *to) MUST_CHECK;
+[[nodiscard]] bool tree_rename(int root, const char *from, const char *to);
 /* Deletes a file, which may be missing. */
 bool tree_unlink(int root, const char *name);
 /* Deletes as many of the folders above a name as are empty. */
@@ -29,4 +29,4 @@ struct tree_listing {
 
 /* Reports the regular files below the folder `path`, which may be missing, and is empty for the
  * root. After a failure, `path` names what could not be read. */
-bool tree_list(int root, struct buf *path, const struct tree_listing *listing) MUST_CHECK;
+[[nodiscard]] bool tree_list(int root, struct buf *path, const struct tree_listing *listing);

@@ -36,7 +36,7 @@ struct collated_key {
 /* collation_sort() reports any failure of this function. */
 void collation_add(struct collation *collation, const char *key, enum collation_source source,
                    const char *text);
-bool collation_sort(struct collation *collation) MUST_CHECK;
+[[nodiscard]] bool collation_sort(struct collation *collation);
 /* Returns the key at *position, which must be less than `count`, and advances to the next key. */
 struct collated_key collation_take(const struct collation *collation, size_t *position);
 void collation_free(struct collation *collation);

@@ -7,4 +7,4 @@
 /* Saves the mirror's description as the first night, removes the old job's own files, and clears
  * `is_mirror`. Call this after offsite_target_mark(), which keeps the old job away, and before
  * copy_list_files(). Prints an error and returns false on failure, and may then be repeated. */
-bool mirror_convert(struct copy *copy, struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool mirror_convert(struct copy *copy, struct offsite_target *target);

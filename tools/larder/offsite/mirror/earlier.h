@@ -9,11 +9,11 @@
 struct night;
 
 /* Reopens TARGET as one of the nights that release 1.7.0 has linked on a disk. */
-bool earlier_open_night(struct offsite_target *target, const char *typed,
-                        const struct night *night) MUST_CHECK;
+[[nodiscard]] bool earlier_open_night(struct offsite_target *target, const char *typed,
+                                      const struct night *night);
 
 /* Returns whether TARGET is a configured S3 remote whose bucket has versioning. */
-bool earlier_has_versions(const struct offsite_target *target) MUST_CHECK;
+[[nodiscard]] bool earlier_has_versions(const struct offsite_target *target);
 /* Reopens such a TARGET with the versions that were current at that time. */
-bool earlier_open_versions(struct offsite_target *target, const char *typed,
-                           uint64_t at_ms) MUST_CHECK;
+[[nodiscard]] bool earlier_open_versions(struct offsite_target *target, const char *typed,
+                                         uint64_t at_ms);

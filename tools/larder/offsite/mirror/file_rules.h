@@ -30,7 +30,7 @@ enum mirror_verdict {
 };
 
 /* `md5` is that of the file, or "" if it is unreadable, or NULL if it has not been read. */
-enum mirror_verdict mirror_judge(const struct mirror_file *file, const char *md5) MUST_CHECK;
+[[nodiscard]] enum mirror_verdict mirror_judge(const struct mirror_file *file, const char *md5);
 
 /* How rclone has turned headers into the metadata of files. */
 struct mirror_style {
@@ -42,5 +42,6 @@ struct mirror_style {
 /* Appends the stored headers of the object `key`, from the "Metadata" of `rclone lsjson`. It leaves
  * out "mtime", which the caller knows better. Returns false if a header is invalid or too large,
  * but appends the others. */
-bool mirror_add_headers(struct buf *lines, const struct key *key, const struct json *metadata,
-                        const struct mirror_style *style) MUST_CHECK;
+[[nodiscard]] bool mirror_add_headers(struct buf *lines, const struct key *key,
+                                      const struct json *metadata,
+                                      const struct mirror_style *style);

@@ -43,13 +43,14 @@ struct mirror {
 
 /* Reads the old list and its change files. The list's text is then not OLD_LIST_PARTIAL. Call
  * mirror_close() in any case. */
-bool mirror_open(struct mirror *mirror) MUST_CHECK;
+[[nodiscard]] bool mirror_open(struct mirror *mirror);
 /* Lists the files, reads those whose MD5 is not known, and writes the lines. */
-bool mirror_describe(struct mirror *mirror, struct list_writer *writer) MUST_CHECK;
+[[nodiscard]] bool mirror_describe(struct mirror *mirror, struct list_writer *writer);
 void mirror_close(struct mirror *mirror);
 
 /* Sets *buckets to the array of saved_settings.h, which the caller frees, or to NULL if the mirror
  * has none. It prints nothing about a corrupt file. */
-enum list_verdict mirror_read_settings(struct medium *medium, struct json **buckets) MUST_CHECK;
+[[nodiscard]] enum list_verdict mirror_read_settings(struct medium *medium, struct json **buckets);
 /* Appends the start of a file that larder has written. The result is that of medium_read_end(). */
-enum status mirror_read_text(struct medium *medium, const char *name, struct buf *text) MUST_CHECK;
+[[nodiscard]] enum status mirror_read_text(struct medium *medium, const char *name,
+                                           struct buf *text);

@@ -29,7 +29,7 @@ struct old_entry {
 };
 
 /* Parses the line of one file. Returns its name, which is a part of `line`, or NULL. */
-const char *old_entry_parse(struct old_entry *entry, const char *line) MUST_CHECK;
+[[nodiscard]] const char *old_entry_parse(struct old_entry *entry, const char *line);
 
 /* Splits a text into lines. The caller sets the first two members, and zeroes the rest. */
 struct old_lines {
@@ -42,7 +42,7 @@ struct old_lines {
 
 /* Takes the next bytes. Returns false at a NUL or an overlong line, which no release has written.
  */
-bool old_lines_add(struct old_lines *lines, const char *bytes, size_t len) MUST_CHECK;
+[[nodiscard]] bool old_lines_add(struct old_lines *lines, const char *bytes, size_t len);
 
 /* A zeroed struct has parsed nothing. Call md5_free() on `digest` in the end. */
 struct old_list {

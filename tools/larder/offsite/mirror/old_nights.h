@@ -10,12 +10,12 @@
 #define OFFSITE_NIGHTS OFFSITE_RESERVED "/nights"
 
 /* Fills a zeroed struct. A TARGET that is not on a disk has no nights. */
-bool nights_list(const struct offsite_target *target, struct nights *nights) MUST_CHECK;
+[[nodiscard]] bool nights_list(const struct offsite_target *target, struct nights *nights);
 void nights_free(struct nights *nights);
 /* Sets `path` to the directory of the night `name`, and returns it. */
 const char *nights_path(const struct offsite_target *target, const char *name, struct buf *path);
 
 /* Removes those of the mirror's nights that night_is_kept() gives up, and what an interrupted call
  * has left. `nights` also has the copy's own nights. */
-bool nights_prune(const struct offsite_target *target, const struct nights *nights,
-                  uint64_t keep_seconds) MUST_CHECK;
+[[nodiscard]] bool nights_prune(const struct offsite_target *target, const struct nights *nights,
+                                uint64_t keep_seconds);

@@ -122,7 +122,7 @@ static void read_findings(struct mirror *mirror)
     const char *id = mirror->target->id;
     offsite_config_path("offsite.corrupt", &path);
     buf_addf(&path, "%s%s", *id ? "-" : "", id);
-    (void)!durable_read_limited(AT_FDCWD, buf_text(&path), TEXT_BYTES_MAX, &names);
+    (void)durable_read_limited(AT_FDCWD, buf_text(&path), TEXT_BYTES_MAX, &names);
 
     for (char *rest = names.data, *name; (name = strsep(&rest, "\n"));)
         note(mirror, name, COLLATION_FINDINGS, "");

@@ -5,6 +5,6 @@
 #include "tools/larder/offsite/mirror/mirror.h"
 
 /* Also sets `style` and `has_original_times`. Prints an error and returns false on failure. */
-bool mirror_list_files(struct mirror *mirror) MUST_CHECK;
+[[nodiscard]] bool mirror_list_files(struct mirror *mirror);
 /* Returns whether TARGET is a directory, and the last change of this file was a write. */
-bool mirror_ends_with_write(const struct mirror *mirror, const char *file) MUST_CHECK;
+[[nodiscard]] bool mirror_ends_with_write(const struct mirror *mirror, const char *file);

@@ -5,4 +5,4 @@
 
 /* Counts the results in the source's summary. Returns false if a repeated restore has more to do,
  * and has then printed why. */
-bool plan_execute(struct plan *plan) MUST_CHECK;
+[[nodiscard]] bool plan_execute(struct plan *plan);

@@ -9,5 +9,5 @@ enum header_match { MATCH_SAME, MATCH_DIFFERENT, MATCH_UNKNOWN };
 /* Adds a header of the store's response to a struct buf, unless it does not count. */
 void header_match_collect(void *lines, const char *name, const char *value);
 /* Compares those lines with the saved headers, in any order. */
-enum header_match header_match_compare(const struct version_entry *saved,
-                                       const struct buf *present) MUST_CHECK;
+[[nodiscard]] enum header_match header_match_compare(const struct version_entry *saved,
+                                                     const struct buf *present);

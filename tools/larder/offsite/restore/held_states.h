@@ -9,4 +9,4 @@ struct client;
 /* Names each held state with a selected object that both the chosen state and the store lack, and
  * sets `held_ms`. `store` is NULL for --to. Returns false, after printing why, if the chosen state
  * cannot be read. */
-bool held_states_check(struct source *source, struct client *store) MUST_CHECK;
+[[nodiscard]] bool held_states_check(struct source *source, struct client *store);

@@ -49,18 +49,18 @@ struct key_plan {
 struct key_plan key_plan_make(const struct key_facts *facts);
 
 /* Returns whether a line lacks headers that may be its encryption label or guard it. */
-bool key_plan_lacks_headers(const struct line *line) MUST_CHECK;
+[[nodiscard]] bool key_plan_lacks_headers(const struct line *line);
 
 /* Returns whether the key has old versions, a lock or an ACL, which an open bucket cannot get. */
-bool key_plan_needs_closed_bucket(const struct key_lines *saved) MUST_CHECK;
+[[nodiscard]] bool key_plan_needs_closed_bucket(const struct key_lines *saved);
 
 /* After a power cut, a mirror's file can have its object's time, but lack its end. */
-bool key_plan_seems_truncated(const struct line *line,
-                              const struct stored_version *stored) MUST_CHECK;
+[[nodiscard]] bool key_plan_seems_truncated(const struct line *line,
+                                            const struct stored_version *stored);
 
 /* Returns how many old versions have a content that the store lacks. This reorders `stored`. */
 size_t key_plan_count_lost_history(const struct key_lines *saved, struct stored_version *stored,
                                    size_t stored_count);
 /* Returns whether the line is such a version. It needs the versions in that new order. */
-bool key_plan_is_lost(const struct line *line, const struct stored_version *sorted,
-                      size_t count) MUST_CHECK;
+[[nodiscard]] bool key_plan_is_lost(const struct line *line, const struct stored_version *sorted,
+                                    size_t count);

@@ -6,5 +6,5 @@
 
 /* Returns false if the restore cannot continue. After a failure that a later restore may overcome,
  * it sets the bucket's `has_failed`. */
-bool key_upload(struct source *source, struct uploader *uploader,
-                const struct key_task *task) MUST_CHECK;
+[[nodiscard]] bool key_upload(struct source *source, struct uploader *uploader,
+                              const struct key_task *task);

@@ -5,4 +5,4 @@
 
 /* Writes each selected current object to the file DIR/KEY. Returns false if it has named a
  * fault. */
-bool plain_tree_write(struct source *source) MUST_CHECK;
+[[nodiscard]] bool plain_tree_write(struct source *source);

@@ -316,7 +316,7 @@ static void count_line(struct plan *plan, struct restored_bucket *bucket,
         return;
 
     SCOPED_BUF headers = {};
-    (void)!version_entry_headers(&line->version, &headers); /* line_parse() has checked them. */
+    (void)version_entry_headers(&line->version, &headers); /* line_parse() has checked them. */
 
     size_t len;
     struct object_lock lock;

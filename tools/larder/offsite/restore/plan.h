@@ -62,26 +62,26 @@ struct plan {
 /* --- plan.c --- */
 
 /* In a dry run, this also names the keys in which the store differs from the copy. */
-bool plan_make(struct plan *plan) MUST_CHECK;
+[[nodiscard]] bool plan_make(struct plan *plan);
 void plan_free(struct plan *plan);
 
 /* Returns the bucket of a key that the plan has seen. `last` is an earlier result, or NULL. */
 struct restored_bucket *plan_bucket_of(struct plan *plan, const struct key *key,
                                        struct restored_bucket *last);
 /* Copies the key's first component. Returns false unless a restore can create that bucket. */
-bool plan_name_bucket(const char *key, char name[KEY_BUCKET_MAX + 1]) MUST_CHECK;
+[[nodiscard]] bool plan_name_bucket(const char *key, char name[KEY_BUCKET_MAX + 1]);
 /* Returns whether S3 can address the key in such a bucket. */
-bool plan_uses_s3(const struct key *key) MUST_CHECK;
+[[nodiscard]] bool plan_uses_s3(const struct key *key);
 /* The native API treats every bucket as open. */
 enum bucket_mode plan_mode_of(const struct restored_bucket *bucket, const struct key *key);
 /* Returns whether there is anything to restore. A bucket without objects counts if all of it is
  * selected, and it has saved settings or is unfinished. */
-bool plan_includes(const struct plan *plan, const struct restored_bucket *bucket) MUST_CHECK;
+[[nodiscard]] bool plan_includes(const struct plan *plan, const struct restored_bucket *bucket);
 
 /* --- plan_review.c --- */
 
 enum plan_verdict { PLAN_HARMLESS, PLAN_NEEDS_CONSENT, PLAN_REFUSED };
 
 /* Prints the plan, and whatever speaks against it. */
-enum plan_verdict plan_review(struct plan *plan) MUST_CHECK;
-bool plan_is_for_other_store(const struct plan *plan) MUST_CHECK;
+[[nodiscard]] enum plan_verdict plan_review(struct plan *plan);
+[[nodiscard]] bool plan_is_for_other_store(const struct plan *plan);

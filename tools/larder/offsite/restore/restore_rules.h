@@ -21,13 +21,13 @@ extern const struct restored_setting {
 /* Adds the document that the store has sent to an open JSON object, unless it sets nothing. */
 void restore_put_setting(struct buf *out, const char *name, const char *document);
 /* Parses the file of saved settings. Returns NULL unless all of it is understood. */
-struct json *restore_parse_settings(const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] struct json *restore_parse_settings(const char *text, size_t len);
 
 /* Returns whether a store accepts these settings only if its disks are declared as encrypted. */
-bool restore_needs_encrypted_disks(const struct json *saved) MUST_CHECK;
-bool restore_policy_denies(const char *policy) MUST_CHECK;
-bool restore_policy_reads_tags(const char *policy) MUST_CHECK;
-bool restore_depends_on_tags(const struct json *saved) MUST_CHECK;
+[[nodiscard]] bool restore_needs_encrypted_disks(const struct json *saved);
+[[nodiscard]] bool restore_policy_denies(const char *policy);
+[[nodiscard]] bool restore_policy_reads_tags(const char *policy);
+[[nodiscard]] bool restore_depends_on_tags(const struct json *saved);
 /* Appends a policy that allows no more than `policy` does, whichever tags an object has had. It
  * appends nothing if no statement is left. */
 void restore_policy_without_tags(const char *policy, struct buf *out);

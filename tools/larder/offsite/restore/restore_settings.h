@@ -17,21 +17,22 @@ void restore_show_differences(const struct json *saved, const struct json *prese
 /* Prints which of its present settings an empty bucket loses. Returns whether there are any. */
 bool restore_show_replaced(const struct json *saved, const struct json *present);
 /* Returns whether the bucket has each of the saved settings already. */
-bool restore_has_settings(const struct json *saved, const struct json *present) MUST_CHECK;
+[[nodiscard]] bool restore_has_settings(const struct json *saved, const struct json *present);
 
 /* Creates the bucket closed, unless an earlier run has. */
-bool restore_create_bucket(struct remote *store, const char *bucket) MUST_CHECK;
+[[nodiscard]] bool restore_create_bucket(struct remote *store, const char *bucket);
 /* Closes an existing bucket, which only an administrator can do. */
-bool restore_close_bucket(struct client *admin, const struct remote *store,
-                          const char *bucket) MUST_CHECK;
+[[nodiscard]] bool restore_close_bucket(struct client *admin, const struct remote *store,
+                                        const char *bucket);
 /* Undoes that. */
-bool restore_reopen_bucket(struct remote *store, const char *bucket,
-                           const struct json *present) MUST_CHECK;
+[[nodiscard]] bool restore_reopen_bucket(struct remote *store, const char *bucket,
+                                         const struct json *present);
 /* Applies the settings that must precede the objects. */
-bool restore_begin_bucket(struct remote *store, const char *bucket,
-                          const struct json *saved) MUST_CHECK;
+[[nodiscard]] bool restore_begin_bucket(struct remote *store, const char *bucket,
+                                        const struct json *saved);
 /* Applies the other settings, and opens the bucket. If it is safe to leave out a setting that the
  * store refuses, the function prints that setting, and counts it in *omitted. If the objects lack
  * their tags, the policy is made independent of tags. */
-bool restore_finish_bucket(struct remote *store, const char *bucket, const struct json *saved,
-                           bool lacks_tags, uint64_t *omitted) MUST_CHECK;
+[[nodiscard]] bool restore_finish_bucket(struct remote *store, const char *bucket,
+                                         const struct json *saved, bool lacks_tags,
+                                         uint64_t *omitted);

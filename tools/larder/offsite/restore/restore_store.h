@@ -37,10 +37,10 @@ struct restore_store {
 
 /* Prints this part of the plan, and may ask for the password. Returns false, after printing why, if
  * the copy cannot be read. */
-bool restore_store_plan(struct restore_store *restore, struct chosen_state *chosen) MUST_CHECK;
+[[nodiscard]] bool restore_store_plan(struct restore_store *restore, struct chosen_state *chosen);
 /* Applies the settings that must precede the buckets. A failure does not stop the restore. */
 void restore_store_begin(struct restore_store *restore);
 /* Applies the other settings, and then imports the access keys. Call it once all buckets have their
  * policies. Returns false, after saying what to do, unless all that the user expects is back. */
-bool restore_store_finish(struct restore_store *restore, bool has_tags) MUST_CHECK;
+[[nodiscard]] bool restore_store_finish(struct restore_store *restore, bool has_tags);
 void restore_store_free(struct restore_store *restore);

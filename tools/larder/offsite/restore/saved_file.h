@@ -33,8 +33,8 @@ enum restore_result saved_file_fault(const struct source *source, const struct l
 typedef enum attempt saved_file_sender(void *arg, const struct saved_file *file);
 /* Finds the file, and calls `send`. With --salvage, a corrupt file is then sent as it is. This
  * reports the file's faults, and never returns ATTEMPT_CORRUPT. */
-enum attempt saved_file_send(struct saved_file *file, saved_file_sender *send,
-                             void *arg) MUST_CHECK;
+[[nodiscard]] enum attempt saved_file_send(struct saved_file *file, saved_file_sender *send,
+                                           void *arg);
 
 /* Judges a file whose reader has ended with `st`, which is not ST_OK. */
-enum attempt saved_file_read_failed(const struct saved_file *file, enum status st) MUST_CHECK;
+[[nodiscard]] enum attempt saved_file_read_failed(const struct saved_file *file, enum status st);

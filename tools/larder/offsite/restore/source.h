@@ -27,20 +27,21 @@ struct source {
 };
 
 /* Fills the struct. Returns false after a usage error. Call source_close() in any case. */
-bool source_read_options(struct source *source, const struct offsite_options *options) MUST_CHECK;
-bool source_open(struct source *source, const struct offsite_config *config) MUST_CHECK;
+[[nodiscard]] bool source_read_options(struct source *source,
+                                       const struct offsite_options *options);
+[[nodiscard]] bool source_open(struct source *source, const struct offsite_config *config);
 void source_close(struct source *source);
 
 /* Returns whether PATH is this key, or a folder that contains it. */
-bool source_selects(const struct source *source, const char *key) MUST_CHECK;
+[[nodiscard]] bool source_selects(const struct source *source, const char *key);
 /* Replaces `lines` with those of the next selected key. */
-enum list_step source_next(struct source *source, struct key_lines *lines) MUST_CHECK;
+[[nodiscard]] enum list_step source_next(struct source *source, struct key_lines *lines);
 /* Does the same in another state. */
-enum list_step source_next_in(const struct source *source, struct state *state,
-                              struct key_lines *lines) MUST_CHECK;
+[[nodiscard]] enum list_step source_next_in(const struct source *source, struct state *state,
+                                            struct key_lines *lines);
 
 /* Says that PATH selects nothing, and looks for the last night in which it does. */
 void source_report_nothing(struct source *source);
 /* Tells this machine's job about corrupt files, and says if the state is not all that the store
  * had. Returns whether it is. */
-bool source_conclude(struct source *source) MUST_CHECK;
+[[nodiscard]] bool source_conclude(struct source *source);

@@ -24,6 +24,6 @@ void store_cursor_take(struct store_cursor *cursor, const struct key *key);
 void store_cursor_close(struct store_cursor *cursor); /* Leaves a zeroed struct. */
 
 /* Returns whether the listing has not failed, and otherwise prints why. */
-bool store_cursor_check(const struct store_cursor *cursor) MUST_CHECK;
+[[nodiscard]] bool store_cursor_check(const struct store_cursor *cursor);
 /* Finds out whether a bucket has neither objects nor history. It prints why if it returns false. */
-bool store_bucket_is_empty(struct client *client, const char *bucket, bool *is_empty) MUST_CHECK;
+[[nodiscard]] bool store_bucket_is_empty(struct client *client, const char *bucket, bool *is_empty);

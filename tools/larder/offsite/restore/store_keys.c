@@ -62,7 +62,7 @@ static bool has_terminal(void)
 
 static bool ask_for_password(struct store_keys *keys, const char *encrypted)
 {
-    (void)!output_flush();
+    (void)output_flush();
     output_note("The copied store's root password opens its access keys and settings. To restore "
                 "without them, press Enter.");
 

@@ -16,11 +16,11 @@ struct store_keys {
 /* Decrypts the content with the password in `password_file`. If that is NULL, it tries the root
  * password of the store in `dir`, which may be NULL too, and then asks on a terminal. Returns NULL,
  * or the reason for a failure. */
-const char *store_keys_open(struct store_keys *keys, const char *encrypted,
-                            const char *password_file, const char *dir) MUST_CHECK;
+[[nodiscard]] const char *store_keys_open(struct store_keys *keys, const char *encrypted,
+                                          const char *password_file, const char *dir);
 /* Chooses the entries that may return, and prints them. Returns false if the export is invalid. */
-bool store_keys_plan(struct store_keys *keys) MUST_CHECK;
+[[nodiscard]] bool store_keys_plan(struct store_keys *keys);
 /* Imports them, and prints the result. `has_tags` says that the objects have their tags again. */
-bool store_keys_import(const struct store_keys *keys, struct client *admin,
-                       bool has_tags) MUST_CHECK;
+[[nodiscard]] bool store_keys_import(const struct store_keys *keys, struct client *admin,
+                                     bool has_tags);
 void store_keys_free(struct store_keys *keys);

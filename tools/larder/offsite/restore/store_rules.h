@@ -6,12 +6,12 @@
 struct offsite_options;
 
 /* Returns whether a restore of `path`, which is "" for everything, concerns them at all. */
-bool store_rules_concern(const struct offsite_options *options, const char *path) MUST_CHECK;
+[[nodiscard]] bool store_rules_concern(const struct offsite_options *options, const char *path);
 /* Returns whether the restore rebuilds another store in this one. `copied` is the ID of the chosen
  * state's store, or "". After `setup --take-over`, the rest of the other store is in a held state.
  */
-bool store_rules_replace_store(const char *copied, const char *present,
-                               bool lacks_former_store) MUST_CHECK;
+[[nodiscard]] bool store_rules_replace_store(const char *copied, const char *present,
+                                             bool lacks_former_store);
 
 enum setting_step {
     STEP_NONE, /* The store has the saved value, or the copied store had the default. */

@@ -14,9 +14,10 @@ struct store_settings {
  * `saved` must come from the encrypted content. */
 void store_settings_plan(struct store_settings *settings, const struct backup_settings *present);
 /* Applies the settings of one step. On failure, it prints why, and returns false. */
-bool store_settings_apply(const struct store_settings *settings, enum setting_step step) MUST_CHECK;
+[[nodiscard]] bool store_settings_apply(const struct store_settings *settings,
+                                        enum setting_step step);
 /* Does the same for STEP_AFTER_KEYS. */
-bool store_settings_apply_secrets(const struct store_settings *settings) MUST_CHECK;
+[[nodiscard]] bool store_settings_apply_secrets(const struct store_settings *settings);
 
 /* Prints settings that were saved in the clear, as commands for the user to check. */
 void store_settings_show_unverified(const struct backup_settings *saved);

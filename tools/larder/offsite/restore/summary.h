@@ -51,6 +51,6 @@ void summary_fail(struct summary *summary, const struct key_lines *lines, const 
                   const char *why);
 
 /* Prints the counts. Returns false if any of them is that of a fault. */
-bool summary_print(const struct summary *summary) MUST_CHECK;
+[[nodiscard]] bool summary_print(const struct summary *summary);
 /* Ends a dry run instead, which has noted only the faults that it foresees. */
-bool summary_end_dry_run(const struct summary *summary) MUST_CHECK;
+[[nodiscard]] bool summary_end_dry_run(const struct summary *summary);

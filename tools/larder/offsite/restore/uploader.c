@@ -71,7 +71,7 @@ static struct response send_s3(struct uploader *uploader, const struct key *key,
 {
     struct remote *s3 = &uploader->s3;
     char bucket[KEY_BUCKET_MAX + 1];
-    (void)!plan_name_bucket(key->bytes, bucket);
+    (void)plan_name_bucket(key->bytes, bucket);
     request.bucket = bucket;
     request.key = key->bytes + strlen(bucket) + 2;
     if (remote_send(s3, &request))

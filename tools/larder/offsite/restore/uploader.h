@@ -24,11 +24,11 @@ struct file_upload {
 };
 
 /* After ATTEMPT_FAILED and ATTEMPT_STOPPED, these three have set `why`, but not reported it. */
-enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload) MUST_CHECK;
+[[nodiscard]] enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload);
 /* Sets a property of the key's current object. `query` is "acl=" or "tagging=". */
-enum attempt uploader_put_property(struct uploader *uploader, const struct key *key,
-                                   const char *query, const struct buf *document) MUST_CHECK;
-enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key) MUST_CHECK;
+[[nodiscard]] enum attempt uploader_put_property(struct uploader *uploader, const struct key *key,
+                                                 const char *query, const struct buf *document);
+[[nodiscard]] enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key);
 
 /* Sets the size of the store's object, and the time in its metadata "mtime", which a mirror has
  * given to its file. Both are 0 if the object cannot be examined. */
@@ -36,9 +36,9 @@ void uploader_find_mtime(struct uploader *uploader, const struct key *key,
                          struct stored_version *found);
 /* Compares the headers of the key's current objects. A line that lacks some headers, such as a
  * mirror's, matches any object. */
-enum header_match uploader_compare_headers(struct uploader *uploader,
-                                           const struct key_lines *saved) MUST_CHECK;
+[[nodiscard]] enum header_match uploader_compare_headers(struct uploader *uploader,
+                                                         const struct key_lines *saved);
 /* Reads the store's object, and computes its MD5. Returns ATTEMPT_FAILED if the store responds, but
  * cannot supply the object. */
-enum attempt uploader_hash_object(struct uploader *uploader, const struct key *key,
-                                  char md5[MD5_HEX + 1]) MUST_CHECK;
+[[nodiscard]] enum attempt uploader_hash_object(struct uploader *uploader, const struct key *key,
+                                                char md5[MD5_HEX + 1]);

@@ -39,11 +39,12 @@ struct version_request {
 
 /* Fills a zeroed struct. Returns false if the saved headers are malformed. Call
  * version_request_free() in both cases. */
-bool version_request_build(struct version_request *request, const struct version_entry *version,
-                           const struct version_order *order) MUST_CHECK;
+[[nodiscard]] bool version_request_build(struct version_request *request,
+                                         const struct version_entry *version,
+                                         const struct version_order *order);
 void version_request_free(struct version_request *request);
 
 /* Returns whether a client has sent this stored header, so that a restore sends it too. */
-bool version_is_client_header(const char *name) MUST_CHECK;
+[[nodiscard]] bool version_is_client_header(const char *name);
 /* Returns the time that clients saw. `lines` are the version's decoded headers. */
 uint64_t version_client_time_ms(const struct version_entry *version, const char *lines);

@@ -29,7 +29,7 @@ struct live_disks {
 
 /* Fills in a zeroed struct, which must be freed even after a failure. Prints an error on failure.
  */
-enum status live_disks_find(struct live_disks *disks, struct client *client) MUST_CHECK;
+[[nodiscard]] enum status live_disks_find(struct live_disks *disks, struct client *client);
 void live_disks_free(struct live_disks *disks);
 
 /* Returns how many bytes of objects the disk can accept now. */

@@ -7,5 +7,6 @@
 
 /* Fills in an empty `part` for the newest object among the group's files. Its record lists a disk
  * of this machine. Returns why that object cannot be brought back, or NULL. */
-const char *old_version_describe(struct revival_part *part, const struct scan_group *group,
-                                 const struct live_disks *live) MUST_CHECK;
+[[nodiscard]] const char *old_version_describe(struct revival_part *part,
+                                               const struct scan_group *group,
+                                               const struct live_disks *live);

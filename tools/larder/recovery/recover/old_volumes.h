@@ -13,7 +13,8 @@ struct old_volumes {
 
 /* Adds the old volumes in or below `dir`. Prints an error and returns false if there is none, or if
  * one belongs to another store. */
-bool old_volumes_add(struct old_volumes *old, char *dir, const struct live_disks *live) MUST_CHECK;
+[[nodiscard]] bool old_volumes_add(struct old_volumes *old, char *dir,
+                                   const struct live_disks *live);
 
 /* Returns true if `path` is below one of the volumes. */
 bool old_volumes_contain(const struct old_volumes *old, const char *path);

@@ -20,6 +20,7 @@ struct recover_records_choice {
 
 /* `unknown` has the files that the store lacks. Prints a line for each chosen version. A version
  * that has to be skipped is no failure. */
-enum status recover_records_run(const struct file_recovery *recovery, struct client *client,
-                                struct recover_records_choice *choice,
-                                const struct scan *unknown) MUST_CHECK;
+[[nodiscard]] enum status recover_records_run(const struct file_recovery *recovery,
+                                              struct client *client,
+                                              struct recover_records_choice *choice,
+                                              const struct scan *unknown);

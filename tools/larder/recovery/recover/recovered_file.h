@@ -28,13 +28,13 @@ struct recovered_file {
     ((struct recovered_file){.source = -1, .copy = -1, .parent = -1, .shared = -1})
 
 /* Opens the source below `dir`, and reads all of it. */
-int recovered_file_read(struct recovered_file *file, int dir) MUST_CHECK;
+[[nodiscard]] int recovered_file_read(struct recovered_file *file, int dir);
 /* Makes a durable copy with the source's time and attributes, but without a name. */
-int recovered_file_copy(struct recovered_file *file, const struct live_disk *disk,
-                        bool is_unlinked) MUST_CHECK;
+[[nodiscard]] int recovered_file_copy(struct recovered_file *file, const struct live_disk *disk,
+                                      bool is_unlinked);
 /* Gives the copy its name, and does not sync. */
-int recovered_file_link(struct recovered_file *file) MUST_CHECK;
+[[nodiscard]] int recovered_file_link(struct recovered_file *file);
 /* Removes that name durably, if it refers to the copy. */
-int recovered_file_withdraw(struct recovered_file *file) MUST_CHECK;
+[[nodiscard]] int recovered_file_withdraw(struct recovered_file *file);
 /* Frees everything, and resets the struct to RECOVERED_FILE_INIT. */
 void recovered_file_close(struct recovered_file *file);

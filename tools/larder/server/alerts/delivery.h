@@ -7,8 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct buf;
 struct thread;
 
@@ -29,9 +27,9 @@ enum delivery_result {
 };
 
 /* Checks the form of a URL, but sends nothing. A heartbeat cannot go by mail. */
-bool delivery_check_url(const char *url, bool allows_mail, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool delivery_check_url(const char *url, bool allows_mail, struct buf *why);
 /* Posts the message as JSON, or mails it. If `message` is NULL, this only fetches the URL. It
  * blocks for up to 20 seconds, or two minutes for mail, and gives up if `caller`, which may be
  * NULL, is asked to stop. */
-enum delivery_result delivery_send(const char *url, const struct message *message,
-                                   struct thread *caller, struct buf *why) MUST_CHECK;
+[[nodiscard]] enum delivery_result delivery_send(const char *url, const struct message *message,
+                                                 struct thread *caller, struct buf *why);

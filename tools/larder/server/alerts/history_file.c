@@ -58,7 +58,7 @@ static void write_unsaved(struct history_file *file)
     (void)pthread_mutex_unlock(&file->thread.lock);
 
     if (is_wanted)
-        (void)!durable_write(file->home, HISTORY_FILE, text.data, text.len);
+        (void)durable_write(file->home, HISTORY_FILE, text.data, text.len);
 }
 
 static void *run(void *arg)

@@ -14,7 +14,7 @@
 struct history_file;
 
 /* Starts to read the file in the directory `home`. Returns NULL on failure. */
-struct history_file *history_file_open(int home) MUST_CHECK;
+[[nodiscard]] struct history_file *history_file_open(int home);
 /* Fills in the history that the file had when it was opened. If the disk does not respond within a
  * few seconds, the history is empty. */
 void history_file_load(struct history_file *file, struct alert_history *history);

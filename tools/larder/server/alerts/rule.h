@@ -72,7 +72,7 @@ enum alert_event alert_rule_decide(struct alert_history *history, const struct a
                                    uint64_t now_ms);
 /* Notes that this message has been taken care of. */
 void alert_rule_note_message(struct alert_history *history, uint64_t now_ms);
-bool alert_rule_allows_heartbeat(const struct alert_history *history) MUST_CHECK;
+[[nodiscard]] bool alert_rule_allows_heartbeat(const struct alert_history *history);
 
 /* These write and read the reported problems, so that a restart neither repeats a message nor
  * forgets to say that a problem is over. They also keep a stopped heartbeat stopped. The reader

@@ -4,14 +4,13 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 /* Returns whether the entry `name` of the directory `path` is a bucket folder. Hidden folders,
  * symbolic links and mount points are not. It prints nothing. */
-bool bucket_folders_is_one(const char *path, const char *name) MUST_CHECK;
+[[nodiscard]] bool bucket_folders_is_one(const char *path, const char *name);
 /* Appends the names of a directory's bucket folders, each followed by a newline. Returns false
  * after printing an error, for example if no bucket can have such a name. */
-bool bucket_folders_list(const char *path, struct buf *names) MUST_CHECK;
+[[nodiscard]] bool bucket_folders_list(const char *path, struct buf *names);
 /* Removes those of the named folders that exist and are empty. `names` is as above. */
 void bucket_folders_remove(int dir_fd, const char *names);

@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* The volume server and the master create these files when they first start. */
@@ -14,12 +13,12 @@
 
 /* Sets `machine->members` to the newest record, or to a new one, with the changes that the command
  * line asks for. It writes nothing. */
-bool directories_load(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool directories_load(struct machine *machine);
 /* Returns true if the machine was found empty, but a disk has been mounted since. It must then load
  * the directories again. Call it only before directories_initialize(). */
-bool directories_have_changed(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool directories_have_changed(const struct machine *machine);
 /* Creates the directories that do not exist, and writes the record to all of them. */
-bool directories_initialize(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool directories_initialize(struct machine *machine);
 /* Writes the record if it has changed. A directory that cannot be written is reported and skipped,
  * because the newest record in any directory counts. Returns false if none could be written, and
  * tries again in a later call. */

@@ -7,7 +7,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/disks/probe.h"
 #include "tools/larder/server/machine.h"
 
@@ -20,6 +19,6 @@ struct disk_watch {
 
 /* Returns true, after saying why, if the machine must start again. Call it every second or so.
  * `has_failing_process` says that a program with files in the home directory has exited. */
-bool disk_watch_check(struct disk_watch *watch, struct machine *machine,
-                      bool has_failing_process) MUST_CHECK;
+[[nodiscard]] bool disk_watch_check(struct disk_watch *watch, struct machine *machine,
+                                    bool has_failing_process);
 void disk_watch_free(struct disk_watch *watch);

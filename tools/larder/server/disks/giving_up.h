@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* Adds the disk to `machine->given_up` if it still works. Call it before the record changes. */
@@ -14,7 +13,7 @@ void giving_up_note(struct machine *machine, const struct disk *disk);
 void giving_up_note_index(struct machine *machine, const struct disk *disk);
 /* Returns true if the store can do without those disks, or if --allow-loss was given. Call it after
  * the addresses have been chosen, and before the record is saved. It may read the whole index. */
-bool giving_up_check(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool giving_up_check(struct machine *machine);
 /* Sets `still_runs` for the lost volumes that a rebuild must read, unless --allow-loss was given.
  * `larder remove-volume --lost` can save only the objects that the new index has. Call it before
  * this machine's volume servers start, because a replacement has the address of the lost volume. */

@@ -14,9 +14,8 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* If the old index cannot be read, this clears `machine->old_index` and returns true. */
-bool index_move_copy(struct machine *machine) MUST_CHECK;
-bool index_move_finish(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool index_move_copy(struct machine *machine);
+[[nodiscard]] bool index_move_finish(struct machine *machine);

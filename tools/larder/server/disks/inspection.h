@@ -5,7 +5,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 #define RECORD_FILE "members.json"
@@ -30,16 +29,16 @@ struct inspection {
 
 /* Examines the directories that are named as arguments or by --replace, except for those that
  * --without names. Returns NULL after printing an error. */
-struct inspection *inspection_run(const struct server_options *options) MUST_CHECK;
+[[nodiscard]] struct inspection *inspection_run(const struct server_options *options);
 /* Frees the inspection, and closes the descriptors and frees the record that are still in it. */
 void inspection_free(struct inspection *inspection);
 
 /* Checks that a directory without a record is fit to become a disk. inspection_run() has done that,
  * unless the directory is `missing`. */
-bool inspection_check_new(const struct inspected *dir) MUST_CHECK;
+[[nodiscard]] bool inspection_check_new(const struct inspected *dir);
 /* Returns whether a directory still counts as empty if it has an entry with this name. */
-bool inspection_ignores(const char *name) MUST_CHECK;
+[[nodiscard]] bool inspection_ignores(const char *name);
 /* Opens and locks a directory that exists. Returns -1 after printing an error. */
-int inspection_open(const char *path) MUST_CHECK;
+[[nodiscard]] int inspection_open(const char *path);
 /* Returns whether one of the paths that the user typed in `list` is the absolute path `path`. */
-bool inspection_is_listed(const struct option_list *list, const char *path) MUST_CHECK;
+[[nodiscard]] bool inspection_is_listed(const struct option_list *list, const char *path);

@@ -9,7 +9,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/format/erasure/fragment.h"
 #include "common/format/placement/placement.h"
@@ -135,8 +134,8 @@ struct membership {
 
 /* Parses a record, and copies the ID of the directory that holds it to `self`, unless that is NULL.
  * Returns NULL, and sets `*why`, if the text is not a valid record. */
-struct membership *membership_parse(const char *text, size_t len, char self[IDENTITY_SIZE + 1],
-                                    const char **why) MUST_CHECK;
+[[nodiscard]] struct membership *membership_parse(const char *text, size_t len,
+                                                  char self[IDENTITY_SIZE + 1], const char **why);
 /* Appends the record for the directory whose ID is `self`. */
 void membership_format(const struct membership *membership, const char *self, struct buf *out);
 void membership_free(struct membership *membership); /* Accepts NULL. */
@@ -148,10 +147,10 @@ void own_setting_edit(struct own_setting *own, enum edit_kind kind, uint64_t tim
 
 /* Adds a volume, or updates the one with this name, and returns its entry. Returns NULL if the name
  * or the address is invalid. */
-struct member_volume *member_volumes_add(struct member_volumes *list, const char *name,
-                                         const char *address, bool lost) MUST_CHECK;
+[[nodiscard]] struct member_volume *
+member_volumes_add(struct member_volumes *list, const char *name, const char *address, bool lost);
 /* Adds the volumes of a JSON array, in the form that records and tokens use. */
-bool member_volumes_parse(struct member_volumes *list, const struct json *array) MUST_CHECK;
+[[nodiscard]] bool member_volumes_parse(struct member_volumes *list, const struct json *array);
 /* Adds the member "volumes" to the open JSON object. */
 void member_volumes_format(const struct member_volumes *list, struct buf *out);
 /* Finds a volume by its name or, failing that, by its address. Returns NULL if there is none. */

@@ -1,13 +1,11 @@
 /* Keeps a store out of /tmp and /var/tmp if systemd deletes those at every stop (PrivateTmp=). */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct membership;
 
 /* Prints an error and returns false if a new disk or a new secrets directory is there. A directory
  * that the store already has gets a warning. */
-bool private_tmp_check(const struct membership *members) MUST_CHECK;
+[[nodiscard]] bool private_tmp_check(const struct membership *members);
 
 /* These print that error and that warning. */
 void private_tmp_refuse(const char *path);

@@ -8,8 +8,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "common/base/attr.h"
-
 /* A zeroed struct is a probe that is not running. */
 struct probe {
     pid_t pid;
@@ -23,9 +21,9 @@ struct probe {
 void probe_start(struct probe *probe, const char *path);
 /* Returns whether there is a result, without blocking. A probe that has timed out keeps running,
  * and gets another result if the disk responds after all. */
-bool probe_poll(struct probe *probe) MUST_CHECK;
+[[nodiscard]] bool probe_poll(struct probe *probe);
 /* Blocks until there is a result, and then cancels the probe. */
 void probe_await(struct probe *probe);
 void probe_cancel(struct probe *probe);
 /* Returns whether the result blames the disk, and not the path or its permissions. */
-bool probe_is_disk_failure(int error) MUST_CHECK;
+[[nodiscard]] bool probe_is_disk_failure(int error);

@@ -5,13 +5,12 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* Returns false, after printing an error, if this start would create a second store. */
-bool state_file_check(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool state_file_check(const struct machine *machine);
 /* Returns whether the file is missing although it could be created, as after a reinstallation. */
-bool state_file_is_lost(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool state_file_is_lost(const struct machine *machine);
 /* Creates the file, except in a setup for an existing store. A failure is printed, but does not
  * keep the store from running. */
 void state_file_create(const struct machine *machine);

@@ -1,7 +1,6 @@
 /* Finds etcd on this machine, and builds its certificates and its command line. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/processes/child.h"
 
@@ -15,8 +14,8 @@ void etcd_program_clear_environment(void);
 void etcd_program_examine(struct machine *machine);
 /* Returns true if etcd has no data yet, and its disk has less than ETCD_SPACE_MIB free. */
 enum { ETCD_SPACE_MIB = 256 };
-bool etcd_program_lacks_space(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool etcd_program_lacks_space(const struct machine *machine);
 /* Writes the certificates for etcd and its clients, once per run, and sets their paths. */
-bool etcd_program_certify(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool etcd_program_certify(struct machine *machine);
 /* Builds the command line for the seat in the record. */
 void etcd_program_command(const struct machine *machine, struct child *child);

@@ -7,18 +7,17 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* Returns whether the seat in the record is the one that the roster gives this machine, and etcd
  * can be started for it. */
-bool etcd_seat_is_valid(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool etcd_seat_is_valid(const struct machine *machine);
 /* Takes one step towards a valid seat, and returns true once the record has one.
  * The caller saves the record before it starts etcd. */
-bool etcd_seat_acquire(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool etcd_seat_acquire(struct machine *machine);
 /* Returns whether the members on the other two machines have a quorum without this one. */
-bool etcd_seat_can_be_replaced(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool etcd_seat_can_be_replaced(struct machine *machine);
 /* Returns whether all three members respond and have a quorum. Otherwise it appends the reason,
  * and advice, to `why`. */
-bool etcd_seat_all_healthy(struct machine *machine, const struct roster *roster,
-                           struct buf *why) MUST_CHECK;
+[[nodiscard]] bool etcd_seat_all_healthy(struct machine *machine, const struct roster *roster,
+                                         struct buf *why);

@@ -183,7 +183,7 @@ static void announce(const struct membership *members, enum roster_mode before)
         say("The store has no failover any more. Only %s serves clients.\n", founder->address);
     else if (roster->mode == ROSTER_SINGLE && roster->failure[0])
         output_error("the store has no failover yet, because %s", roster->failure);
-    (void)!output_flush();
+    (void)output_flush();
 }
 
 /* Acts once on each new roster. It reports a change of mode, chooses the master, and updates the

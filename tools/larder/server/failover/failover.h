@@ -3,7 +3,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/server/failover/announcer.h"
 #include "tools/larder/server/failover/planner.h"
 #include "tools/larder/server/failover/returning.h"
@@ -30,10 +29,10 @@ struct failover {
 
 /* Follows the roster, adds this machine's entry to it, and makes the programs match. Returns true
  * if the master is starting, so that `seen` is out of date. */
-bool failover_check(struct failover *failover, const struct observation *seen) MUST_CHECK;
+[[nodiscard]] bool failover_check(struct failover *failover, const struct observation *seen);
 
 /* Makes the programs match the roster, like services_apply(), and notes the master's settings. */
 bool failover_apply(struct failover *failover);
 /* Returns whether every master that serves clients has restarted with the roster's settings. The
  * machines of another release do not count. */
-bool failover_masters_have_settings(const struct failover *failover) MUST_CHECK;
+[[nodiscard]] bool failover_masters_have_settings(const struct failover *failover);

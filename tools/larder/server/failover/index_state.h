@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* The values are bits, so that the table can name sets of them. */
@@ -27,9 +26,9 @@ enum index_state {
 };
 
 /* Every record has a state, whatever its members are. */
-enum index_state index_state_of(const struct membership *members) MUST_CHECK;
+[[nodiscard]] enum index_state index_state_of(const struct membership *members);
 /* Returns whether the record has a roster, and assigns the index to that roster's log. */
-bool index_state_is_in_log(const struct membership *members) MUST_CHECK;
+[[nodiscard]] bool index_state_is_in_log(const struct membership *members);
 
 /* Gives up the index and the seat in etcd. A sole master must then rebuild its index, and any other
  * machine fetches a new one when it needs it. */

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 struct store_status;
@@ -21,16 +20,17 @@ struct planner {
 
 /* In these functions, `status` is the /admin/status of this machine's master, or NULL. */
 
-bool planner_is_leader(const struct machine *machine, const struct store_status *status) MUST_CHECK;
+[[nodiscard]] bool planner_is_leader(const struct machine *machine,
+                                     const struct store_status *status);
 /* Makes at most one decision, by changing `next`. The record's list of volumes must be fresh. */
 void planner_decide(struct planner *planner, struct machine *machine,
                     const struct store_status *status, struct roster *next);
 /* Returns true if this machine is the founder of a cluster that dissolves, and no other master can
  * become the leader any more. */
-bool planner_may_go_alone(const struct machine *machine,
-                          const struct store_status *status) MUST_CHECK;
+[[nodiscard]] bool planner_may_go_alone(const struct machine *machine,
+                                        const struct store_status *status);
 /* Returns true if a cluster is about to be formed, or is being formed. */
-bool planner_expects_cluster(const struct membership *members) MUST_CHECK;
+[[nodiscard]] bool planner_expects_cluster(const struct membership *members);
 /* Returns whether the store has none of the machine's volumes any more. */
-bool planner_is_gone(const struct membership *members,
-                     const struct roster_machine *machine) MUST_CHECK;
+[[nodiscard]] bool planner_is_gone(const struct membership *members,
+                                   const struct roster_machine *machine);

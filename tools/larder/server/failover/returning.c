@@ -87,7 +87,7 @@ static void replace_volume(struct returning *returning, struct disk *disk, bool 
                      disk->path, cause, strerror(errno), disk->path);
     }
 
-    (void)!services_start_volume(services, disk);
+    (void)services_start_volume(services, disk);
 }
 
 void returning_give_way(struct returning *returning)
@@ -105,7 +105,7 @@ void returning_give_way(struct returning *returning)
 
     machine->absence = ABSENCE_NONE;
     returning->awaits_judgment = true;
-    (void)!files_write(directories_home(machine), RETURNING_FILE, &(struct buf){}, FILE_PUBLIC);
+    (void)files_write(directories_home(machine), RETURNING_FILE, &(struct buf){}, FILE_PUBLIC);
     role_choose_master(machine, false);
     directories_save(machine);
 }

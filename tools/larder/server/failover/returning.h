@@ -15,7 +15,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/server/processes/services.h"
 
 #define RETURNING_FILE   "rejoining"
@@ -41,7 +40,7 @@ struct returning {
 };
 
 /* Returns true if a roster has been announced since the last returning_listen(). It is cheap. */
-bool returning_has_news(const struct returning *returning) MUST_CHECK;
+[[nodiscard]] bool returning_has_news(const struct returning *returning);
 /* Adopts an announced roster that is newer than the record's, and calls returning_give_way(). */
 void returning_listen(struct returning *returning);
 /* Does step 2 and begins step 3, if a roster from any source has called for that. */

@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 enum role {
@@ -16,9 +15,9 @@ enum role {
 /* Returns the disk with the index and DIR/security if it is missing, and otherwise NULL. The
  * machine then runs only volume servers, whatever the roster says. */
 const struct disk *role_missing_home(const struct membership *members);
-enum role role_of(const struct membership *members) MUST_CHECK;
+[[nodiscard]] enum role role_of(const struct membership *members);
 /* Returns the roster's `log` if this machine runs a master of a cluster, and otherwise 0. */
-uint64_t role_cluster_log(const struct membership *members) MUST_CHECK;
+[[nodiscard]] uint64_t role_cluster_log(const struct membership *members);
 
 /* Returns the address of the master of the roster's `i`th machine, or NULL if that is this machine
  * or runs none. */

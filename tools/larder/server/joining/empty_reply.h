@@ -5,13 +5,11 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct empty_reply;
 
 /* `value` is that of the header, and must outlive the server. With `tls`, the process must have a
  * certificate. On failure, it prints an error and returns NULL. */
-struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tls,
-                                      const char *value) MUST_CHECK;
+[[nodiscard]] struct empty_reply *empty_reply_start(const char *listen, unsigned port, bool tls,
+                                                    const char *value);
 /* Closes the port. Accepts NULL. */
 void empty_reply_stop(struct empty_reply *reply);

@@ -472,7 +472,7 @@ static enum founding_end await_peers(struct search *search)
             has_said = true;
             say("This machine has no store yet. It joins that of another machine in --machines, or "
                 "waits until all have responded that they have none.\n");
-            (void)!output_flush();
+            (void)output_flush();
             notify_manager("READY=1");
         }
 

@@ -14,7 +14,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 enum founding_end {
@@ -26,15 +25,15 @@ enum founding_end {
 };
 
 /* Waits without a deadline, and writes nothing. The record must have the settings already. */
-enum founding_end founding_decide(struct machine *machine) MUST_CHECK;
+[[nodiscard]] enum founding_end founding_decide(struct machine *machine);
 /* Returns whether this is a machine that joins while --machines is still creating the store. */
-bool founding_is_cofounder(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool founding_is_cofounder(const struct machine *machine);
 /* Sets `machine->token` for the store that has this roster, which it takes over. */
-bool founding_make_token(struct machine *machine, struct roster *roster) MUST_CHECK;
+[[nodiscard]] bool founding_make_token(struct machine *machine, struct roster *roster);
 /* Asks each peer once, and sets `machine->token` for the first store that lists this machine. It
  * prints nothing if there is no such store. The record must have the settings already. */
-bool founding_fetch_token(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool founding_fetch_token(struct machine *machine);
 /* Warns if --machines is too short for the store, or the store's CA was not derived. */
 void founding_warn(const struct machine *machine);
 /* Replaces `machine->token` with just the cluster secret in --secret, and its derived CA. */
-bool founding_derive_secrets(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool founding_derive_secrets(struct machine *machine);

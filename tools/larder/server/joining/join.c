@@ -58,7 +58,7 @@ static void adopt_volumes(struct machine *machine, const char *lost_host)
 
         bool is_lost = lost_host && (volume->lost || address_hosts_equal(host, lost_host));
         /* This cannot fail, because the token's name and address have been checked. */
-        (void)!member_volumes_add(volumes, volume->name, volume->address, is_lost);
+        (void)member_volumes_add(volumes, volume->name, volume->address, is_lost);
     }
 }
 
@@ -198,7 +198,7 @@ bool join_load_token(struct machine *machine)
     if (!token->store[0] && !read_stored_token(machine))
         return false;
 
-    (void)!certificates_renew_ca(&token->ca, &token->ca_key);
+    (void)certificates_renew_ca(&token->ca, &token->ca_key);
     if (machine->is_new && !start_record(machine))
         return false;
 
@@ -228,7 +228,7 @@ bool join_load_token(struct machine *machine)
 
 static void probe_master(struct machine *machine, const char *address)
 {
-    (void)!master_client_send(machine, address, "GET", ROUTE_HEALTH, NULL, PROBE_MS);
+    (void)master_client_send(machine, address, "GET", ROUTE_HEALTH, NULL, PROBE_MS);
 }
 
 /* The first machine has not loaded its secrets yet, so it trusts the CA in its stored token. */

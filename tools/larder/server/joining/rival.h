@@ -5,12 +5,11 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/processes/processes.h"
 
 /* Returns true if a rival responds, and no other master of this store does. It sends requests only
  * if the machine has met another store's roster since the last call that returned false. */
-bool rival_is_running(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool rival_is_running(struct machine *machine);
 /* Prints an error, and waits without a deadline until the rival has stopped or a master of this
  * store responds. No process may be running. Returns false if processes_wait() does. */
-bool rival_await_end(struct machine *machine, struct processes *processes) MUST_CHECK;
+[[nodiscard]] bool rival_await_end(struct machine *machine, struct processes *processes);

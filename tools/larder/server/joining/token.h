@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 #include "tools/larder/server/disks/membership.h"
 
@@ -28,16 +27,16 @@ struct token {
 
 /* Parses a token into a zeroed struct. Returns NULL on success, and otherwise the reason. Call
  * token_free() in both cases. */
-const char *token_parse(struct token *token, const char *text, size_t len) MUST_CHECK;
+[[nodiscard]] const char *token_parse(struct token *token, const char *text, size_t len);
 /* Prints an error and returns false if the command line contains a token. Call it before the
  * options are parsed, because the shell may have split the token into words that errors repeat. */
-bool token_check_arguments(int argc, char *const *argv) MUST_CHECK;
+[[nodiscard]] bool token_check_arguments(int argc, char *const *argv);
 /* Reads and parses the file. On failure, it prints an error and returns false. */
-bool token_read(struct token *token, const char *path) MUST_CHECK;
+[[nodiscard]] bool token_read(struct token *token, const char *path);
 /* Works like token_read(), but prints nothing. */
-bool token_try_read(struct token *token, const char *path) MUST_CHECK;
+[[nodiscard]] bool token_try_read(struct token *token, const char *path);
 /* Returns whether the list has the token's cluster secret or CA. */
-bool token_is_revoked(const struct token *token, const struct revocations *list) MUST_CHECK;
-bool token_file_is_revoked(const char *path, const struct revocations *list) MUST_CHECK;
+[[nodiscard]] bool token_is_revoked(const struct token *token, const struct revocations *list);
+[[nodiscard]] bool token_file_is_revoked(const char *path, const struct revocations *list);
 void token_format(const struct token *token, struct buf *out);
 void token_free(struct token *token); /* Leaves a zeroed struct. */

@@ -1,14 +1,13 @@
 /* Chooses where the servers listen, and the address at which others reach them. */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* Sets `listen`, `own`, `master` and `is_exposed` in the machine, and `host` in its record. */
-bool addresses_choose(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool addresses_choose(struct machine *machine);
 /* Checks that the ports of all programs are free and differ from each other. For programs that the
  * machine does not need to run, it notes the reason in `no_master` or `no_etcd` instead. */
-bool addresses_check_ports(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool addresses_check_ports(struct machine *machine);
 
 unsigned addresses_port(const struct machine *machine, const struct disk *disk);
 /* Writes the address of the disk's volume server, as HOST:PORT. */

@@ -8,7 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 struct json;
@@ -17,33 +16,34 @@ enum { MASTER_GET_MS = 2000 }; /* The usual timeout of a GET. */
 
 /* Prepares the client with the cluster secret and the CA certificates in the machine's token. Call
  * it again if the certificates change. On failure, it prints an error and returns false. */
-bool master_client_open(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool master_client_open(struct machine *machine);
 /* Prepares the client for requests that need no cluster secret. `ca` may be empty. */
-bool master_client_open_without_secret(struct machine *machine, const struct buf *ca) MUST_CHECK;
+[[nodiscard]] bool master_client_open_without_secret(struct machine *machine, const struct buf *ca);
 /* Gives the process a certificate and its private key, until the next master_client_open(). */
-bool master_client_load_certificate(const struct buf *pem) MUST_CHECK;
+[[nodiscard]] bool master_client_load_certificate(const struct buf *pem);
 void master_client_close(struct machine *machine);
 
 /* Sends a request to the master at `address`, with `text` as its body, or with none if that is
  * NULL. It follows a redirect to the leader. Returns the HTTP status, or 0 if there is no
  * response. */
-int master_client_send(struct machine *machine, const char *address, const char *method,
-                       const char *path, const char *text, unsigned timeout_ms) MUST_CHECK;
+[[nodiscard]] int master_client_send(struct machine *machine, const char *address,
+                                     const char *method, const char *path, const char *text,
+                                     unsigned timeout_ms);
 /* Returns the body of the last response. It is valid until the next request. */
 const char *master_client_body(const struct machine *machine, size_t *len);
 
 /* Returns the JSON response to a GET, or NULL. The caller calls json_free(). */
-struct json *master_client_get_from(struct machine *machine, const char *address, const char *path,
-                                    unsigned timeout_ms) MUST_CHECK;
+[[nodiscard]] struct json *master_client_get_from(struct machine *machine, const char *address,
+                                                  const char *path, unsigned timeout_ms);
 
 /* The next three functions send their request to `machine->master`. */
 
 /* Works like master_client_get_from(). */
-struct json *master_client_get(struct machine *machine, const char *path) MUST_CHECK;
+[[nodiscard]] struct json *master_client_get(struct machine *machine, const char *path);
 /* Returns whether the master responds at once that it is idle (common/base/idle.h). */
-bool master_client_is_idle(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool master_client_is_idle(struct machine *machine);
 /* Sends a POST with `text` as its body, or with none if that is NULL. Returns whether the status
  * was 2xx. */
-bool master_client_post(struct machine *machine, const char *path, const char *text) MUST_CHECK;
+[[nodiscard]] bool master_client_post(struct machine *machine, const char *path, const char *text);
 /* Returns the reason why the last request failed. It is valid until the next call. */
 const char *master_client_why(const struct machine *machine);

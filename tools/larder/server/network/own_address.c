@@ -289,7 +289,7 @@ bool own_address_has_changed(const struct machine *machine)
         return false;
 
     say("\nThis machine restarts to use the address %s instead of %s.\n", host, members->host);
-    (void)!output_flush();
+    (void)output_flush();
     return true;
 }
 

@@ -4,16 +4,15 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* Returns whether --advertise decides the host. It needs `machine->listen`. */
-bool own_address_is_given(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool own_address_is_given(const struct machine *machine);
 /* Chooses the host for this start, and says if it has changed. If a machine that has run before
  * cannot start without its network, this waits some seconds for it. */
-bool own_address_choose(const struct machine *machine, char host[NETWORK_HOST_SIZE]) MUST_CHECK;
+[[nodiscard]] bool own_address_choose(const struct machine *machine, char host[NETWORK_HOST_SIZE]);
 /* Call this regularly while the machine runs. Returns true, after saying why, if the machine must
  * start again to use another address. */
-bool own_address_has_changed(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool own_address_has_changed(const struct machine *machine);
 /* Prints advice to standard output if the store has yet to accept the machine's new address. */
 void own_address_advise(const struct machine *machine);

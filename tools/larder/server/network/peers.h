@@ -3,7 +3,6 @@
 
 #include <stddef.h>
 
-#include "common/base/attr.h"
 #include "common/base/options/options.h"
 #include "common/format/placement/placement.h"
 #include "tools/larder/server/network/network.h"
@@ -23,8 +22,8 @@ struct peers {
 };
 
 /* `port` is that of a name without one. On failure, it prints an error and returns false. */
-bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned port) MUST_CHECK;
+[[nodiscard]] bool peers_parse(struct peers *peers, const struct option_list *typed, unsigned port);
 /* Finds this machine, which has `port`. `advertise` and `listen` are those options, or "".
  * Returns NULL if it is not listed. It may block while names are resolved. */
-const struct peer *peers_find_self(const struct peers *peers, unsigned port, const char *advertise,
-                                   const char *listen) MUST_CHECK;
+[[nodiscard]] const struct peer *peers_find_self(const struct peers *peers, unsigned port,
+                                                 const char *advertise, const char *listen);

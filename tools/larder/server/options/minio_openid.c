@@ -249,7 +249,7 @@ static void digest_issuer(const struct minio_openid *openid, size_t provider,
 {
     const char *url = value_of(openid, provider, "CONFIG_URL");
     unsigned char digest[SHA256_SIZE] = {};
-    (void)!crypto_digest(CRYPTO_SHA256, url, oidc_issuer_length(url), digest);
+    (void)crypto_digest(CRYPTO_SHA256, url, oidc_issuer_length(url), digest);
     hex_encode(hex, digest, IDENTITY_SIZE / 2);
 }
 

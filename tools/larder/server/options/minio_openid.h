@@ -28,7 +28,7 @@ struct minio_openid {
 void minio_openid_take(struct minio_openid *openid, const struct oidc_options *typed);
 /* Returns whether the variables apply, and if so sets their options in `machine->sso`. It warns
  * about each variable that has no effect. */
-bool minio_openid_apply(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool minio_openid_apply(struct machine *machine);
 /* Tells the operator what the variables that apply have set up. */
 void minio_openid_report(const struct machine *machine);
 void minio_openid_free(struct minio_openid *openid);

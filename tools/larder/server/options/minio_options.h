@@ -8,8 +8,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
-
 struct machine;
 
 /* Call this after own_files_read() and root_key_choose(). It warns about whatever it does not

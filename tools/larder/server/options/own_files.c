@@ -57,7 +57,7 @@ static bool read_file(const char *path, enum recipient to, struct given **lines)
     for (size_t i = 0; i < DERIVED && derived[to][i]; i++)
         specs[program.count++] = (struct option_spec){derived[to][i], .kind = OPTION_TEXT};
     const struct option_trace trace = {.note = given_note, .arg = (void *)lines};
-    (void)!options_trace_subset(&program, buf_text(&text), text.len, path, &trace);
+    (void)options_trace_subset(&program, buf_text(&text), text.len, path, &trace);
 
     for (size_t i = 0; i < DERIVED && derived[to][i]; i++)
         given_warn_ignored(

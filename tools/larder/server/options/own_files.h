@@ -7,4 +7,4 @@
 /* Sets `master_lines`, `volume_lines` and `has_master_pipe`. It fails only if --master-config
  * cannot be read, or for a mistake in a line that `larder server` acts on itself. It leaves other
  * mistakes to the servers. */
-bool own_files_read(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool own_files_read(struct machine *machine);

@@ -24,10 +24,10 @@ struct sso_options {
 /* Returns the row of OIDC_OPTION_SPECS that has this name, with its target in `oidc`. */
 struct option_spec sso_options_find(struct oidc_options *oidc, const char *name);
 /* Chooses and checks the options, and sets `machine->sso`. Call it after security_decide(). */
-bool sso_options_choose(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool sso_options_choose(struct machine *machine);
 /* Only checks the options in the text of a configuration file, and prints any error. */
-bool sso_options_check_lines(const struct buf *text, const char *path) MUST_CHECK;
+[[nodiscard]] bool sso_options_check_lines(const struct buf *text, const char *path);
 /* Writes or deletes DIR/minio-client-secret. */
-bool sso_options_prepare(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool sso_options_prepare(const struct machine *machine);
 /* Appends the value that `machine->sso` has for an option, if that is neither empty nor off. */
 void sso_options_format(const struct machine *machine, const char *name, struct buf *value);

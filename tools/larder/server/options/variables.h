@@ -4,7 +4,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/options/options.h"
 
 struct machine;
@@ -31,11 +30,11 @@ extern const char *const variable_names[VARIABLES];
 void variables_take(struct server_options *options);
 /* Checks larder's own variables for settings, and adds them to `machine->variables`. For MinIO's,
  * see minio_options.h. */
-bool variables_apply(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool variables_apply(struct machine *machine);
 /* Names every MINIO_ variable that is still in the environment in a warning, and removes it. Call
  * this after variables_take(), webhook_file_choose() and minio_openid_take() have taken theirs. */
 void variables_drop_unused(void);
 void variables_free(struct server_options *options);
 
 /* Parses "on", "off" and their synonyms. Returns OPTION_UNSET for NULL and for any other value. */
-enum option_switch variables_switch(const char *value) MUST_CHECK;
+[[nodiscard]] enum option_switch variables_switch(const char *value);

@@ -40,7 +40,7 @@ static void copy_config(const struct disk *from, const struct disk *to)
 {
     SCOPED_BUF text = {};
     if (files_read(from, CONFIG, &text))
-        (void)!files_write(to, CONFIG, &text, FILE_PRIVATE);
+        (void)files_write(to, CONFIG, &text, FILE_PRIVATE);
 }
 
 /* Fetches the configuration after the home disk or --secrets-dir has changed. */
@@ -83,7 +83,7 @@ static void catch_up(const struct machine *machine)
             copy_config(other, home);
         else
             (void)unlinkat(home->fd, CONFIG, 0);
-        (void)!files_write(home, CONFIG_LOCK, &(struct buf){}, FILE_PRIVATE);
+        (void)files_write(home, CONFIG_LOCK, &(struct buf){}, FILE_PRIVATE);
     }
 }
 
@@ -106,7 +106,7 @@ static void start(const struct machine *machine, struct process *process)
     child_add(&process->child, "offsite");
     child_add(&process->child, "run");
     child_add(&process->child, "--supervised=%s/" BACKUP_JOB_FOLDER, secrets_home(machine)->path);
-    (void)!processes_start(process);
+    (void)processes_start(process);
 }
 
 /* Puts the configuration where it belongs, and says whether there is one. A disk that fails says

@@ -40,7 +40,7 @@ void child_add(struct child *child, const char *format, ...) PRINTF_LIKE(2, 3);
 
 /* Starts the child. On failure, it prints an error and returns false. The kernel kills the child if
  * this process dies. */
-bool child_start(struct child *child) MUST_CHECK;
+[[nodiscard]] bool child_start(struct child *child);
 /* Runs the child for up to `ms` milliseconds, and kills it if it is still running. Returns the
  * beginning of its output, or "" if it could not be started. The text is in `child->line`, so it is
  * valid only until the child is started again or freed. */
@@ -53,9 +53,9 @@ bool child_relay_output(struct child *child);
 /* Copies the output likewise. Returns true if the child has just exited. */
 bool child_poll(struct child *child);
 /* Returns whether the last run ended with exit status `code`. */
-bool child_exited_with(const struct child *child, int code) MUST_CHECK;
+[[nodiscard]] bool child_exited_with(const struct child *child, int code);
 /* Returns whether a signal ended the last run. */
-bool child_was_killed(const struct child *child) MUST_CHECK;
+[[nodiscard]] bool child_was_killed(const struct child *child);
 /* Describes how the last run ended, as in "exited with status 1". The text is valid until the next
  * call. */
 const char *child_describe_exit(const struct child *child);

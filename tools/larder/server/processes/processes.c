@@ -234,7 +234,7 @@ static bool signal_and_wait(struct processes *processes, size_t first, size_t en
         while (processes->list[i].child.pid) {
             if (loop_now_ms() >= until_ms || (number == SIGTERM && processes->stops > 1))
                 return false;
-            (void)!processes_wait(processes, STOP_POLL_MS);
+            (void)processes_wait(processes, STOP_POLL_MS);
         }
     return true;
 }

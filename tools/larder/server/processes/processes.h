@@ -8,7 +8,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/processes/child.h"
 
@@ -52,17 +51,17 @@ struct processes {
 };
 
 /* Blocks the signals, and returns NULL after printing an error if that fails. */
-struct processes *processes_new(void) MUST_CHECK;
+[[nodiscard]] struct processes *processes_new(void);
 /* Stops all processes: the master first, because it needs the others to finish its requests. */
 void processes_stop(struct processes *processes);
 /* Stops one process, if it is running, and waits for that. Returns false if it does not exit. */
-bool processes_stop_one(struct processes *processes, size_t position) MUST_CHECK;
+[[nodiscard]] bool processes_stop_one(struct processes *processes, size_t position);
 void processes_free(struct processes *processes);
 
 /* Starts a process whose command line has been set, and keeps it running. */
-bool processes_start(struct process *process) MUST_CHECK;
+[[nodiscard]] bool processes_start(struct process *process);
 /* Stops a process, so that it starts again with the command line that it has now. */
 void processes_restart(struct process *process);
 /* Waits up to `ms` milliseconds for output, a signal or an exit, and handles it. Returns false if a
  * stop was requested, a process has failed, or the home directory is covered. */
-bool processes_wait(struct processes *processes, unsigned ms) MUST_CHECK;
+[[nodiscard]] bool processes_wait(struct processes *processes, unsigned ms);

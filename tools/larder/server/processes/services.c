@@ -67,7 +67,7 @@ static void stop_unused_volumes(struct services *services)
     for (size_t i = 0; i < members->disk_count; i++)
         if (!directories_uses(&members->disks[i]) &&
             process_at(services, PROCESS_VOLUMES + i)->wanted)
-            (void)!processes_stop_one(services->processes, PROCESS_VOLUMES + i);
+            (void)processes_stop_one(services->processes, PROCESS_VOLUMES + i);
 }
 
 /* Restarts the volume servers if they do not know the present master. A volume server needs to know
@@ -83,7 +83,7 @@ static void keep_volumes(struct services *services)
 
     for (size_t i = 0; i < members->disk_count; i++)
         if (directories_uses(&members->disks[i]))
-            (void)!services_start_volume(services, &members->disks[i]);
+            (void)services_start_volume(services, &members->disks[i]);
 }
 
 /* --- etcd --- */
@@ -180,7 +180,7 @@ static void keep_etcd(struct services *services)
     set_needs(services, PROCESS_ETCD, members->seat.has_begun ? ETCD_EVIDENCE : RECORD_FILE);
     process->is_optional = true;
     if (!process->wanted)
-        (void)!processes_start(process);
+        (void)processes_start(process);
 }
 
 /* --- The master and the console --- */
@@ -291,7 +291,7 @@ static void keep_console(struct services *services)
     if (process->wanted)
         processes_restart(process);
     else
-        (void)!processes_start(process);
+        (void)processes_start(process);
 }
 
 bool services_apply(struct services *services)
@@ -300,8 +300,8 @@ bool services_apply(struct services *services)
     bool has_master = role_of(machine->members) != ROLE_VOLUMES;
     role_choose_master(machine, false);
     if (!has_master) {
-        (void)!processes_stop_one(services->processes, PROCESS_CONSOLE);
-        (void)!processes_stop_one(services->processes, PROCESS_MASTER);
+        (void)processes_stop_one(services->processes, PROCESS_CONSOLE);
+        (void)processes_stop_one(services->processes, PROCESS_MASTER);
     }
 
     if (!role_missing_home(machine->members))

@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 #include "tools/larder/server/processes/processes.h"
 
@@ -25,7 +24,7 @@ struct services {
 };
 
 /* Starts the volume server of a disk. */
-bool services_start_volume(struct services *services, const struct disk *disk) MUST_CHECK;
+[[nodiscard]] bool services_start_volume(struct services *services, const struct disk *disk);
 /* Makes the other programs match the roster. It returns true if it has started the master, or is
  * restarting it. A program that cannot be started is tried again later. */
 bool services_apply(struct services *services);

@@ -61,7 +61,7 @@ static void forget_secret(const struct machine *machine)
 {
     const struct disk *home = secrets_home(machine);
     if (files_exist(home, PREVIOUS_SECRET))
-        (void)!files_write(home, PREVIOUS_SECRET, &machine->token.secret, FILE_PRIVATE);
+        (void)files_write(home, PREVIOUS_SECRET, &machine->token.secret, FILE_PRIVATE);
 }
 
 void access_keys_find_previous_secret(const struct machine *machine, struct buf *path)

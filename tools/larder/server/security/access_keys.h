@@ -7,7 +7,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 #define PREVIOUS_SECRET "security/previous-secret"
@@ -28,11 +27,11 @@ struct access_keys {
 };
 
 /* Returns whether the machine's file is the operator's own, instead of the mirror. */
-bool access_keys_are_imported(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool access_keys_are_imported(const struct machine *machine);
 
 /* If the cluster secret differs from `last`, that of the last start, this keeps the old one until
  * the access keys have been encrypted again. Call it before the token is written. */
-bool access_keys_keep_secret(const struct machine *machine, const struct buf *last) MUST_CHECK;
+[[nodiscard]] bool access_keys_keep_secret(const struct machine *machine, const struct buf *last);
 /* Reads that old secret into an empty buffer, which stays empty if there is none. */
 void access_keys_read_previous_secret(const struct machine *machine, struct buf *secret);
 /* Appends the path of that secret's file, if there is one. */
@@ -45,5 +44,6 @@ void access_keys_sync(struct machine *machine);
 /* Merges `accounts` into the store as if it were a mirror, and replaces it with the result. An
  * empty text just fetches the accounts. It fails until access_keys_sync() has succeeded, so that
  * the machine's file cannot undo the change. On failure, it only appends the reason to `why`. */
-bool access_keys_merge(struct machine *machine, struct buf *accounts, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool access_keys_merge(struct machine *machine, struct buf *accounts,
+                                     struct buf *why);
 void access_keys_free(struct access_keys *keys);

@@ -86,6 +86,6 @@ void client_conf_write(const struct machine *machine)
         add_accounts(machine, &text);
         buf_addf(&text, "offsite = \"%s/" BACKUP_JOB_FOLDER "\"\n", secrets_home(machine)->path);
 
-        (void)!files_write(disk, "client.conf", &text, FILE_PUBLIC);
+        (void)files_write(disk, "client.conf", &text, FILE_PUBLIC);
     }
 }

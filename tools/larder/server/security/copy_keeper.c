@@ -68,7 +68,7 @@ static void find_root_key(struct machine *machine)
 
     if (read_accounts(machine, &accounts)) {
         keeper->revision = accounts_revision(machine);
-        (void)!root_key_find(&accounts, given->name, &keeper->root_user, &keeper->root_password);
+        (void)root_key_find(&accounts, given->name, &keeper->root_user, &keeper->root_password);
     } else if (given->name && !machine->access_keys.has_synced) {
         buf_clear(&keeper->root_user);
         buf_adds(&keeper->root_user, given->name);

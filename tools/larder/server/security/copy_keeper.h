@@ -8,7 +8,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct machine;
@@ -33,7 +32,7 @@ struct copy_facts {
 };
 
 /* A copy begins with a change by the operator, or when the other machines are gone. */
-bool copy_keeper_is_wanted(const struct copy_facts *facts) MUST_CHECK;
+[[nodiscard]] bool copy_keeper_is_wanted(const struct copy_facts *facts);
 
 /* Writes the copy to each disk that lacks the present cluster secret. Call it when the secrets are
  * ready, and before the record revokes their predecessors. A failure is printed. */

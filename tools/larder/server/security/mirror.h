@@ -30,12 +30,12 @@ struct mirror {
 
 /* Reads the file into `content`. A missing file counts as empty. Returns false if the file cannot
  * be read or is being written, which the master reports. */
-bool mirror_read(struct mirror *mirror) MUST_CHECK;
+[[nodiscard]] bool mirror_read(struct mirror *mirror);
 /* Sends `content` to the store, and appends the accounts that result, with their revision line, to
  * `stored`. It blocks, and does not touch the file. */
-bool mirror_merge(struct mirror *mirror, struct buf *stored) MUST_CHECK;
+[[nodiscard]] bool mirror_merge(struct mirror *mirror, struct buf *stored);
 /* Sends `content`, and blocks. Returns false unless the store has merged it, and a mirror has been
  * brought up to date. If the store refuses a part, this prints the names, and keeps a copy of the
  * mirror. */
-bool mirror_exchange(struct mirror *mirror) MUST_CHECK;
+[[nodiscard]] bool mirror_exchange(struct mirror *mirror);
 void mirror_free(struct mirror *mirror);

@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct child;
@@ -27,12 +26,12 @@ struct provisions {
 
 /* Checks the options, the variables and the bucket folders (bucket_folders.h). It writes
  * nothing. */
-bool provisions_choose(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool provisions_choose(struct machine *machine);
 /* Only checks a value of --buckets, which may be NULL. */
-bool provisions_check_buckets(const char *list) MUST_CHECK;
+[[nodiscard]] bool provisions_check_buckets(const char *list);
 /* Writes DIR/pending, or takes the buckets from it if this start was given none. It then
  * removes the bucket folders, so call it before anything else creates a folder. */
-bool provisions_prepare(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool provisions_prepare(struct machine *machine);
 /* Adds the master's option that delays its readiness. */
 void provisions_add_options(const struct machine *machine, struct child *child);
 /* Does some of the pending work, if the store accepts writes. Call it at every check. */

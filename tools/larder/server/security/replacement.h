@@ -4,10 +4,10 @@
 #include "tools/larder/server/machine.h"
 
 /* Refuses a cluster secret that is revoked, or too short for the CA that it asks for. */
-bool replacement_check_secret(const struct membership *members, const char *path,
-                              const struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool replacement_check_secret(const struct membership *members, const char *path,
+                                            const struct buf *secret);
 /* Deletes the files with revoked secrets, which a returning disk or a backup may have brought. */
-bool replacement_delete_revoked(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool replacement_delete_revoked(const struct machine *machine);
 /* If the cluster secret in `machine->token` asks for it, this puts the derived CA into that token,
  * and revokes what `last`, the token of the last start, had. It writes nothing. */
-bool replacement_apply(struct machine *machine, const struct token *last) MUST_CHECK;
+[[nodiscard]] bool replacement_apply(struct machine *machine, const struct token *last);

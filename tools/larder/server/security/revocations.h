@@ -9,7 +9,6 @@
 #pragma once
 
 #include "common/access/secret.h"
-#include "common/base/attr.h"
 
 #define SEE_LEAK "see larder-secrets(7), 'A disk, machine or token is lost'"
 
@@ -31,22 +30,23 @@ struct revocations {
  * encoding and white space do not matter, and an empty secret is never revoked. */
 
 enum ca_request { CA_KEPT, CA_REPLACED, CA_SECRET_TOO_SHORT };
-enum ca_request revocations_find_request(const struct buf *secret) MUST_CHECK;
+[[nodiscard]] enum ca_request revocations_find_request(const struct buf *secret);
 /* Returns false if the secret is empty. A fingerprint does not reveal the secret. */
-bool revocations_fingerprint(const struct buf *secret, char hex[FINGERPRINT_LENGTH + 1]) MUST_CHECK;
-bool revocations_are_same(const struct buf *secret, const struct buf *other) MUST_CHECK;
-bool revocations_have(const struct revocations *list, const struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool revocations_fingerprint(const struct buf *secret,
+                                           char hex[FINGERPRINT_LENGTH + 1]);
+[[nodiscard]] bool revocations_are_same(const struct buf *secret, const struct buf *other);
+[[nodiscard]] bool revocations_have(const struct revocations *list, const struct buf *secret);
 /* Returns whether `secret` is just the prefix, followed by `last` or by a revoked secret. */
-bool revocations_is_disguised(const struct revocations *list, const struct buf *secret,
-                              const struct buf *last) MUST_CHECK;
+[[nodiscard]] bool revocations_is_disguised(const struct revocations *list,
+                                            const struct buf *secret, const struct buf *last);
 /* Revokes `former`, unless it is the same as `present`. */
 void revocations_add(struct revocations *list, const struct buf *former, const struct buf *present);
 /* These work like the two above, for the first certificate in the PEM text. */
-bool revocations_have_ca(const struct revocations *list, const struct buf *ca) MUST_CHECK;
+[[nodiscard]] bool revocations_have_ca(const struct revocations *list, const struct buf *ca);
 void revocations_add_ca(struct revocations *list, const struct buf *former,
                         const struct buf *present);
 void revocations_merge(struct revocations *list, const struct revocations *other);
 
 /* These two handle the optional member "revoked" of a JSON object. */
-bool revocations_read(struct revocations *list, const struct json *object) MUST_CHECK;
+[[nodiscard]] bool revocations_read(struct revocations *list, const struct json *object);
 void revocations_format(const struct revocations *list, struct buf *out);

@@ -526,7 +526,7 @@ bool root_key_find(const struct buf *accounts, const char *name, struct buf *use
 {
     struct search search = {name, user, secret, false};
     SCOPED_BUF why = {};
-    (void)!credentials_scan_eager(accounts, MIRROR_NAME, search_account, &search, &why);
+    (void)credentials_scan_eager(accounts, MIRROR_NAME, search_account, &search, &why);
     return search.is_found;
 }
 

@@ -15,7 +15,6 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/base/buf.h"
 
 struct machine;
@@ -42,18 +41,18 @@ struct root_key {
 
 /* Chooses and checks the key, and notes in the record that the store needs credentials. It writes
  * nothing. */
-bool root_key_choose(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool root_key_choose(struct machine *machine);
 /* Puts the key into the machine's mirror, so that it applies from the master's first request. The
  * operator's own credentials file is left alone. */
-bool root_key_write(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool root_key_write(struct machine *machine);
 /* Makes sure that the running store has the key, which an outdated mirror cannot achieve, or warns
  * that it was revoked. On failure, it prints nothing, and appends the reason to `why`. */
-bool root_key_store(struct machine *machine, struct buf *why) MUST_CHECK;
+[[nodiscard]] bool root_key_store(struct machine *machine, struct buf *why);
 /* Returns whether the machine's last start had no root access key, or had another. */
-bool root_key_is_new(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool root_key_is_new(const struct machine *machine);
 /* Finds the account `name` in a credentials file, or the marked account if `name` is NULL, and
  * replaces the content of `user` and `secret`. If there is none, it only returns false. */
-bool root_key_find(const struct buf *accounts, const char *name, struct buf *user,
-                   struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool root_key_find(const struct buf *accounts, const char *name, struct buf *user,
+                                 struct buf *secret);
 /* Appends the password in a file, as --root-password-file reads it, or prints why it cannot. */
-bool root_key_read_password(const char *path, struct buf *password) MUST_CHECK;
+[[nodiscard]] bool root_key_read_password(const char *path, struct buf *password);

@@ -25,26 +25,26 @@ struct secrets_copy {
 /* Appends the content, before its encryption. */
 void secrets_copy_format(const struct secrets_copy *copy, struct buf *content);
 /* Parses the content into a zeroed struct. Call secrets_copy_free() even after a failure. */
-bool secrets_copy_parse(struct secrets_copy *copy, const struct buf *content) MUST_CHECK;
+[[nodiscard]] bool secrets_copy_parse(struct secrets_copy *copy, const struct buf *content);
 void secrets_copy_free(struct secrets_copy *copy); /* Leaves a zeroed struct. */
 
 /* These two append the file or its content, and block like those of password_cipher.h. */
-bool secrets_copy_encrypt(const struct buf *secret, const struct buf *content, const char *password,
-                          struct buf *file) MUST_CHECK;
-bool secrets_copy_decrypt(const struct buf *file, const char *password,
-                          struct buf *content) MUST_CHECK;
+[[nodiscard]] bool secrets_copy_encrypt(const struct buf *secret, const struct buf *content,
+                                        const char *password, struct buf *file);
+[[nodiscard]] bool secrets_copy_decrypt(const struct buf *file, const char *password,
+                                        struct buf *content);
 /* Returns whether the file's heading names this cluster secret. */
-bool secrets_copy_is_of(const struct buf *file, const struct buf *secret) MUST_CHECK;
+[[nodiscard]] bool secrets_copy_is_of(const struct buf *file, const struct buf *secret);
 
 /* In the following functions, `name` is COPY_FILE or FORMER_COPY_FILE. */
 
 /* Replaces the content of `file`. Returns false unless the disk has a file with a heading. */
-bool secrets_copy_read(const struct disk *disk, const char *name, struct buf *file) MUST_CHECK;
+[[nodiscard]] bool secrets_copy_read(const struct disk *disk, const char *name, struct buf *file);
 /* Durably replaces the file, or deletes it if `file` is NULL. It then overwrites the old blocks,
  * which a leaked password might open. On failure, it prints an error and returns false. */
-bool secrets_copy_write(const struct disk *disk, const char *name,
-                        const struct buf *file) MUST_CHECK;
+[[nodiscard]] bool secrets_copy_write(const struct disk *disk, const char *name,
+                                      const struct buf *file);
 
 /* Opens any of the machine's copies that has its latest cluster secret, into a zeroed struct. */
-bool secrets_copy_open(const struct membership *members, const char *password,
-                       struct secrets_copy *copy) MUST_CHECK;
+[[nodiscard]] bool secrets_copy_open(const struct membership *members, const char *password,
+                                     struct secrets_copy *copy);

@@ -405,7 +405,7 @@ static void drop_copies(const struct membership *members)
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
         if (directories_uses(disk) && secrets_copy_write(disk, FORMER_COPY_FILE, NULL))
-            (void)!secrets_copy_write(disk, COPY_FILE, NULL);
+            (void)secrets_copy_write(disk, COPY_FILE, NULL);
     }
 }
 

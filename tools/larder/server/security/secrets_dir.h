@@ -23,11 +23,11 @@ const char *secrets_folder_of(const struct machine *machine, const struct disk *
 /* A start calls the following functions in this order. */
 
 /* Opens the directory in the record, unless it is lost. */
-bool secrets_dir_load(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool secrets_dir_load(struct machine *machine);
 /* Checks that the setting can keep its promise. It writes nothing. */
-bool secrets_dir_check(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool secrets_dir_check(const struct machine *machine);
 /* Copies the secrets to where the setting wants them, and makes secrets_home() return that. */
-bool secrets_dir_move(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool secrets_dir_move(struct machine *machine);
 /* Saves the record, and deletes the secrets elsewhere. Call it after the token has been written. */
 void secrets_dir_finish(struct machine *machine);
 void secrets_dir_close(struct machine *machine);

@@ -138,8 +138,8 @@ static void copy_if_changed(struct machine *machine, enum file file)
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
         if (directories_uses(disk) && disk != home)
-            (void)!files_write(disk, name_on(machine, disk, file), &content,
-                               file == CA ? FILE_PUBLIC : FILE_PRIVATE);
+            (void)files_write(disk, name_on(machine, disk, file), &content,
+                              file == CA ? FILE_PUBLIC : FILE_PRIVATE);
     }
 
     buf_free(&machine->copied[file]);
@@ -447,7 +447,7 @@ bool security_renew(struct machine *machine)
 
     bool has_new_ca = renew_ca(machine);
     if (has_new_ca)
-        (void)!master_client_open(machine);
+        (void)master_client_open(machine);
     (void)issue_certificate(machine);
     return has_new_ca;
 }
@@ -629,7 +629,7 @@ static bool gather_files(struct machine *machine)
         return false;
 
     /* `larder key add` needs the directory. If it cannot be created, later writes report that. */
-    (void)!durable_mkdir(secrets_home(machine)->fd, secrets_folder(machine));
+    (void)durable_mkdir(secrets_home(machine)->fd, secrets_folder(machine));
     return true;
 }
 
@@ -699,7 +699,7 @@ static void follow_given_ca(struct machine *machine)
         return;
 
     buf_assign(&machine->token.ca, &ca);
-    (void)!master_client_open(machine);
+    (void)master_client_open(machine);
 }
 
 void security_refresh(struct machine *machine)

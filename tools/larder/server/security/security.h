@@ -7,37 +7,36 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "tools/larder/server/machine.h"
 
 /* Checks the operator's own files. A mistyped name must not reach the record, because a store stays
  * secured once it has been given such a file. */
-bool security_check_files(const struct membership *members) MUST_CHECK;
+[[nodiscard]] bool security_check_files(const struct membership *members);
 /* Decides whether the store uses credentials and TLS, and which users it serves. It notes that in
  * the record, but writes nothing. */
-bool security_decide(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_decide(struct machine *machine);
 /* Returns whether the programs must serve only their own users (own_users.h). */
-bool security_refuses_strangers(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_refuses_strangers(const struct machine *machine);
 /* Returns the operator's file with the CAs to trust: --tls-ca, or else --tls-cert if that is
  * self-signed. Returns NULL if there is no such file. The result points into `members`. */
-char *security_given_ca(struct membership *members) MUST_CHECK;
+[[nodiscard]] char *security_given_ca(struct membership *members);
 /* Creates the files that are missing, sets `machine->paths` and `machine->token`, and writes
  * DIR/client.conf. */
-bool security_prepare(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_prepare(struct machine *machine);
 /* Copies the cluster secret of the last start into the store's own file. That file may still have
  * a secret that the operator has replaced, which must not become valid again. */
-bool security_adopt_secret(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_adopt_secret(const struct machine *machine);
 /* Does that if an empty --secret drops the operator's file. Call it before the settings change. */
-bool security_keep_dropped_secret(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_keep_dropped_secret(struct machine *machine);
 /* Brings the token and the copies up to date. Call it every second or so. */
 void security_refresh(struct machine *machine);
 /* Renews the certificates that larder has created, if they are not valid now or expire soon.
  * Returns whether the CA's certificate has changed. */
-bool security_renew(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_renew(struct machine *machine);
 /* Issues a new certificate if the names that all machines share have changed. */
 void security_follow_names(struct machine *machine);
 /* Returns whether a credentials file has appeared in a store that is running without one. */
-bool security_is_requested(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool security_is_requested(const struct machine *machine);
 /* Returns whether larder issues the machine's certificate. */
-bool security_issues_certificates(const struct membership *members) MUST_CHECK;
+[[nodiscard]] bool security_issues_certificates(const struct membership *members);
 void security_free(struct machine *machine);

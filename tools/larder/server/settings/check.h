@@ -5,15 +5,14 @@
  */
 #pragma once
 
-#include "common/base/attr.h"
 #include "common/format/erasure/fragment.h"
 
 struct given;
 
 /* Checks the form of each value in a list (given.h), beyond its type and range. */
-bool check_values(const struct given *list) MUST_CHECK;
+[[nodiscard]] bool check_values(const struct given *list);
 /* Checks that `min-replicas`, which may be NULL, does not exceed the number of replicas. */
-bool check_minimum(const char *minimum, unsigned replicas) MUST_CHECK;
+[[nodiscard]] bool check_minimum(const char *minimum, unsigned replicas);
 /* Returns the usual spelling of an erasure code, which is `text`. Returns NULL if `typed` is NULL
  * or malformed. */
 const char *check_spell_code(const char *typed, char text[CODE_TEXT]);

@@ -8,8 +8,8 @@
 #include "tools/larder/server/machine.h"
 
 /* These use the cluster secret of the process, and print nothing. Any thread may call them. */
-bool encrypted_setting_write(const struct buf *value, struct buf *encrypted) MUST_CHECK;
-bool encrypted_setting_read(const char *encrypted, struct buf *value) MUST_CHECK;
+[[nodiscard]] bool encrypted_setting_write(const struct buf *value, struct buf *encrypted);
+[[nodiscard]] bool encrypted_setting_read(const char *encrypted, struct buf *value);
 
 /* Encrypts the values again if the cluster secret has changed. Call it before the master starts,
  * because the previous secret is forgotten soon afterwards. */

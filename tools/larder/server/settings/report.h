@@ -40,7 +40,7 @@ struct setting_row setting_row_read(const struct json *json);
 const char *setting_origin_name(enum setting_origin origin);
 
 /* Returns whether a remembered value is that of a deleted line. */
-bool setting_is_left_over(const struct setting_row *row) MUST_CHECK;
+[[nodiscard]] bool setting_is_left_over(const struct setting_row *row);
 /* Marks the setting as left over if `before`, its row in the previous report, shows that. */
 void setting_follow(struct setting_row *row, const struct setting_row *before);
 /* Prints a warning if the setting is left over, or if its line is overridden. */
@@ -55,9 +55,9 @@ struct settings_report {
 
 /* Reads the report in `dir`. Returns 0 or an errno, which is ELOOP if
  * the path has another user's symbolic link. Close the report even after a failure. */
-int settings_report_open(struct settings_report *report, const char *dir) MUST_CHECK;
+[[nodiscard]] int settings_report_open(struct settings_report *report, const char *dir);
 /* Reads the report in `report->dir` again. Returns 0 or an errno. */
-int settings_report_reload(struct settings_report *report) MUST_CHECK;
+[[nodiscard]] int settings_report_reload(struct settings_report *report);
 /* Changes to the report in the machine's home directory (directories_home()), if that works. */
 void settings_report_find_home(struct settings_report *report);
 /* Returns a setting's row. Its strings are empty if the report lacks it. */
@@ -70,6 +70,6 @@ void settings_report_close(struct settings_report *report);
 
 /* The supervisor marks its home directory until it closes it, to show that it is running. */
 void settings_report_mark_running(int home);
-bool settings_report_is_running(const struct settings_report *report) MUST_CHECK;
+[[nodiscard]] bool settings_report_is_running(const struct settings_report *report);
 /* Returns why the supervisor would not carry out a request for this setting, or "". */
 const char *settings_report_find_obstacle(const struct settings_report *report, const char *name);

@@ -17,11 +17,11 @@
 struct json;
 
 /* Returns the request that is waiting in the directory, or NULL. Free it with json_free(). */
-struct json *request_read(int dir) MUST_CHECK;
+[[nodiscard]] struct json *request_read(int dir);
 /* Prints a warning for each setting whose request is not complete. */
 void request_warn(int dir);
 /* Returns whether the directory has a request that is waiting, or is being carried out. */
-bool request_exists(int dir) MUST_CHECK;
+[[nodiscard]] bool request_exists(int dir);
 
 /* Puts the edits of a request that has waited for this start into the record, but writes nothing.
  * The request is on another disk if the home was unavailable. */

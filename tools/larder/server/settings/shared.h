@@ -15,11 +15,11 @@ enum roster_option shared_find(const char *name);
 /* Returns the edit that is in force. For `replicas`, use the record's number and not the value. */
 struct edit_verdict shared_decide(const struct membership *members, enum roster_option option);
 /* Returns whether the roster has yet to receive an edit of this machine. */
-bool shared_is_pending(const struct membership *members) MUST_CHECK;
+[[nodiscard]] bool shared_is_pending(const struct membership *members);
 
 /* Compares this start's lines with those of the last start, and puts both the edits and the lines
  * into the record. It needs the token and the variables. Returns false after printing an error. */
-bool shared_begin(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool shared_begin(struct machine *machine);
 /* Takes the edits of a start that has failed out of the record again, and saves it. `loaded` is the
  * text of the record before that start. */
 void shared_undo(struct machine *machine, const struct buf *loaded);

@@ -93,11 +93,11 @@ const struct setting_spec *settings_find(const char *name);
 
 /* Returns the name that the setting has in its recipient, such as "reserve" for master-reserve. */
 const char *setting_own_name(const struct setting_spec *setting);
-bool setting_is_flag(const struct setting_spec *setting) MUST_CHECK;
+[[nodiscard]] bool setting_is_flag(const struct setting_spec *setting);
 /* Returns whether this is one of the options for single sign-on (sso_options.h). */
-bool setting_is_sso(const struct setting_spec *setting) MUST_CHECK;
+[[nodiscard]] bool setting_is_sso(const struct setting_spec *setting);
 /* Returns whether the value is equal on all machines. */
-bool setting_belongs_to_store(const struct setting_spec *setting) MUST_CHECK;
+[[nodiscard]] bool setting_belongs_to_store(const struct setting_spec *setting);
 /* Describes the default for people. */
 const char *setting_default(const struct setting_spec *setting);
 /* Returns "on" or "off" for the value of a flag, and any other value unchanged. */
@@ -122,5 +122,6 @@ struct settings_parser {
 
 /* Works like options_parse(), and fills `options->given` too. Call options_free() for
  * `parser->program` even after a failure. */
-enum options_result settings_parse(struct settings_parser *parser, struct server_options *options,
-                                   int argc, char **argv, int *rest) MUST_CHECK;
+[[nodiscard]] enum options_result settings_parse(struct settings_parser *parser,
+                                                 struct server_options *options, int argc,
+                                                 char **argv, int *rest);

@@ -14,16 +14,16 @@
 #define UNSET_REQUEST "unset.request"
 
 /* Returns whether the directory has a request, and copies its name, or otherwise "". */
-bool unset_read_request(int dir, char name[SETTING_NAME_SIZE]) MUST_CHECK;
+[[nodiscard]] bool unset_read_request(int dir, char name[SETTING_NAME_SIZE]);
 /* Returns why this machine cannot change the remembered setting and what to do, or otherwise "". */
 const char *unset_find_obstacle(const struct machine *machine, const struct setting_spec *setting);
 
 /* Returns whether a new request is waiting, so that the machine must start again. */
-bool unset_is_requested(const struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool unset_is_requested(const struct machine *machine);
 /* Makes this start drop the setting of a request, if there is one. Call it after
  * own_files_read(). */
 void unset_begin(struct machine *machine);
 /* Deletes a request that has been carried out. Call it after in_force_report(). */
 void unset_finish(struct machine *machine);
 /* Deletes the request of a start that was refused. Returns true if there was one. */
-bool unset_cancel(struct machine *machine) MUST_CHECK;
+[[nodiscard]] bool unset_cancel(struct machine *machine);

@@ -36,7 +36,7 @@ struct setting_value setting_resolve(const struct machine *machine,
                                      const struct setting_spec *setting, enum recipient to,
                                      struct buf *scratch);
 /* Returns whether a flag is on. */
-bool setting_is_on(const struct machine *machine, const char *name) MUST_CHECK;
+[[nodiscard]] bool setting_is_on(const struct machine *machine, const char *name);
 /* Returns this start's choice, or NULL. Variables count only from PHASE_CONFIGURE on. */
 const char *setting_choice(const struct machine *machine, const char *name);
 /* Returns the value that a master on this machine has or would have, or NULL for the default. */

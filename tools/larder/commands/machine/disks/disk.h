@@ -3,6 +3,6 @@
 
 #include "tools/larder/commands/machine/job.h"
 
-bool disk_add(struct job *job) MUST_CHECK;
-bool disk_replace(struct job *job) MUST_CHECK;
-bool disk_remove(struct job *job) MUST_CHECK;
+[[nodiscard]] bool disk_add(struct job *job);
+[[nodiscard]] bool disk_replace(struct job *job);
+[[nodiscard]] bool disk_remove(struct job *job);

@@ -29,4 +29,4 @@ bool disk_refusal_needs_operator(const struct job *job, struct buf *why);
 /* Counts the volumes that have been set aside in a disk's directory. */
 size_t disk_refusal_count_set_aside(const char *path);
 /* Sets the directory's volume aside. The service must be stopped. It prints any error. */
-bool disk_refusal_set_aside(const char *path) MUST_CHECK;
+[[nodiscard]] bool disk_refusal_set_aside(const char *path);

@@ -5,6 +5,6 @@
 
 /* Waits until every object has its replicas, except those that need an absent machine. Prints an
  * error and returns false if that does not happen. The job must have fetched the store's state. */
-bool refill_await(struct job *job) MUST_CHECK;
+[[nodiscard]] bool refill_await(struct job *job);
 /* Says which replicas the store still lacks after refill_await(), if any. */
 void refill_say_rest(const struct job *job);

@@ -247,7 +247,7 @@ bool volume_swap_apply(struct job *job)
 
     job_undo(job);
     if (job->service.has_unit)
-        (void)!job_start_if_stopped(job);
+        (void)job_start_if_stopped(job);
     output_error("the disk was not replaced. Correct the cause above, and run the command again");
     return false;
 }

@@ -18,12 +18,12 @@ struct contact {
 };
 
 /* Begins a contact with this token. Call contact_close() even after a failure. */
-bool contact_open(struct contact *contact, const struct job *job,
-                  const struct buf *token) MUST_CHECK;
+[[nodiscard]] bool contact_open(struct contact *contact, const struct job *job,
+                                const struct buf *token);
 /* Appends a token that is derived from the lines `machines` and `secret` of server.conf, or else
  * the token that the service has kept. Returns false if there is no token, or if no master of its
  * store responds. It prints no error for those two cases, but may print others. */
-bool contact_recall_token(const struct job *job, struct buf *token) MUST_CHECK;
+[[nodiscard]] bool contact_recall_token(const struct job *job, struct buf *token);
 /* Finds the masters, examines the store (store_steps.h), and sets the other members. */
-bool contact_identify(struct contact *contact, struct job *job) MUST_CHECK;
+[[nodiscard]] bool contact_identify(struct contact *contact, struct job *job);
 void contact_close(struct contact *contact);

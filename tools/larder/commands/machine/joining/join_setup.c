@@ -220,7 +220,7 @@ bool join_set_up(struct job *job, const struct contact *contact, const struct bu
     /* The setup has failed. Undo the changes, unless the disks already have a record. */
     if (job_reload(job) && !job->survey.members) {
         job_undo(job);
-        (void)!server_conf_write_token(&job->service, &old_token);
+        (void)server_conf_write_token(&job->service, &old_token);
     }
     output_error("this machine has not joined. Correct the cause above, and run the command again");
     return false;
