@@ -13,18 +13,20 @@ UNIT := $(patsubst tests/%.c,$(OUT)/tests/%,$(UNIT_SOURCES))
 part_lib = $(foreach p,$(1),$(if $(filter common_%,$(p)),,$(OUT)/lib$(firstword $(subst _, ,$(p))).a))
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
 # A test replaces the function NAME by defining __wrap_NAME, and can call the original as __real_NAME.
-WRAPPED = $$(nm $< | sed -n 's/.* T __wrap_/-Wl,--wrap=/p')
+WRAPPED = $$(readelf -sW $< | sed -n 's/.* FUNC *GLOBAL .* __wrap_/-Wl,--wrap=/p')
 # mold and gold link these hundreds of programs in about half the time. The first link chooses the linker.
 FIND_LINKER = tools/internal/find-linker.sh '$(if $(SAN),,mold) gold' $(COMPILER) $(ALL_LDFLAGS) $(LDLIBS)
 TEST_LINKER = $(eval TEST_LINKER := $(shell $(FIND_LINKER)))$(TEST_LINKER)
+# Copying the debug information takes most of a link's time, so only builds with a sanitizer have it.
+STRIPPED := $(if $(SAN),,-Wl,--strip-debug)
 .SECONDEXPANSION:
 $(OUT)/tests/%: $(OUT)/tests/%.o $$(call part_lib,$$(notdir $$*)) $(COMMON_LIB)
 	@mkdir -p $(@D)
 	$(if $(Q),@echo "  LINK $@")
-	$(Q)$(COMPILER) $(TEST_LINKER) $(ALL_LDFLAGS) $(WRAPPED) -o $@ $^ $(CHECK_LIBS) $(LDLIBS)
+	$(Q)$(COMPILER) $(TEST_LINKER) $(ALL_LDFLAGS) $(STRIPPED) $(WRAPPED) -o $@ $^ $(CHECK_LIBS) $(LDLIBS)
 
 # Optimizing the tests' own code would take longer than it saves. _FORTIFY_SOURCE needs optimization.
-$(OUT)/tests/unit/%.o $(OUT)/tests/flow/%.o: ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE
+$(OUT)/tests/unit/%.o $(OUT)/tests/flow/%.o: ALL_CFLAGS += -O0 -U_FORTIFY_SOURCE $(if $(SAN),,-g0)
 
 # TESTS names the tests for `make unit` or `make cluster`, and FAULTS those for `make faults`.
 RERUN = $(if $(REPEAT),--repeat $(REPEAT)) $(if $(call is_on,$(FAILED)),--failed)

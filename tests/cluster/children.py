@@ -5,6 +5,7 @@ import concurrent.futures
 import ctypes
 import json
 import os
+import pathlib
 import random
 import re
 import resource
@@ -22,6 +23,8 @@ import surroundings
 # Most files wait most of the time: for timers, disks and each other. More than 16 would wait for one disk.
 JOBS = min(5 * len(os.sched_getaffinity(0)), 16)
 NICE = ["nice", "-n", "5"]  # Such a process gets a third of the CPU time of another one.
+# Without cached bytecode, each of the hundreds of processes would compile the harness again.
+BYTECODE = ["-X", f"pycache_prefix={pathlib.Path(__file__).resolve().parents[2]}/build/pycache"]
 
 _running, _lock, _ending = set(), threading.Lock(), False
 
@@ -113,7 +116,7 @@ def _run(script, name, limit, env, prefix):
     """Runs one file, and returns its counts, its output and its duration in seconds."""
     began = time.monotonic()
     with tempfile.NamedTemporaryFile(prefix="larder-result.") as result:
-        child = _start([*prefix, sys.executable, "-B", script, "--here", name, result.name], env)
+        child = _start([*prefix, sys.executable, *BYTECODE, script, "--here", name, result.name], env)
         try:
             out = _wait(child, limit)
         finally:
