@@ -23,6 +23,7 @@
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
 #include "common/base/log.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "master/api/api.h"
@@ -189,6 +190,10 @@ static void list_send(void *arg, enum status st, const char *why)
         st = ST_DENIED;
     if (!st && !list->rows)
         add_json(list, &text);
+
+    /* A streamed piece stays in `keys` and in the connection until the client has read it. */
+    if (!st && !list->limit && !http_memory_reserve(list->req, 2 * text.len))
+        st = ST_BUSY;
 
     bool streams = !st && !list->limit;
     if (streams) {

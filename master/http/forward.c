@@ -94,7 +94,7 @@ static bool response_received(void *arg, const char *data, size_t len)
         forward->endpoint->receiving(forward, len);
     buf_add(&forward->response, data, len);
     return forward->response.len < RESPONSE_MAX &&
-           http_memory_reserve(forward->req, forward->response.len);
+           http_memory_admit_response(forward->req, forward->response.len);
 }
 
 static void fail_at_destination(struct forward *forward, enum status st, const char *what,

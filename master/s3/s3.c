@@ -258,6 +258,7 @@ void s3_respond(struct s3 *s3, int status)
     enum { BEFORE = sizeof S3_DECLARATION - 1 };
     struct buf *xml = &s3->xml;
     if (status == 200 && !http_memory_admit_response(s3->req, xml->len)) {
+        buf_free(xml); /* The error would otherwise be sent from this large buffer. */
         s3_fail(s3, ST_BUSY, NULL);
         return;
     }

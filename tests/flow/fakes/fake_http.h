@@ -7,6 +7,7 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
+#include "common/http/server/http_memory.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_trace.h"
 #include "tests/flow/fakes/fake_base.h"
@@ -24,6 +25,7 @@ static struct {
     const char *repair;   /* The name of a run of `larder verify --repair`. */
     const char *last_event_id;
     const char *match, *none_match, *unmodified; /* The conditions. */
+    bool lacks_memory; /* Other requests have used up the memory that they share. */
     /* The request in progress, until it has a response. */
     struct http_request *req;
     const struct http_body_sink *sink;
@@ -61,6 +63,16 @@ static inline void client_free(void)
     ck_assert_ptr_null(client.req); /* The flow has responded. */
     free(client.body);
     memset(&client, 0, sizeof client);
+}
+
+bool http_memory_reserve(struct http_request *, size_t)
+{
+    return !client.lacks_memory;
+}
+
+bool http_memory_admit_response(struct http_request *, size_t)
+{
+    return !client.lacks_memory;
 }
 
 /* Sends bytes of the body, and returns how many the flow has accepted. */

@@ -202,6 +202,15 @@ LOOP_TEST(the_index_fails_at_once, 2)
     ck_trace("reply:500 ");
 }
 
+TEST(a_list_is_refused_if_other_requests_hold_the_memory)
+{
+    client.lacks_memory = true;
+    list("/k", "list&limit=5");
+    ck_trace("reply:503 ");
+    list("/k", "list");
+    ck_trace("reply:503 ");
+}
+
 TEST(the_index_fails_in_the_middle)
 {
     scan_is(20000);
