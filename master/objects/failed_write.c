@@ -25,10 +25,9 @@
     "seconds, start that volume if it is down, or store the object again"
 
 #define INTERRUPTED                                                                                \
-    "an upload to this key was in progress when the master stopped, and may have left a file on "  \
-    "a "                                                                                           \
-    "volume that is offline or has only just started. Try again in a few seconds, or start that "  \
-    "volume if it is down"
+    "an upload to this key was in progress when the master stopped, and may have left a file "     \
+    "on a volume that is offline or has only just started. Try again in a few seconds, or "        \
+    "start that volume if it is down"
 
 struct settling {
     struct edit *edit;
