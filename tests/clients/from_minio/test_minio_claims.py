@@ -91,7 +91,7 @@ def draw_claims(rng, oddness):
 
 
 def intended_difference(document, claims):
-    """Returns the row of larder-minio-policies(7) that lets larder refuse more than MinIO, or None."""
+    """Returns the row of larder-policy-reference(7) that lets larder refuse more than MinIO, or None."""
     for is_variable, name in re.findall(r"(\{?)jwt:(\w+)", document):
         value = claims.get(name)
         if not value or not (name == "groups" or isinstance(value, str)):
@@ -168,7 +168,7 @@ class Claims(ImportsUsers, ServerTest):
         output = self.run_import(file_with(export))
         self.assertIn("'p0': Some issuers let users change their own user name", output)
 
-        manual = pathlib.Path(ROOT, "tools/manual/larder-minio-policies.7.md").read_text()
+        manual = pathlib.Path(ROOT, "tools/manual/internals/larder-policy-reference.7.md").read_text()
         counts = collections.Counter()
         faults = []
         for document, claims in cases:
